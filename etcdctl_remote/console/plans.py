@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ..plan.permit import risks
+from ..plan.permit import dangers, risks
 from ..plan.step import Plan, Stage
 from .clean import clean, one_line
 from .style import Paint, plain
@@ -54,9 +54,8 @@ class PlanView:
 
 def costs(plan: Plan) -> Iterator[str]:
     """Yield the plan's risks that its notes do not mention, and how to confirm them."""
-    found = risks(plan)
-    yield from (risk.value for risk in found if risk.value not in plan.notes)
-    if plan.named or any(risk.named for risk in found):
+    yield from (risk.value for risk in risks(plan) if risk.value not in plan.notes)
+    if dangers(plan):
         yield "to confirm this plan, type the cluster's name when asked, or give `--confirm CLUSTER`"
 
 
@@ -68,8 +67,7 @@ def summary(plan: Plan) -> str:
         return "nothing to do, but not every member is healthy"
     if not plan:
         return "nothing to do: every host matches the inventory"
-    hosts = {step.host for stage in plan.stages for step in stage.steps}
-    return f"{_many(plan.changes, 'change')} on {_many(len(hosts), 'host')}"
+    return f"{_many(plan.changes, 'change')} on {_many(len(plan.hosts), 'host')}"
 
 
 def _many(count: int, noun: str) -> str:
@@ -86,12 +84,11 @@ def document(plan: Plan) -> dict[str, object]:
         for stage in plan.stages
         if stage.steps
     ]
-    taken = risks(plan)
     found = {
         "changes": plan.changes,
         "notes": list(plan.notes),
-        "risks": [risk.value for risk in taken],
-        "confirm": plan.named or any(risk.named for risk in taken),
+        "risks": [risk.value for risk in risks(plan)],
+        "confirm": bool(dangers(plan)),
         "stages": stages,
     }
     return found | ({"incomplete": True} if plan.incomplete else {})

@@ -39,7 +39,7 @@ def _answer(asked: GateAnswer) -> list[Cell]:
     if asked.verdict.refusals:
         return [Cell(f"no: {what}", "red"), *(Cell(f"→ {line}", "red") for line in asked.verdict.refusals)]
     said = [Cell(f"→ {risk.value}", "yellow") for risk in asked.verdict.risks]
-    if asked.verdict.named:
+    if asked.verdict.severe:
         return [Cell(f"only with --confirm {asked.cluster}: {what}", "yellow"), *said]
     return [Cell(f"yes: {what}", "green"), *said]
 
@@ -56,7 +56,7 @@ def verdict_document(asked: GateAnswer) -> dict[str, Any]:
         }
         for member in asked.members
     ]
-    answer = "no" if asked.verdict.refusals else "confirm" if asked.verdict.named else "yes"
+    answer = "no" if asked.verdict.refusals else "confirm" if asked.verdict.severe else "yes"
     return {
         "act": str(asked.act),
         "nodes": list(asked.nodes),

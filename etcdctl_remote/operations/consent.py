@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Protocol
 
 from ..errors import Refused, UsageError
 from ..observed.state import clock
-from ..plan.permit import risks
+from ..plan.permit import dangers
 from ..plan.step import Plan
 
 STALE = 300.0
@@ -37,48 +37,30 @@ class Consent:
     cluster: str = ""
     confirm: str = ""
     """What was given as --confirm."""
-    over: tuple[str, ...] = ()
-    """Notes that require the cluster's name if a plan has them."""
     unedited: Callable[[], None] = lambda: None
     """Raises if the inventory was edited after the plan was made."""
     clock: Callable[[], float] = clock
     """Also counts the time that the laptop sleeps."""
 
-    def insisting(self, *over: str) -> Consent:
-        """Return a copy that requires the cluster's name for plans with these notes."""
-        return replace(self, over=over)
-
     def given(self, plan: Plan) -> bool:
         """Whether to carry the plan out: never in a dry run. Declined if the answer is no.
 
-        A plan that risks more than a short absence of one member requires the cluster's name.
-        Any other plan accepts the name in place of a yes.
+        A plan with dangers requires the cluster's name; --yes is never enough. Any other accepts the name as a yes.
         """
-        costs = [risk.value for risk in risks(plan) if risk.named]
-        costs += [note for note in plan.notes if note in self.over]
-        if costs:
-            return self.given_by_name(plan, self.confirm, self.cluster, "; ".join(costs))
         if self.dry_run:
             return False
         self.show(plan)
-        steps = "this step" if plan.changes == 1 else f"these {plan.changes} steps"
-        question = f"Run {steps}?" if plan else "Continue as the notes describe?"
-        _refuse_other_name(self.confirm, self.cluster)
-        if not (self.yes or self.confirm):
-            self._ask(plan, lambda: self.asker.confirm(question))
+        if self.confirm:
+            _refuse_other_name(self.confirm, self.cluster)
+        elif found := dangers(plan):
+            self._ask(lambda: self.asker.typed(self.cluster, "; ".join(found)))
+        elif not self.yes:
+            steps = "this step" if plan.changes == 1 else f"these {plan.changes} steps"
+            question = f"Run {steps}?" if plan else "Continue as the notes describe?"
+            self._ask(lambda: self.asker.confirm(question))
         return True
 
-    def given_by_name(self, plan: Plan, given: str, cluster: str, cost: str) -> bool:
-        """Insist on the cluster's name where data could be lost; --yes is never enough."""
-        if self.dry_run:
-            return False
-        self.show(plan)
-        _refuse_other_name(given, cluster)
-        if not given:
-            self._ask(plan, lambda: self.asker.typed(cluster, cost))
-        return True
-
-    def _ask(self, plan: Plan, answer: Callable[[], bool]) -> None:
+    def _ask(self, answer: Callable[[], bool]) -> None:
         """Ask. Refuse a yes if the inventory was edited meanwhile, or if the plan has gone stale."""
         asked = self.clock()
         if not answer():
@@ -93,7 +75,7 @@ class Consent:
 
 def _refuse_other_name(given: str, cluster: str) -> None:
     """Refuse a --confirm that names another cluster: most likely, this is the wrong inventory."""
-    if given and given != cluster:
+    if given != cluster:
         raise UsageError(
             f"--confirm {given} is not the cluster's name", f"to confirm, give --confirm {cluster}"
         )

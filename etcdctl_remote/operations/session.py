@@ -57,6 +57,10 @@ class UserInterface:
     """Whether to measure what applications see while a plan disturbs members."""
 
 
+def _unconfirmed() -> None:
+    raise RuntimeError("a change was started outside `carry_out`")
+
+
 @dataclass(frozen=True)
 class Session:
     """One task's view of its cluster."""
@@ -70,6 +74,8 @@ class Session:
     """Raises when the lock on some host was lost."""
     unedited: Callable[[], None] = lambda: None
     """Raises if the inventory was edited after this session read it."""
+    begin: Callable[[], object] = _unconfirmed
+    """Called before each change. It raises unless the session comes from `carry_out`."""
     proven: bool = False
     """Whether a host proved that it belongs to the cluster of these certificates. Then no address has to match."""
     keys: Keyring | None = None
@@ -247,6 +253,7 @@ class Session:
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:
         """Run a plan with journal, progress and gates (see `Executor`). `seen`, with all links, may open the first gate."""
+        self.begin()
         if self.journal:
             self.journal.plan(plan)
         executor = Executor(

@@ -13,8 +13,7 @@ def refuse_recorded(fleet: Fleet, plan: Plan) -> None:
     """Refuse a plan that sends keys through a sudo that records them. All hosts are checked before the first step."""
     sent = {
         step.host: None
-        for stage in plan.stages
-        for step in stage.steps
+        for step in plan.steps
         if isinstance(step, WriteFiles) and any(file.secret for file in step.files)
     }
     if sent:

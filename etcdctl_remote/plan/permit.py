@@ -55,7 +55,7 @@ class Permit:
     accepted: frozenset[Risk] = frozenset()
     """The risks that the operator saw in the plan and accepted."""
     also: Gate | None = None
-    hopeless: tuple[str, ...] = ()
+    lasting_refusals: tuple[str, ...] = ()
     """Refusals seen during planning that will not end by themselves, so the gate would stay closed."""
 
     def __call__(self, now: ClusterState) -> str | None:
@@ -101,13 +101,15 @@ def planned(
     imagined = replace(seen, members=_repaired(seen, repaired))
     verdicts = [judge(intent.act, (intent.target,), imagined) for intent in intents]
     lasting = replace(imagined, members=tuple(map(_calm, imagined.members)))
-    hopeless = [
+    lasting_refusals = [
         line
         for intent in intents
         if intent.act in (Act.RESTART, Act.REMOVE, Act.DEFRAGMENT)
         for line in judge(intent.act, (intent.target,), lasting).refusals
     ]
-    return Permit(intents, frozenset(risk for each in verdicts for risk in each.risks), also, tuple(hopeless))
+    return Permit(
+        intents, frozenset(risk for each in verdicts for risk in each.risks), also, tuple(lasting_refusals)
+    )
 
 
 def _calm(member: MemberView) -> MemberView:
@@ -115,12 +117,12 @@ def _calm(member: MemberView) -> MemberView:
     return replace(member, lag=0, cut=frozenset(), unsteady="", leaving="") if member.live else member
 
 
-def refuse_hopeless(plan: Plan) -> None:
+def refuse_closed_gates(plan: Plan) -> None:
     """Refuse a plan before its first step if one of its gates is certain to stay closed."""
     for stage in plan.stages:
-        if isinstance(stage.gate, Permit) and stage.gate.hopeless:
+        if isinstance(stage.gate, Permit) and stage.gate.lasting_refusals:
             raise Refused(
-                f"{stage.title}: {'; '.join(stage.gate.hopeless)}; nothing was changed",
+                f"{stage.title}: {'; '.join(stage.gate.lasting_refusals)}; nothing was changed",
                 "fix that first, then run the task again",
             )
 
@@ -143,7 +145,12 @@ def risks(plan: Plan) -> tuple[Risk, ...]:
     return tuple(risk for risk in Risk if risk in found)
 
 
-UNNAMED = tuple(risk for risk in Risk if not risk.named)
+def dangers(plan: Plan) -> tuple[str, ...]:
+    """Say why a plan needs the cluster's name, in its own words or else by its severe risks. Empty if a yes is enough."""
+    return plan.dangers or tuple(risk.value for risk in risks(plan) if risk.severe)
+
+
+ROUTINE = tuple(risk for risk in Risk if not risk.severe)
 """The risks that `--yes` alone accepts."""
 
 

@@ -46,8 +46,8 @@ class Risk(Enum):
     OUTAGE = "the cluster will be unavailable: too few members remain for a quorum"
 
     @property
-    def named(self) -> bool:
-        """Whether accepting it requires the cluster's name. Not `SPARE`: every restart of one in three has it."""
+    def severe(self) -> bool:
+        """Whether it is one of a plan's dangers. Not `SPARE`: every restart of one member in three has it."""
         return self is not Risk.SPARE
 
 
@@ -69,9 +69,9 @@ class Verdict:
     """Seconds after which a refusal may end by itself, if nothing else changes."""
 
     @property
-    def named(self) -> tuple[Risk, ...]:
+    def severe(self) -> tuple[Risk, ...]:
         """The risks that the operator must confirm with the cluster's name."""
-        return tuple(risk for risk in self.risks if risk.named)
+        return tuple(risk for risk in self.risks if risk.severe)
 
 
 def may(intents: Collection[Intent], now: ClusterState) -> Verdict:

@@ -100,18 +100,28 @@ class Plan:
     incomplete: bool = False
     """Whether the task fails even if the plan succeeds: an observed host is left out, or a running member is
     unhealthy."""
-    named: bool = False
-    """Whether the operator must confirm it with the cluster's name, whatever its steps are."""
+    dangers: tuple[str, ...] = ()
+    """What may be lost. A plan with dangers must be confirmed with the cluster's name: see `permit.dangers`."""
 
     def __bool__(self) -> bool:
-        return any(stage.steps for stage in self.stages)
+        return bool(self.steps)
+
+    @property
+    def steps(self) -> tuple[Step, ...]:
+        """The steps of all stages, in order."""
+        return tuple(step for stage in self.stages for step in stage.steps)
+
+    @property
+    def by_host(self) -> dict[str, str]:
+        """The last step of each host, for an error that says what is left to do."""
+        return {step.host: str(step) for step in self.steps}
 
     @property
     def hosts(self) -> tuple[str, ...]:
         """The hosts touched, in order of first mention."""
-        return tuple(dict.fromkeys(host for stage in self.stages for host in stage.hosts))
+        return tuple(dict.fromkeys(step.host for step in self.steps))
 
     @property
     def changes(self) -> int:
         """How many steps the plan has."""
-        return sum(len(stage.steps) for stage in self.stages)
+        return len(self.steps)

@@ -221,9 +221,9 @@ def destroy(
     """
     from ..operations.deploy.destroy import destroy as operation
 
-    run = functools.partial(operation, confirm=confirm, delete_data=delete_data)
-    noted = {"delete_data": delete_data, "confirm": bool(confirm)}
-    asked = ChangeFlags(inventory, output, yes, dry_run)
+    run = functools.partial(operation, delete_data=delete_data)
+    noted = {"delete_data": delete_data}
+    asked = ChangeFlags(inventory, output, yes, dry_run, confirm)
     change("destroy", run, asked, "the cluster is removed from its hosts", noted=noted)
 
 

@@ -87,7 +87,9 @@ def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -
             out.warn(todo.title)
 
     consent = consent_on(out, yes=asked.yes, dry_run=asked.dry_run)
-    out.note(accept(cluster, backup, replace(consent, show=show, confirm=asked.confirm)))
+    out.note(
+        accept(cluster, backup, replace(consent, show=show, cluster=cluster.name, confirm=asked.confirm))
+    )
     return backup
 
 

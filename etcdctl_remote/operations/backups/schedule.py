@@ -27,6 +27,7 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.timer import TakeBackup
 from ...quantities import size
 from ...remote.host import Host
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..ownership import ours, refuse_other_store
 from ..rollout.uninstall import unschedule_steps
@@ -82,25 +83,24 @@ class ScheduleState:
 
 def backup_schedule(session: Session, consent: Consent, wanted: ScheduleRequest) -> Plan:
     """Install or change the schedule. It is done once the schedule has taken a backup."""
-    todo = plan(session.cluster, _seen(session), wanted)
-    if not todo or not consent.given(todo):
+    seen = _seen(session)
+    todo = plan(session.cluster, seen, wanted)
+    if not todo or not carry_out(session, consent, todo, seen.now):
         return todo
-    session.execute(todo)
     if left := plan(session.cluster, _seen(session), wanted):
-        steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
         raise Failed(
             "the backup schedule is not fully working",
             "see `backup.schedule --show`, then run the task again",
-            steps,
+            left.by_host,
         )
     return todo
 
 
 def remove(session: Session, consent: Consent) -> Plan:
     """Remove the schedule from all nodes. The backups stay."""
-    todo = plan_removal(session.cluster, _seen(session))
-    if todo and consent.given(todo):
-        session.execute(todo)
+    seen = _seen(session)
+    if todo := plan_removal(session.cluster, seen):
+        carry_out(session, consent, todo, seen.now)
     return todo
 
 

@@ -19,6 +19,7 @@ from ...plan.quorum_gate import Act, Intent, Risk
 from ...plan.reconcile import files
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd, StartEtcd
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply
@@ -45,16 +46,19 @@ def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> 
     todo = with_unsigned(plan(want, now), want)
     if not (consent.dry_run or held.pending):
         refuse_invalid_leaves(want, now)
-    if not todo or not consent.given(todo):
+
+    def run(session: Session) -> None:
+        nonlocal want, todo
+        if held.pending:
+            want = apply.signed(session, want)
+            todo = plan(want, now)
+            refuse_invalid_leaves(want, now)
+        apply.execute(session, want, now, todo)
+
+    if not todo or not carry_out(session, consent, todo, now, run, canary=False):
         return todo
-    if held.pending:
-        want = apply.signed(session, want)
-        todo = plan(want, now)
-        refuse_invalid_leaves(want, now)
-    apply.execute(session, want, now, todo)
     if left := plan(want, apply.observe(session, want)):
-        steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
-        raise Failed("the CA was replaced, but some steps are still left", "run the task again", steps)
+        raise Failed("the CA was replaced, but some steps are still left", "run the task again", left.by_host)
     done = session.held()
     if done and done.rotation and not now.unreachable:
         session.save(rotation.advanced(done))

@@ -24,13 +24,12 @@ from ...observed.state import ClusterState
 from ...pki import rotation
 from ...pki.generation import Generation, State, renewed
 from ...pki.rotation import Which
-from ...plan.permit import UNNAMED, risks, within
+from ...plan.permit import ROUTINE, risks, within
 from ...plan.step import Plan, Stage
-from ..consent import Consent
+from ..carry_out import carry_out
+from ..consent import Asker, Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, planner, switch_certificates
-from ..rollout.canary import with_canary
-from ..rollout.check_links import refuse_unreachable_peers
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import refuse_lacking, require_certificates
 from ..rollout.plan_notes import with_unsigned
@@ -72,15 +71,17 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
         applications.refuse_lockout(route.states[-1])
     if consent.dry_run:
         return todo
-    if todo:
-        refuse_unreachable_peers(session, want.generation, now, todo.hosts, leaves=False)
-        _confirm(consent, route, todo)
+    reached = held
 
-    with with_canary(session, todo, on=now.has_quorum):
+    def run(session: Session) -> None:
+        nonlocal reached
         reached = _enter(session, route.states[0], todo)
         for _ in route.states[1:]:
             applications.refuse_lockout(reached)  # the register may have changed since the plan was made
             reached = _enter(session, renewed(rotation.advanced(reached), cluster, clock), todo)
+
+    asker = _AdvisePause(consent.asker) if route.waits else consent.asker
+    carry_out(session, replace(consent, asker=asker), todo, now, run)
     if route.waits:
         applications.refuse_lockout(reached)
     _conclude(session, applications, reached)
@@ -94,7 +95,7 @@ def _enter(session: Session, state: Generation, agreed: Plan) -> Generation:
     _refuse(session, want, now)
     todo = planner.plan(want, now)
     apply.check_leaves(session, want, now, todo)
-    apply.execute(session, want, now, within(todo, (*risks(agreed), *UNNAMED)))
+    apply.execute(session, want, now, within(todo, (*risks(agreed), *ROUTINE)))
     _verify(session, want, agreed)
     return require_certificates(session)
 
@@ -174,20 +175,25 @@ def _plan(cluster: ClusterSpec, route: Route, now: ClusterState) -> Plan:
     end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.reached(last)}"
     todo = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))
     todo = with_unsigned(todo, DesiredState(cluster, route.states[0]), *route.states[1:])
-    return replace(todo, notes=(*todo.notes, *route.notes)) if todo else todo
+    return replace(todo, notes=(*todo.notes, *route.notes), dangers=route.left_behind) if todo else todo
 
 
-def _confirm(consent: Consent, route: Route, todo: Plan) -> None:
-    """Ask for consent. If a restart alone needs --confirm, suggest a command that cuts off no application."""
-    try:
-        consent.insisting(*route.left_behind).given(todo)
-    except UsageError as error:
-        if not route.waits or not any(risk.named for risk in risks(todo)):
+@dataclass(frozen=True)
+class _AdvisePause:
+    """Asks as usual. Without a terminal it advises a pause, because --confirm alone would cut applications off."""
+
+    asker: Asker
+
+    def confirm(self, question: str) -> bool:
+        return self.asker.confirm(question)
+
+    def typed(self, cluster: str, cost: str) -> bool:
+        try:
+            return self.asker.typed(cluster, cost)
+        except UsageError as error:
+            line = f"`rotate-certs --ca --pause-before-leaves --confirm {cluster}`"
+            error.hint = f"to confirm and then pause so that you can update the applications, run {line}"
             raise
-        line = f"`rotate-certs --ca --pause-before-leaves --confirm {consent.cluster}`"
-        raise UsageError(
-            error.message, f"to confirm and then pause so that you can update the applications, run {line}"
-        ) from error
 
 
 def _verify(session: Session, want: DesiredState, agreed: Plan) -> None:

@@ -23,9 +23,9 @@ from ...pki.crl import Revocations, ToRevoke
 from ...pki.generation import Generation
 from ...pki.keyring import Sealed
 from ...plan.step import Plan
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply, planner, switch_certificates
-from ..rollout.canary import with_canary
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import SEALED, with_unsigned
 from ..rollout.quorum_refusals import lost_quorum
@@ -69,18 +69,20 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
         todo = replace(todo, notes=tuple(dict.fromkeys((*todo.notes, SEALED))))
     if consent.dry_run:
         return todo
-    if todo:
-        apply.check(session, want, now, todo)
-        consent.insisting(UNKNOWN).given(todo)
+
+    def run(session: Session) -> None:
+        nonlocal want, todo
         if sealed:
             want = replace(want, generation=replace(later, revocations=listed(held, targets, wanted, clock)))
         if sealed or later.pending:
             want = apply.signed(session, want)
             todo = plan(want, now, held, targets)
             apply.check_leaves(session, want, now, todo)
-        with with_canary(session, todo, on=now.has_quorum):
-            apply.execute(session, want, now, todo)
-            apply.verify(session, want, todo)
+        apply.execute_and_verify(session, want, now, todo)
+
+    if todo:
+        apply.check(session, want, now, todo)
+        carry_out(session, consent, todo, now, run)
     elif wanted.crl:
         session.save(later)
     prove(session, session.held() or later, targets)
@@ -107,7 +109,8 @@ def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Seque
     if not todo:
         taken_in = want.generation.revocations != held.revocations
         return replace(todo, notes=(*todo.notes, *([KNOWN_THERE] if taken_in else [])))
-    notes = (*_unknown(want, now, targets), *todo.notes, RESTARTS, OPEN)
+    todo = replace(todo, dangers=_unknown(want, now, targets))
+    notes = (*todo.dangers, *todo.notes, RESTARTS, OPEN)
     if drift:
         return replace(
             todo,

@@ -18,10 +18,10 @@ from ...pki import chain
 from ...pki.authority import plain_name
 from ...pki.generation import Generation
 from ...plan.step import Plan
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, planner
-from ..rollout.canary import with_canary
 from ..rollout.check_certificates import refuse_rejected_leaves
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
@@ -49,15 +49,16 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     todo = replace(todo, title=title, notes=(*todo.notes, *_trust_changes(held, want.generation)))
     if not consent.dry_run:
         refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
-    if not todo or not consent.given(todo):
-        return todo
 
-    with with_canary(session, todo, on=now.has_quorum):
+    def run(session: Session) -> None:
         apply.execute(session, want, now, todo)
         if restarts:
             apply.verify(session, want, todo)
         else:
             rotate.verify(session, want, clock)
+
+    if todo:
+        carry_out(session, consent, todo, now, run)
     return todo
 
 

@@ -27,10 +27,10 @@ from ...pki.reasons import Reversal
 from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import WriteFiles
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, switch_certificates
-from ..rollout.canary import with_canary
 from ..rollout.check_certificates import refuse_rejected_leaves
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
@@ -61,16 +61,18 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     todo = with_unsigned(plan(want, now, clock), want)
     if not (consent.dry_run or want.generation.pending):
         refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
-    if not todo or not consent.given(todo):
-        return todo
-    if want.generation.pending:  # the real leaves exist only after consent, so test them now
-        want = apply.signed(session, want)
-        todo = replace(todo, stages=plan(want, now, clock).stages)
-        refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
 
-    with with_canary(session, todo, on=now.has_quorum):
+    def run(session: Session) -> None:
+        nonlocal want, todo
+        if want.generation.pending:  # the real leaves exist only after consent, so test them now
+            want = apply.signed(session, want)
+            todo = replace(todo, stages=plan(want, now, clock).stages)
+            refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
         apply.execute(session, want, now, todo)
         verify(session, want, clock)
+
+    if todo:
+        carry_out(session, consent, todo, now, run)
     return todo
 
 
@@ -258,9 +260,8 @@ def verify(session: Session, want: DesiredState, clock: datetime) -> None:
         if host.unit.running and (reason := switch_certificates.not_shown(want, now, name))
     }
     if left or wrong:
-        steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
         raise Failed(
             "the certificates were renewed, but the final check found differences",
             "run the task again; it continues from here",
-            steps | wrong,
+            left.by_host | wrong,
         )

@@ -17,9 +17,9 @@ from dataclasses import replace
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...preflight.packages import with_package_warnings
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply, planner
-from ..rollout.canary import with_canary
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..session import Session, resolved
@@ -41,16 +41,16 @@ def deploy(session: Session, consent: Consent) -> Plan:
         session.remember(want.generation, now)  # the run that started the cluster may have been killed
         return todo
 
-    apply.check(session, want, now, todo)
-    consent.given(todo)  # raises if the answer is no
-    if want.generation.pending:  # the plan had placeholders: the CA's key is decrypted only after a yes
-        want = apply.signed(session, want)
-        todo = _plan(session, want, now)
-        apply.check_leaves(session, want, now, todo)
+    def run(session: Session) -> None:
+        nonlocal want, todo
+        if want.generation.pending:  # the plan had placeholders: the CA's key is decrypted only after a yes
+            want = apply.signed(session, want)
+            todo = _plan(session, want, now)
+            apply.check_leaves(session, want, now, todo)
+        apply.execute_and_verify(session, want, now, todo)
 
-    with with_canary(session, todo, on=now.has_quorum):
-        apply.execute(session, want, now, todo)
-        apply.verify(session, want, todo)
+    apply.check(session, want, now, todo)
+    carry_out(session, consent, todo, now, run)
     return todo
 
 

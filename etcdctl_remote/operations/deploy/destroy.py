@@ -19,6 +19,7 @@ from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.step import Plan, Stage
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..ownership import ours, refuse_other_store
 from ..rollout.lost_certificates import require_certificates
@@ -31,7 +32,7 @@ from ..session import Session
 NOT_ETCD = {Data.OTHER: "files that are not etcd's"}
 
 
-def destroy(session: Session, consent: Consent, *, confirm: str, delete_data: bool) -> Plan:
+def destroy(session: Session, consent: Consent, *, delete_data: bool) -> Plan:
     """Destroy the cluster after the operator has typed its name. Observe again before reporting success."""
     cluster, held = session.cluster, require_certificates(session)
 
@@ -45,14 +46,13 @@ def destroy(session: Session, consent: Consent, *, confirm: str, delete_data: bo
         todo = replace(todo, notes=(_forgotten(cluster, held),))
     elif not todo:
         return todo
-    cost = f"this permanently stops {cluster.name} and removes it from all its hosts"
-    if not consent.given_by_name(todo, confirm, cluster.name, cost):
+    todo = replace(
+        todo, dangers=(f"this permanently stops {cluster.name} and removes it from all its hosts",)
+    )
+    if not (carry_out(session, consent, todo, now, canary=False) if todo else consent.given(todo)):
         return todo
-    if todo:
-        session.execute(todo)
     if left := planned(session.observe(installed(cluster))):
-        steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
-        raise Failed("not everything was removed", "run the task again to remove the rest", steps)
+        raise Failed("not everything was removed", "run the task again to remove the rest", left.by_host)
     session.save(held.with_new_token())
     return todo
 

@@ -18,12 +18,10 @@ from ...observed.data_loss import gone
 from ...observed.obstacles import lacking
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
-from ...plan.permit import refuse_hopeless
 from ...plan.step import Gate, Plan
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply
-from ..rollout.canary import with_canary
-from ..rollout.check_links import refuse_unreachable_peers
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.planner import data_stayed
@@ -37,14 +35,12 @@ def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     want = DesiredState(resolved(session.cluster), require_certificates(session))
     now = session.with_unusable(apply.observe(session, want, links=True))
     todo = plan(want, now, nodes)
-    refuse_hopeless(todo)
-    if todo and not consent.dry_run:
-        refuse_unreachable_peers(session, want.generation, now, todo.hosts)
-    if not todo or not consent.given(todo):
-        return todo
-    with with_canary(session, todo, on=now.has_quorum):
-        last = session.execute(todo, now)
-    _verify(todo, now, last or session.observe())
+
+    def run(session: Session) -> None:
+        _verify(todo, now, session.execute(todo, now) or session.observe())
+
+    if todo:
+        carry_out(session, consent, todo, now, run)
     return todo
 
 

@@ -27,6 +27,7 @@ from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.step import Plan, Stage
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..ownership import ours, refuse_other_store
 from ..rollout.restart_member import refuse_obstacles, start_steps, stop_all_stages
@@ -47,8 +48,8 @@ def start(session: Session, consent: Consent) -> Plan:
     now, held = _seen(session, settle=True)
     refuse_half_swapped(session.cluster, now)
     todo = ended_by(session, now, plan_start(session.cluster, now, held))
-    if todo and consent.given(todo):
-        session.execute(todo)
+    if todo:
+        carry_out(session, consent, todo, now, canary=False)
     return todo
 
 
@@ -57,10 +58,16 @@ def stop(session: Session, consent: Consent) -> Plan:
 
     The operator may take minutes to confirm, so the check for data loss runs again afterwards.
     """
-    todo = plan_stop(session.cluster, *_seen(session))
-    if todo and consent.given(todo):
+    now, held = _seen(session)
+    todo = plan_stop(session.cluster, now, held)
+
+    def run(session: Session) -> None:
+        nonlocal todo
         todo = plan_stop(session.cluster, *_seen(session))
         session.execute(todo)
+
+    if todo:
+        carry_out(session, consent, todo, now, run, canary=False)
     return todo
 
 

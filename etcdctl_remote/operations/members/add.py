@@ -22,6 +22,7 @@ from ...observed.vacancies import vacancies
 from ...plan.step import Plan, Stage
 from ...preflight.packages import with_package_warnings
 from ..backups.schedule import unscheduled
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import DesiredState
@@ -53,12 +54,13 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     if not todo or consent.dry_run:
         return todo
 
-    new_hosts.preflight(session, want, now, new_hosts.Turnover(names))
-    if not consent.given(todo):
-        return todo
+    def run(session: Session) -> None:
+        nonlocal want
+        want = new_hosts.issue_certificates(session, want)
+        session.execute(plan(want, now, names))
 
-    want = new_hosts.issue_certificates(session, want)
-    membership.execute(session, plan(want, now, names))
+    new_hosts.preflight(session, want, now, new_hosts.Turnover(names))
+    carry_out(session, consent, todo, now, run)
 
     now = apply.observe(session, want)
     membership.verify_done(plan(want, now, names), "not every node has become a member")

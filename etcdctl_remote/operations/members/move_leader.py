@@ -11,6 +11,7 @@ from ...plan.quorum_gate import Act, Intent
 from ...plan.quorum_view import JUST_BOOTED, quorum_view
 from ...plan.step import Fact, Gate, Plan, Stage, Transient
 from ...plan.steps.leadership import MoveLeader
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import membership
 from ..rollout.lost_certificates import require_certificates
@@ -24,8 +25,8 @@ def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
     cluster = session.cluster
     now = observe_members(session, require_certificates(session))
     todo = membership.with_risks(plan(cluster, now, to))
-    if todo and consent.given(todo):
-        membership.execute(session, todo)
+    if todo:
+        carry_out(session, consent, todo, now)
     return todo
 
 

@@ -13,6 +13,7 @@ from ...plan.permit import planned
 from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Fact, Gate, Plan, Stage
 from ...plan.steps.membership import PromoteMember
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import membership
 from ..rollout.lost_certificates import require_certificates
@@ -28,8 +29,8 @@ def promote(session: Session, consent: Consent, name: str = "") -> Plan:
     """Promote the named learner, or all learners."""
     now = observe_members(session, require_certificates(session))
     todo = membership.with_risks(plan(session.cluster, now, name))
-    if todo and consent.given(todo):
-        membership.execute(session, todo)
+    if todo:
+        carry_out(session, consent, todo, now)
     return todo
 
 

@@ -6,6 +6,7 @@ acknowledged write is lost and revisions stay as they are. With less than a majo
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -13,6 +14,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.state import ClusterState, Data, quorum
 from ...plan.step import Plan
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..recovery import other_members, resume, revisions
 from ..recovery.rebuild import Rebuild
@@ -54,12 +56,13 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     command = revisions.restore_command(cluster.version)
     job = Rebuild(MOVE, want, now, folder / SNAPSHOT, command, datetime.now(UTC), earlier)
     todo = plan(job, logs, best, NOTHING_LOST)
+    todo = replace(todo, dangers=("the members are recreated at their new addresses",))
 
-    if consent.given_by_name(
-        todo, consent.confirm, cluster.name, "the members are recreated at their new addresses"
-    ):
+    def run(session: Session) -> None:
         with hint_next_best(cluster, logs, best):
             execute_and_verify(session, todo, job, best)
+
+    carry_out(session, consent, todo, now, run, canary=False)
     return todo
 
 

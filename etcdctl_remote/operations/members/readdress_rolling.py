@@ -27,15 +27,15 @@ from ...observed.ports import as_running, rebinding
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, node_profiles
-from ...plan.permit import UNNAMED, risks, within
+from ...plan.permit import ROUTINE, risks, within
 from ...plan.quorum_gate import Risk
 from ...plan.step import Fact, Plan
 from ...preflight.packages import with_package_warnings
 from ...remote.host import Command, Host
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..deploy.deploy import deploy
 from ..rollout import apply, membership, planner
-from ..rollout.canary import with_canary
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import unfinished
@@ -156,20 +156,19 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
 
     want = apply.with_archives(moving, want, now, dry_run=consent.dry_run)
     todo = _plan(moving, want, now, move)
-    if consent.dry_run:
-        return todo
-    if todo:
-        apply.check(moving, want, now, todo)
-        if not consent.given(todo):
-            return todo
 
-    signed, agreed = _signed_plan(moving, want, now, risks(todo))
-    # The inventory first: after an interruption, every task then advises the `readdress` that finishes the move.
-    for edit in edits:
-        editing.set_address(*edit)
-    _execute(moving, signed, now, agreed)
-    if move.during != move.after:
-        _drop_former_addresses(replace(session, cluster=move.after))
+    def run(session: Session) -> None:
+        signed, agreed = _signed_plan(session, want, now, risks(todo))
+        # The inventory first: after an interruption, every task then advises the `readdress` that finishes the move.
+        for edit in edits:
+            editing.set_address(*edit)
+        apply.execute_and_verify(session, signed, now, agreed)
+        if move.during != move.after:
+            _drop_former_addresses(replace(session, cluster=move.after))
+
+    if todo and not consent.dry_run:
+        apply.check(moving, want, now, todo)
+    carry_out(moving, consent, todo, now, run)
     return todo
 
 
@@ -192,20 +191,13 @@ def _signed_plan(
     return signed, todo
 
 
-def _execute(session: Session, signed: DesiredState, now: ClusterState, todo: Plan) -> None:
-    """Bring the hosts to the desired state, and verify it."""
-    with with_canary(session, todo):
-        apply.execute(session, signed, now, todo)
-        apply.verify(session, signed, todo)
-
-
 def _drop_former_addresses(session: Session) -> None:
     """Switch to certificates that name only the new addresses; that takes no restart."""
     want = DesiredState(session.cluster, session.prepare())
     now = apply.observe(session, want)
     apply.check(session, want, now, planner.plan(want, now))
-    signed, todo = _signed_plan(session, want, now, UNNAMED)
-    _execute(session, signed, now, todo)
+    signed, todo = _signed_plan(session, want, now, ROUTINE)
+    apply.execute_and_verify(session, signed, now, todo)
 
 
 def refuse_taken(cluster: ClusterSpec, now: ClusterState, going: Collection[str]) -> None:

@@ -27,6 +27,7 @@ from ...pki.generation import Generation
 from ...pki.reading import was_node
 from ...plan.permit import planned
 from ...plan.step import Fact, Plan, Stage
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import membership, pending_change
 from ..rollout.lost_certificates import require_certificates
@@ -53,11 +54,8 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
 
     todo = membership.with_risks(plan(leaver, now))
-    if not consent.given(todo):
+    if not (carry_out(session, consent, todo, now) if todo else consent.given(todo)):
         return todo
-
-    if todo:
-        membership.execute(session, todo)
 
     if node := leaver.target.node:
         now = observe_members(session, held)

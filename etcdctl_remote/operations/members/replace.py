@@ -31,6 +31,7 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import ForgetUnit, MoveAside, Remove
 from ...preflight.packages import with_package_warnings
 from ..backups.schedule import unscheduled
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import DesiredState
@@ -70,16 +71,18 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     want = apply.with_archives(session, want, new_hosts.only(now, [new]), dry_run=consent.dry_run)
     todo = membership.with_risks(with_unsigned(plan(want, now, change), want))
     todo = with_package_warnings(todo, want.cluster, session.fleet, [new])
+
+    def run(session: Session) -> None:
+        nonlocal want
+        want = new_hosts.issue_certificates(session, want)
+        session.execute(plan(want, now, change))
+
+    if todo and not consent.dry_run:
+        new_hosts.preflight(session, want, now, new_hosts.Turnover([new], [old]))
+    if todo and carry_out(session, consent, todo, now, run):
+        now = apply.observe(session, want)
     if consent.dry_run:
         return todo
-
-    if todo:
-        new_hosts.preflight(session, want, now, new_hosts.Turnover([new], [old]))
-        if not consent.insisting(*_costs(change, now)).given(todo):
-            return todo
-        want = new_hosts.issue_certificates(session, want)
-        membership.execute(session, plan(want, now, change))
-        now = apply.observe(session, want)
 
     _verify(change, now)
     if leaver.target.node and not change.same_host:
@@ -164,8 +167,9 @@ def plan(want: DesiredState, now: ClusterState, change: Replacement) -> Plan:
         note = PendingChange(new.name, Task.REPLACE, change.name, change.going.id if change.going else 0)
         stages.insert(0, pending_change.recording(note, now))
     by = "" if change.same_host else f" by {new.name}"
-    notes = (*cluster.warnings, *_notes(change, now), *_costs(change, now), *unscheduled(now, [new.name]))
-    return Plan(f"replace {change.name}{by} in {cluster.name}", tuple(stages), notes)
+    dangers = tuple(_dangers(change, now))
+    notes = (*cluster.warnings, *_notes(change, now), *dangers, *unscheduled(now, [new.name]))
+    return Plan(f"replace {change.name}{by} in {cluster.name}", tuple(stages), notes, dangers=dangers)
 
 
 def _permit_after_join(change: Replacement, now: ClusterState) -> Permit:
@@ -210,8 +214,8 @@ def _notes(change: Replacement, now: ClusterState) -> Iterator[str]:
         yield from leave.node_notes(change.old)
 
 
-def _costs(change: Replacement, now: ClusterState) -> Iterator[str]:
-    """Warn about replacing a healthy voter that has its data. That also requires the cluster's name."""
+def _dangers(change: Replacement, now: ClusterState) -> Iterator[str]:
+    """Warn about replacing a healthy voter that has its data."""
     host = now.hosts[change.new.name]
     if (
         change.same_host

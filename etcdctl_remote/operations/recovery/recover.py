@@ -28,6 +28,7 @@ from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...plan.steps.recover import Unreadable
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply
 from ..rollout.desired_state import DesiredState
@@ -71,9 +72,11 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     job = Rebuild("recover", want, now, folder / SNAPSHOT, command, at, earlier)
     todo = plan(job, logs, best, cost)
 
-    if consent.given_by_name(todo, consent.confirm, cluster.name, cost):
+    def run(session: Session) -> None:
         with hint_next_best(cluster, {name: logs[name] for name in with_data(now) if name in logs}, best):
             execute_and_verify(session, todo, job, best)
+
+    carry_out(session, consent, todo, now, run, canary=False)
     return todo
 
 
@@ -95,7 +98,7 @@ def plan(job: Rebuild, logs: Mapping[str, Survivor], best: Survivor, cost: str) 
         rebuild.undo_note(job),
     )
     title = f"{job.task} {job.cluster.name} from {best.node}"
-    return with_unsigned(Plan(title, _stages(job, best), notes, named=True), job.want)
+    return with_unsigned(Plan(title, _stages(job, best), notes, dangers=(cost,)), job.want)
 
 
 def _stages(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:

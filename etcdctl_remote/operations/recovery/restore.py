@@ -30,6 +30,7 @@ from ...pki.generation import refuse_other_nodes
 from ...plan.step import Plan
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply
 from ..rollout.desired_state import DesiredState
@@ -73,16 +74,16 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:
     todo = plan(job, backup, trial)
     todo = with_unsigned(replace(todo, notes=(*todo.notes, *_certificate_notes(session, want))), want)
 
-    if not consent.given_by_name(todo, consent.confirm, cluster.name, backup_checks.cost(cluster, backup)):
-        return todo
+    def run(session: Session) -> None:
+        prepare, note, *change = plan(rebuild.with_certificates(session, job), backup, trial).stages
+        with rebuild.cleanup_on_failure(session):
+            session.execute(replace(todo, stages=(prepare, note)))
+        with rebuild.hint_on_failure(rebuild.undo_hint(cluster)):
+            after = session.execute(replace(todo, stages=tuple(change)))
+            verify_members(session, after or session.observe(), content, command)
+        revisions.tell_restarts(session)
 
-    prepare, note, *change = plan(rebuild.with_certificates(session, job), backup, trial).stages
-    with rebuild.cleanup_on_failure(session):
-        session.execute(replace(todo, stages=(prepare, note)))
-    with rebuild.hint_on_failure(rebuild.undo_hint(cluster)):
-        after = session.execute(replace(todo, stages=tuple(change)))
-        verify_members(session, after or session.observe(), content, command)
-    revisions.tell_restarts(session)
+    carry_out(session, consent, todo, now, run, canary=False)
     return todo
 
 
@@ -106,7 +107,12 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
         *trial_notes(backup, trial),
         *revisions.restart_notes(cluster),
     )
-    return Plan(f"restore {cluster.name} from {backup.name}", stages, notes, named=True)
+    return Plan(
+        f"restore {cluster.name} from {backup.name}",
+        stages,
+        notes,
+        dangers=(backup_checks.cost(cluster, backup),),
+    )
 
 
 def _certificate_notes(session: Session, want: DesiredState) -> Iterator[str]:

@@ -43,6 +43,6 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
             f"{backup.unproven}, and its certificates will be imported into {store.root}: the creator of this backup has "
             "the keys of the CA that the cluster will trust"
         )
-        consent.given_by_name(Plan(cost), consent.confirm, cluster.name, cost)
+        consent.given(Plan(cost, dangers=(cost,)))
     keys = Keyring(CaKeySpec(identity=cluster.backup.identity))
     return certs_backup.restore(cluster, store, backup.pki, keys, datetime.now(UTC), moving=True)

@@ -28,6 +28,7 @@ from ...observed.state import ClusterState, quorum
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import ASIDE
 from ...plan.steps.recover import Unreadable
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply
 from ..rollout.desired_state import DesiredState
@@ -75,24 +76,26 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     job = Rebuild(note.task, want, now, folder / "undone.db", command, at, note)
     todo = with_unsigned(plan(job, before, furthest(logs)), want)
 
-    if not consent.given_by_name(todo, consent.confirm, cluster.name, _lost(job)):
-        return todo
+    def run(session: Session) -> None:
+        nonlocal job, todo
+        refuse_full(folder, max(log.size for log in logs.values()))
+        job = rebuild.with_certificates(session, job)
+        _, prepare, *change = plan(job, before, furthest(logs)).stages
+        try:
+            _take_out_furthest(session, job, before, logs)
+            with rebuild.cleanup_on_failure(session):
+                session.execute(replace(todo, stages=(prepare,)))
+        except Unreadable:
+            raise
+        except (Failed, Refused) as problem:
+            why = "; ".join(f"{name}: {what}" for name, what in problem.by_host.items()) or problem.message
+            todo = undo_by_renames(session, consent, job.want, why)
+            return
+        with rebuild.hint_on_failure():
+            after = session.execute(replace(todo, stages=tuple(change)))
+            verify_members(session, after or session.observe(), None, ())
 
-    refuse_full(folder, max(log.size for log in logs.values()))
-    job = rebuild.with_certificates(session, job)
-    _, prepare, *change = plan(job, before, furthest(logs)).stages
-    try:
-        _take_out_furthest(session, job, before, logs)
-        with rebuild.cleanup_on_failure(session):
-            session.execute(replace(todo, stages=(prepare,)))
-    except Unreadable:
-        raise
-    except (Failed, Refused) as problem:
-        why = "; ".join(f"{name}: {what}" for name, what in problem.by_host.items()) or problem.message
-        return undo_by_renames(session, consent, job.want, why)
-    with rebuild.hint_on_failure():
-        after = session.execute(replace(todo, stages=tuple(change)))
-        verify_members(session, after or session.observe(), None, ())
+    carry_out(session, consent, todo, now, run, canary=False)
     return todo
 
 
@@ -134,7 +137,7 @@ def plan(job: Rebuild, before: ClusterState, best: Survivor) -> Plan:
         "revisions continue above all earlier ones, so clients that watch keys will reload them",
         *revisions.implausible_notes(job.now, job.at),
     )
-    return Plan(_title(job), stages, notes, named=True)
+    return Plan(_title(job), stages, notes, dangers=(_lost(job),))
 
 
 def _title(job: Rebuild) -> str:
@@ -159,7 +162,7 @@ def _take_out_furthest(
     """
     best = furthest(logs)
     try:
-        session.execute(Plan(_title(job), (_take_out(job, before, best),), named=True))
+        session.execute(Plan(_title(job), (_take_out(job, before, best),)))
     except Unreadable as problem:
         others = {name: log for name, log in logs.items() if name != best.node}
         if len(others) < quorum(len(job.cluster.nodes)):

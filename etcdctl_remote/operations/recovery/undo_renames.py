@@ -13,6 +13,7 @@ from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import ASIDE
 from ...plan.steps.restore import Places, PutBack
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..deploy.start_stop import plan_start
 from ..rollout import apply
@@ -36,21 +37,26 @@ WATCHERS = f"revisions go back: {revisions.RESTART}"
 def undo_by_renames(session: Session, consent: Consent, want: DesiredState, why: str) -> Plan:
     """Put the old directories back and start their members. `why` says what failed, if a rebuild was tried first."""
     cluster = want.cluster
-    todo = plan(cluster, apply.observe(session, want), session.observe, datetime.now(UTC))
-    cost = f"all data written to {cluster.name} since that restore will be lost"
+    now = apply.observe(session, want)
+    todo = plan(cluster, now, session.observe, datetime.now(UTC))
     if why:
-        notes = (
-            *todo.notes,
-            f"the previous data could not be rebuilt, so it is moved back as it is: {why}",
-            WATCHERS,
+        todo = replace(
+            todo,
+            title=f"{todo.title} by renaming directories",
+            notes=(
+                *todo.notes,
+                f"the previous data could not be rebuilt, so it is moved back as it is: {why}",
+                WATCHERS,
+            ),
+            dangers=(*todo.dangers, WATCHERS),
         )
-        todo, cost = (
-            replace(todo, title=f"{todo.title} by renaming directories", notes=notes),
-            f"{cost}; {WATCHERS}",
-        )
-    if not consent.given_by_name(todo, consent.confirm, cluster.name, cost):
-        return todo
+    carry_out(session, consent, todo, now, lambda each: _execute(each, want, todo, why), canary=False)
+    return todo
 
+
+def _execute(session: Session, want: DesiredState, todo: Plan, why: str) -> None:
+    """Rename, start the members if they can form a quorum, and delete the note."""
+    cluster = want.cluster
     *back, forget = todo.stages
     if back:
         session.execute(replace(todo, stages=tuple(back)))
@@ -68,7 +74,6 @@ def undo_by_renames(session: Session, consent: Consent, want: DesiredState, why:
             f"{cluster.name}",
             "run `recover` to rebuild the cluster from the remaining data, or `restore --from latest` to use a backup",
         )
-    return todo
 
 
 def plan(cluster: ClusterSpec, now: ClusterState, observe: Observe, at: datetime) -> Plan:
@@ -99,7 +104,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, observe: Observe, at: datetime
         f"undo {note} in {cluster.name}",
         stages,
         notes if kept else ("that run had not changed any data yet",),
-        named=True,
+        dangers=(f"all data written to {cluster.name} since that restore will be lost",),
     )
 
 

@@ -24,10 +24,10 @@ from ...plan import conditions, version_conditions
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import EnableDowngrade
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply
 from ..rollout.apply import all_archives
-from ..rollout.canary import with_canary
 from ..rollout.planner import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
@@ -41,7 +41,7 @@ from .steps import (
     certificates,
     newest_etcdctl,
     preparation,
-    refuse_unready,
+    refuse_different_data,
     refuse_unsafe_change,
     running_releases,
 )
@@ -73,14 +73,16 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
     )
     first = _preparation(change, target, now)
     todo = plan(change, first, now)
+    change = replace(change, agreed=risks(todo))
 
-    if todo and consent.given(todo):
-        change = replace(change, agreed=risks(todo))
-        with with_canary(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
-            refuse_unready(session, change, now, todo)
+    def run(session: Session) -> None:
+        with progress_reported(session, cluster, now):
+            refuse_different_data(session, now)
             session.execute(first)
             restart_members(session, change, target)
             verify(session, change, target)
+
+    if todo and carry_out(session, consent, todo, now, run):
         record_version(session, target)
     return todo
 

@@ -23,6 +23,7 @@ from ...plan import conditions, version_conditions
 from ...plan.permit import risks, within
 from ...plan.reconcile import files
 from ...plan.step import Plan
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout.check_links import refuse_partitioned
 from ..rollout.desired_state import stale, without_bootstrap_flags
@@ -111,9 +112,10 @@ def put_back_stranded(session: Session, consent: Consent, change: ReleaseChange,
     refuse_unreachable(now)
     note = f"{back.node} does not start with etcd {back.new} and will be rolled back. Afterwards, {GO_ON}"
     todo = replace(plan(change, back, now), notes=(note,))
-    if consent.given(todo):
-        problem = Failed(f"`logs --node {back.node}` shows why")
-        _start_old(session, replace(change, agreed=risks(todo)), back, now, problem)
+    change, problem = replace(change, agreed=risks(todo)), Failed(f"`logs --node {back.node}` shows why")
+    carry_out(
+        session, consent, todo, now, lambda each: _start_old(each, change, back, now, problem), canary=False
+    )
     return todo
 
 

@@ -133,10 +133,9 @@ def _by_release(runs: Mapping[str, Version], unseen: Collection[str]) -> str:
 def _refuse_repeated(todo: Plan, last: Plan | None) -> None:
     """End the run if the same steps are needed again right after they ran: it would loop forever."""
     if last and [stage.steps for stage in todo.stages] == [stage.steps for stage in last.stages]:
-        steps = {step.host: str(step) for stage in todo.stages for step in stage.steps}
         raise Failed(
             "the changes were reverted right after they were made",
             f"find out what reverts them, then {GO_ON}",
-            steps,
+            todo.by_host,
             rerun=True,
         )

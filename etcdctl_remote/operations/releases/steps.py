@@ -19,9 +19,8 @@ from ...pki.generation import Generation
 from ...plan import conditions, version_conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.node import InstallRelease, RestartEtcd
+from ...plan.steps.node import InstallRelease
 from ...plan.steps.release import CheckV2Store, SaveSnapshot
-from ..rollout.check_links import refuse_unreachable_peers
 from ..rollout.check_settings import trial_starts
 from ..rollout.data_checks import left_out, refuse_hash_mismatch, refuse_list_mismatch
 from ..rollout.desired_state import DesiredState
@@ -155,15 +154,10 @@ def _refuse_alarmed(now: ClusterState) -> None:
         )
 
 
-def refuse_unready(session: Session, change: ReleaseChange, now: ClusterState, todo: Plan) -> None:
-    """Refuse members that hold different data, and restarts that would cut a member off from its peers.
-
-    The data is compared once, before the first member has another release.
-    """
-    if len(set(running_releases(change.cluster, now).values())) == 1:
+def refuse_different_data(session: Session, now: ClusterState) -> None:
+    """Refuse members that hold different data. It is compared once, before the first member has another release."""
+    if len(set(running_releases(session.cluster, now).values())) == 1:
         refuse_hash_mismatch(session, now)
-    restarts = {step.host for stage in todo.stages for step in stage.steps if isinstance(step, RestartEtcd)}
-    refuse_unreachable_peers(session, change.generation, now, restarts)
 
 
 def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Plan:

@@ -29,10 +29,10 @@ from ...plan import version_conditions
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import CancelDowngrade, RewriteMembers
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply, membership
 from ..rollout.apply import all_archives
-from ..rollout.canary import with_canary
 from ..rollout.desired_state import stale
 from ..rollout.planner import as_deployed, rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
@@ -48,7 +48,7 @@ from .steps import (
     certificates,
     newest_etcdctl,
     preparation,
-    refuse_unready,
+    refuse_different_data,
     refuse_unsafe_change,
     running_releases,
 )
@@ -89,22 +89,32 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     change = replace(change, releases=releases, archives=archives)
     first = _preparation(change, now)
     todo = plan(change, first, now)
+    change, finished = replace(change, agreed=risks(todo)), True
 
-    if todo and consent.insisting(advisories.cost(target)).given(todo):
-        change = replace(change, agreed=risks(todo))
-        with with_canary(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
-            refuse_unready(session, change, now, todo)  # as late as possible: it compares live data
+    def run(session: Session) -> None:
+        nonlocal finished
+        with progress_reported(session, cluster, now):
+            refuse_different_data(session, now)  # as late as possible: it compares live data
             session.execute(first)
-            for release in releases:
-                _enter_line(session, change, release)
-                if not restart_members(session, change, release):
-                    return _paused(todo)
-                verify(session, change, release)
-                if release != releases[-1] and not _pass_stop_over(session, change, release):
-                    return _paused(todo)
-    if not consent.dry_run:
+            finished = _through_releases(session, change)
+
+    if todo:
+        carry_out(session, consent, todo, now, run)
+    if finished and not consent.dry_run:
         record_version(session, target)
-    return todo
+    return todo if finished else _paused(todo)
+
+
+def _through_releases(session: Session, change: ReleaseChange) -> bool:
+    """Bring all members to each release in turn; False if the run paused."""
+    for release in change.releases:
+        _enter_line(session, change, release)
+        if not restart_members(session, change, release):
+            return False
+        verify(session, change, release)
+        if release != change.releases[-1] and not _pass_stop_over(session, change, release):
+            return False
+    return True
 
 
 def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
@@ -125,7 +135,8 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
         then, before = as_deployed(want, then), [release]
     verb = "downgrade" if releases[-1] < running[-1] else "upgrade"
     way = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
-    return Plan(f"{verb} {name}: {way}", tuple(stages), (*_notes(change, now), *first.notes))
+    dangers = tuple(filter(None, [advisories.cost(releases[-1])]))
+    return Plan(f"{verb} {name}: {way}", tuple(stages), (*_notes(change, now), *first.notes), dangers=dangers)
 
 
 def _preparation(change: ReleaseChange, now: ClusterState) -> Plan:

@@ -1,6 +1,6 @@
 """The verbs that every change of the hosts shares: observe, refuse, check, execute, verify.
 
-Between `check` and `execute` the operator confirms: `consent.given`.
+`execute` and `verify` run within `carry_out`.
 """
 
 from __future__ import annotations
@@ -74,6 +74,7 @@ def signed(session: Session, want: DesiredState) -> DesiredState:
 
 def execute(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Run the plan behind its gates. The certificates are saved first, so no host gets what the store lacks."""
+    session.begin()
     session.remember(want.generation, now)
     session.save(want.generation)
     if todo:
@@ -88,23 +89,25 @@ def verify(session: Session, want: DesiredState, todo: Plan) -> ClusterState:
     return now
 
 
+def execute_and_verify(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
+    """Run the plan, and see that the hosts have reached `want`."""
+    execute(session, want, now, todo)
+    verify(session, want, todo)
+
+
 def _refuse_unready(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Refuse hosts, units and networks on which the plan would not succeed."""
     from ...preflight import checks, unit
-    from .check_links import refuse_partitioned, refuse_unreachable_peers
+    from .check_links import refuse_partitioned
 
-    written = {step.host for stage in todo.stages for step in stage.steps if isinstance(step, InstallUnit)}
+    written = {step.host for step in todo.steps if isinstance(step, InstallUnit)}
     away = bool(moving(want, now))
     scope = checks.Scope(not now.formed or away, away, units=unit.customised(want.cluster, written))
     checks.refuse_failing(want.cluster, want.generation, session.fleet, scope)
     refuse_recorded(session.fleet, todo)
     if now.formed:
         refuse_partitioned(session, want.generation, now)
-        if not away:
-            refuse_unreachable_peers(session, want.generation, now, restarting(todo), leaves=False)
-        started = {
-            s.host for stage in todo.stages for s in stage.steps if isinstance(s, StartEtcd | RestartEtcd)
-        }
+        started = {s.host for s in todo.steps if isinstance(s, StartEtcd | RestartEtcd)}
         refuse_unstartable(session, want, now, written & started)
 
 

@@ -301,7 +301,7 @@ def election_timeout(cluster: ClusterSpec) -> float:
 
 def disturbs(todo: Plan) -> bool:
     """Whether applications may notice a plan at all."""
-    return any(disturbance(step) for stage in todo.stages for step in stage.steps)
+    return any(disturbance(step) for step in todo.steps)
 
 
 @contextmanager

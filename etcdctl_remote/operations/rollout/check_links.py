@@ -7,15 +7,20 @@ disconnect it.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 
 from ...errors import Refused, unchanged
 from ...observed.data_loss import silent
 from ...observed.findings import Finding
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
+from ...pki.profiles import Kind
+from ...plan.step import Plan
+from ...plan.steps.membership import MoveMember
+from ...plan.steps.node import RestartEtcd, WriteFiles
 from ...preflight import checks
 from ..session import Session
+from .lost_certificates import require_certificates
 
 RENEW = " (`rotate-certs` renews expired certificates)"
 
@@ -34,23 +39,23 @@ def refuse_partitioned(session: Session, generation: Generation, now: ClusterSta
         raise refusal
 
 
-def refuse_unreachable_peers(
-    session: Session,
-    generation: Generation,
-    now: ClusterState,
-    nodes: Collection[str],
-    *,
-    leaves: bool = True,
-) -> None:
-    """Refuse to restart healthy `nodes` if they and their peers could not reconnect. Takes about 0.3 s.
+def refuse_unreachable_peers(session: Session, now: ClusterState, todo: Plan) -> None:
+    """Refuse a plan that restarts healthy members if they and their peers could not reconnect. Takes about 0.3 s.
 
-    `leaves`: whether the certificates stay the same. If not, problems with the present ones are ignored.
+    If the plan changes certificates, problems with the present ones are ignored. If it moves members, the task has
+    checked the new addresses instead.
     """
+    steps = todo.steps
     serving = [name for name, host in now.hosts.items() if host.serving]
-    restarting = [name for name in nodes if name in serving]
-    if not restarting or len(serving) == 1:
+    restarting = {step.host for step in steps if isinstance(step, RestartEtcd) and step.host in serving}
+    if not restarting or len(serving) == 1 or any(isinstance(step, MoveMember) for step in steps):
         return
-    found = checks.cut_off(session.cluster, generation, session.fleet, restarting, serving, leaves=leaves)
+    writes = [step for step in steps if isinstance(step, WriteFiles)]
+    same = not any(path.startswith(session.cluster.paths.pki) for step in writes for path in _paths(step))
+    held = require_certificates(session)
+    if any((name, kind) not in held.credentials for name in session.fleet.hosts for kind in Kind):
+        held = session.prepare(replacing=True)  # the plan issues the missing ones
+    found = checks.cut_off(session.cluster, held, session.fleet, restarting, serving, leaves=same)
     if found:
         raise unchanged(
             Refused(
@@ -61,6 +66,10 @@ def refuse_unreachable_peers(
                 _by_node(found),
             )
         )
+
+
+def _paths(step: WriteFiles) -> list[str]:
+    return [file.path for file in step.files] + [link.path for link in step.links]
 
 
 def judge(before: ClusterState, found: Iterable[Finding], after: ClusterState) -> Refused | None:

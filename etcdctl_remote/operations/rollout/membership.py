@@ -10,11 +10,9 @@ from ...errors import Failed, Refused
 from ...observed import data_loss
 from ...observed.matching import at, member_of
 from ...observed.state import ClusterState, Data, HostState, Member, quorum
-from ...plan.permit import refuse_hopeless, risks
+from ...plan.permit import risks
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Gate, Plan
-from ..session import Session
-from .canary import with_canary
 
 CONFIRMED = 60.0
 """Seconds for a change of the list to be seen by a majority: an election may come between."""
@@ -149,19 +147,11 @@ def voter_to_ask(now: ClusterState, but: Collection[str] = ()) -> tuple[str, tup
 
 
 def with_risks(todo: Plan) -> Plan:
-    """Add the plan's risks to its notes; Refused if one of its gates is bound to stay closed."""
-    refuse_hopeless(todo)
-    return replace(todo, notes=(*todo.notes, *(risk.value for risk in risks(todo) if risk.named)))
-
-
-def execute(session: Session, todo: Plan) -> None:
-    """Carry a plan out, and measure what applications see of it."""
-    with with_canary(session, todo):
-        session.execute(todo)
+    """Add the plan's severe risks to its notes."""
+    return replace(todo, notes=(*todo.notes, *(risk.value for risk in risks(todo) if risk.severe)))
 
 
 def verify_done(left: Plan, message: str) -> None:
     """Fail if a plan that was made after the change still has steps."""
     if left:
-        steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
-        raise Failed(message, "run the task again to continue", steps)
+        raise Failed(message, "run the task again to continue", left.by_host)

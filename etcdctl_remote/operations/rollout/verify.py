@@ -12,7 +12,7 @@ from ...errors import Failed, Refused
 from ...observed.ailments import silence
 from ...observed.data_loss import silent
 from ...observed.state import ClusterState, HostState
-from ...plan.permit import UNNAMED, within
+from ...plan.permit import ROUTINE, within
 from ...plan.quorum_gate import Risk
 from ...plan.step import Plan
 from ..session import Session
@@ -49,7 +49,7 @@ def converge(want: DesiredState, session: Session, agreed: Collection[Risk] = ()
     new unit was loaded. That work is done too, behind the same gates. A risk that needs the cluster's name typed is
     taken only if it was `agreed` to.
     """
-    taken = (*agreed, *UNNAMED)
+    taken = (*agreed, *ROUTINE)
     want = replace(want, generation=session.prepare())
     for _ in range(ROUNDS):
         now, left = _left(want, session)
@@ -59,11 +59,10 @@ def converge(want: DesiredState, session: Session, agreed: Collection[Risk] = ()
         session.execute(within(left, taken))
     now, left = _left(want, session)
     if left:
-        steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
         raise Failed(
             "the deploy ran, but some hosts still differ from the inventory",
             "run the task again to continue",
-            steps,
+            left.by_host,
             rerun=True,
         )
     return now

@@ -29,7 +29,7 @@ class GateAnswer:
     @property
     def free(self) -> bool:
         """Whether a plain yes is enough: no refusal, and no risk that requires the cluster's name."""
-        return not self.verdict.refusals and not self.verdict.named
+        return not self.verdict.refusals and not self.verdict.severe
 
 
 def refuse_bad(path: Path, act: str, nodes: Sequence[str]) -> None:

@@ -23,6 +23,7 @@ from ...plan.events import AtRevision
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.upkeep import Compact, asked
 from ...remote.host import Command
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..laptop_clock import denied, refuse_wrong_clock
 from ..rollout import membership
@@ -55,16 +56,17 @@ def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
     if compacted(session, now, revision):
         done = Fact(f"the history before revision {revision} is already compacted")
         return replace(todo, notes=(done,))
-    owner = apiserver(session, now)
+    dangers = tuple(filter(None, [apiserver(session, now)]))
     todo = replace(
         todo,
         stages=(stage(now, revision),),
-        notes=(*filter(None, [owner]), lost(revision, current), *_absent(now)),
+        notes=(*dangers, lost(revision, current), *_absent(now)),
+        dangers=dangers,
     )
-    if consent.insisting(owner).given(todo):
-        session.execute(todo)
-        if not compacted(session, observe_members(session, held), revision):
-            raise Failed(f"the history before revision {revision} still exists", "run the task again")
+    if carry_out(session, consent, todo, now) and not compacted(
+        session, observe_members(session, held), revision
+    ):
+        raise Failed(f"the history before revision {revision} still exists", "run the task again")
     return todo
 
 

@@ -15,6 +15,7 @@ from ...observed.rows import raised
 from ...observed.state import CORRUPT, NOBODY, ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.upkeep import RaiseCorruptAlarm
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import data_checks, membership
 from ..rollout.canary import connect
@@ -57,11 +58,9 @@ def _refuse(
     """Raise an alarm for the member that differs, if needed, and refuse."""
     differ = sorted(differ, key=lambda name: name != now.leader)  # a new member copies the leader's data
     known, first = 2 * len(differ) < len(found), ""
-    if known and (todo := plan_named_alarm(session, now, differ[0])):
-        if consent.given(todo):
-            session.execute(todo)
-        else:
-            first = "without --dry-run, this task first reports the member with the wrong data to etcd; then "
+    todo = plan_named_alarm(session, now, differ[0]) if known else None
+    if todo and not carry_out(session, consent, todo, now):
+        first = "without --dry-run, this task first reports the member with the wrong data to etcd; then "
     raise Refused(
         "the members hold different data; no alarm was disarmed",
         first

@@ -23,9 +23,9 @@ from ...plan import conditions
 from ...plan.permit import risks
 from ...plan.step import Fact, Plan
 from ...quantities import size
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import membership
-from ..rollout.canary import with_canary
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..session import Session
@@ -78,13 +78,15 @@ def defrag(
         refuse_risky_release(now)
         refuse_no_room(at, todo)
         refuse_long(due, at.known)
-    if not todo or not consent.given(todo):
-        return todo
-    with with_canary(session, todo):
+
+    def run(session: Session) -> None:
         if tidy := Plan(todo.title, tuple(remove_leftover_copies(at))):
             session.execute(tidy)
         names = [each.host for each in due]
         one_by_one(session, lambda: observe_members(session, held), names, at.known, risks(todo))
+
+    if todo:
+        carry_out(session, consent, todo, now, run)
     return todo
 
 

@@ -30,6 +30,7 @@ from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.upkeep import DisarmAlarms, ProveWrites
 from ...quantities import size
+from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import membership
 from ..rollout.lost_certificates import require_certificates
@@ -76,7 +77,8 @@ def resolve(session: Session, consent: Consent) -> Plan:
     todo = membership.with_risks(todo)
     if case.full:
         refuse_risky_release(now)
-    if consent.insisting(doubt, owner).given(todo):
+
+    def run(session: Session) -> None:
         if first := Plan(todo.title, tuple(_first(at, case))):
             session.execute(first)
         # The first member shows whether shrinking is enough. If not, the others are spared the downtime.
@@ -87,6 +89,8 @@ def resolve(session: Session, consent: Consent) -> Plan:
         session.execute(Plan(todo.title, tuple(disarm_stage(observe(), case))))
         if doubt:
             session.ui.tell(doubt)
+
+    carry_out(session, consent, todo, now, run, canary=False)
     return todo
 
 
@@ -113,9 +117,10 @@ def _disarmed(now: ClusterState) -> ClusterState:
 def plan(cluster: ClusterSpec, at: DefragState, case: Case, *doubts: str) -> Plan:
     """Plan all steps, assuming that the compaction does not make the databases smaller."""
     current, _ = compact.reached(at.now)
-    notes = [*filter(None, doubts), *([compact.lost(current, current)] if case.full else [])]
+    dangers = tuple(filter(None, doubts))
+    notes = (*dangers, *([compact.lost(current, current)] if case.full else []))
     stages = (*_first(at, case), *turns(at.now, case.full, at.known), *disarm_stage(at.now, case))
-    return Plan(_title(cluster, case), stages, tuple(notes))
+    return Plan(_title(cluster, case), stages, notes, dangers=dangers)
 
 
 def _title(cluster: ClusterSpec, case: Case) -> str:
@@ -154,9 +159,9 @@ def _silent(now: ClusterState) -> str | None:
 
 def refuse_short(cluster: ClusterSpec, now: ClusterState, todo: Plan) -> None:
     """Refuse if a voter is down, so that no other can be defragmented. Advise bringing it back or removing it."""
-    hopeless = any(isinstance(stage.gate, Permit) and stage.gate.hopeless for stage in todo.stages)
+    closed = any(isinstance(stage.gate, Permit) and stage.gate.lasting_refusals for stage in todo.stages)
     away = [voter.name for voter in quorum_view(now).voters if not voter.live]
-    if not hopeless or not away:
+    if not closed or not away:
         return
     down = [name for name in away if name in now.hosts and now.hosts[name].data is Data.MEMBER]
     lost = [name for name in away if name not in down]

@@ -12,6 +12,7 @@ from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import StopEtcd
 
 PLAN = Plan("stop demo", (Stage("stop", (StopEtcd("n1"), StopEtcd("n2"))),))
+DANGEROUS = replace(PLAN, dangers=("all is lost",))
 
 
 @dataclass
@@ -30,8 +31,8 @@ class Somebody:
         return self.answer
 
 
-def consent(somebody: Somebody, shown: list[Plan], *, yes: bool = False, dry_run: bool = False) -> Consent:
-    return Consent(shown.append, somebody, yes=yes, dry_run=dry_run)
+def consent(somebody: Somebody, shown: list[Plan], **flags) -> Consent:
+    return Consent(shown.append, somebody, cluster="demo", **flags)
 
 
 def test_asks_once_after_showing() -> None:
@@ -60,9 +61,9 @@ def test_yes_is_not_asked() -> None:
 def test_a_dry_run_agrees_to_nothing(yes: bool, confirm: str) -> None:
     """Whatever else is given; nobody is asked."""
     somebody = Somebody()
-    chosen = consent(somebody, [], yes=yes, dry_run=True)
+    chosen = consent(somebody, [], yes=yes, dry_run=True, confirm=confirm)
     assert not chosen.given(PLAN)
-    assert not chosen.given_by_name(PLAN, confirm, "demo", "cost")
+    assert not chosen.given(DANGEROUS)
     assert not somebody.asked
 
 
@@ -70,16 +71,16 @@ def test_yes_alone_never_costs_data() -> None:
     """The name is asked for all the same."""
     somebody = Somebody(answer=False)
     with pytest.raises(Declined):
-        consent(somebody, [], yes=True).given_by_name(PLAN, "", "demo", "all is lost")
+        consent(somebody, [], yes=True).given(DANGEROUS)
     assert somebody.asked == ["demo: all is lost"]
 
 
 def test_the_name_given_or_typed() -> None:
     """Either is enough, without --yes too."""
     somebody = Somebody()
-    assert consent(somebody, []).given_by_name(PLAN, "demo", "demo", "cost")
+    assert consent(somebody, [], confirm="demo").given(DANGEROUS)
     assert not somebody.asked
-    assert consent(somebody, []).given_by_name(PLAN, "", "demo", "cost")
+    assert consent(somebody, []).given(DANGEROUS)
 
 
 @pytest.mark.parametrize("given", ["other", "Demo", "demo ", "yes"])
@@ -87,7 +88,7 @@ def test_another_name_is_wrong_usage(given: str) -> None:
     """The wrong inventory, most likely: not even asked."""
     somebody = Somebody()
     with pytest.raises(UsageError, match="is not the cluster's name"):
-        consent(somebody, [], yes=True).given_by_name(PLAN, given, "demo", "cost")
+        consent(somebody, [], yes=True, confirm=given).given(DANGEROUS)
     assert not somebody.asked
 
 
@@ -136,7 +137,7 @@ def test_a_yes_to_a_stale_plan_is_refused() -> None:
         asking.given(PLAN)
     assert "run the task again" in caught.value.hint
     with pytest.raises(Refused, match="more than 5 minutes old"):
-        asking.given_by_name(PLAN, "", "demo", "all is lost")
+        asking.given(DANGEROUS)
 
 
 def test_an_inventory_that_was_edited_meanwhile_ends_it() -> None:

@@ -53,7 +53,7 @@ def spare_or_thin(gate: Gate) -> None:
     for kinds, answer in ((("steady",) * 3, "spare"), (("steady",) * 4 + ("dead",), "thin")):
         assert actual_verdict(Case("restart", (0,), kinds).asked(gate)) == answer
     both = gate.Verdict(risks=(gate.Risk.SPARE, gate.Risk.THIN))
-    assert both.named == (gate.Risk.THIN,), "only that takes the cluster's name"
+    assert both.severe == (gate.Risk.THIN,), "only that takes the cluster's name"
 
 
 def counts_links(gate: Gate) -> None:
@@ -140,7 +140,7 @@ def edges(gate: Gate) -> None:
         assert bool(gate.judge(gate.Act.PROMOTE, ["n0"], on).refusals) is not steady
     assert gate.MemberView("n0").lag == 0
     assert gate.Verdict().waits == 0.0
-    named = {risk.name for risk in gate.Risk if risk.named}
+    named = {risk.name for risk in gate.Risk if risk.severe}
     assert named == {"THIN", "OUTAGE"}
 
 

@@ -10,7 +10,6 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ExternalSpec
 from etcdctl_remote.errors import Refused, Unreachable, UsageError
-from etcdctl_remote.operations.certificates import replace_ca as operation
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.status import status
@@ -308,11 +307,11 @@ def test_nobody_is_cut_off_by_a_new_ca(
 ) -> None:
     """Who could not make its links anew is told before the first CA is made."""
 
-    def cut_off(session: object, generation: object, now: object, nodes: object, *, leaves: bool) -> None:
-        assert (set(nodes), leaves) == ({"n1", "n2", "n3"}, False)  # type: ignore[call-overload]
+    def cut_off(cluster, generation, fleet, nodes, peers, *, leaves):
+        assert (set(nodes), leaves) == ({"n1", "n2", "n3"}, False)
         raise Refused("would not be able to reconnect to each other after a restart")
 
-    monkeypatch.setattr(operation, "refuse_unreachable_peers", cut_off)
+    monkeypatch.setattr("etcdctl_remote.preflight.checks.cut_off", cut_off)
     deployment = make_deployment()
     before = deployment.held
     with pytest.raises(Refused):

@@ -49,7 +49,7 @@ def held(spec: ClusterSpec) -> Generation:
 
 
 def destroyed(opened: Any, consent: Consent) -> Plan:
-    return destroy(opened, consent, confirm="demo", delete_data=True)
+    return destroy(opened, replace(consent, confirm="demo"), delete_data=True)
 
 
 @pytest.mark.parametrize("task", [start, stop, destroyed])
@@ -83,7 +83,7 @@ def test_destroy_of_what_is_gone_already_forgets_it(spec: ClusterSpec) -> None:
     before, shown = held(spec).token, list[Plan]()
     assert not destroyed(blank, unattended_consent(shown, dry_run=True))
     with pytest.raises(UsageError):
-        destroy(blank, unattended_consent(shown), confirm="", delete_data=False)
+        destroy(blank, unattended_consent(shown), delete_data=False)
     assert held(spec).token == before
     shown.clear()
     assert not destroyed(blank, unattended_consent(shown))

@@ -77,7 +77,7 @@ def test_a_host_that_came_up_a_moment_ago_costs_no_name(tmp_path: Path) -> None:
     now = membership_world(desired_cluster(tmp_path), [want]).observe()
     hosts = {**now.hosts, "n1": replace(now.hosts["n1"], booted=4.0)}
     todo = plan_replacement(want, replace(now, hosts=hosts), "n3", "n4")
-    assert [risk for risk in risks(todo) if risk.named] == []
+    assert [risk for risk in risks(todo) if risk.severe] == []
 
 
 def test_nobody_is_removed_who_could_not_be_replaced(tmp_path: Path) -> None:

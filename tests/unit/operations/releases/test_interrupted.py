@@ -8,7 +8,6 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import CommandFailed, Failed, Problem, Refused, Unreachable
-from etcdctl_remote.operations.releases import steps as road
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
@@ -388,10 +387,12 @@ def test_taking_a_downgrade_back_restarts_nobody(
 ) -> None:
     """So nobody is refused for links that a restart would cut."""
     asked: list[frozenset[str]] = []
-    monkeypatch.setattr(road, "refuse_unreachable_peers", lambda *given: asked.append(frozenset(given[-1])))
+    monkeypatch.setattr(
+        "etcdctl_remote.preflight.checks.cut_off", lambda *given, leaves: asked.append(frozenset(given[3]))
+    )
     deployment = deploy_release("3.6.18")
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, EARLY), EnableDowngrade)
     upgrade(deployment, NEW)
     assert release_world(deployment).downgrade == ""
     upgrade(deployment)
-    assert asked == [{"n1", "n2", "n3"}, set(), {"n1", "n2", "n3"}]
+    assert asked == [{"n1", "n2", "n3"}] * 2, "the second of three runs checks nothing"

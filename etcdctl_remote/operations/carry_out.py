@@ -1,0 +1,47 @@
+"""The one way to change a cluster. A task plans; the duties that every change has are here."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import ExitStack
+from dataclasses import replace
+from functools import cache
+
+from ..observed.state import ClusterState
+from ..plan.permit import refuse_closed_gates
+from ..plan.step import Plan
+from .consent import Consent
+from .rollout.canary import with_canary
+from .rollout.check_links import refuse_unreachable_peers
+from .session import Session
+
+
+def carry_out(
+    session: Session,
+    consent: Consent,
+    todo: Plan,
+    now: ClusterState,
+    run: Callable[[Session], object] | None = None,
+    *,
+    canary: bool = True,
+) -> bool:
+    """Refuse a plan that cannot finish, have it confirmed, and run it. False in a dry run; Declined after a no.
+
+    `run` is for a task that does more than execute `todo`, such as signing first or verifying afterwards. Only the
+    session that it gets can execute plans. Pass `canary=False` if the cluster will not take writes anyway.
+    """
+    refuse_closed_gates(todo)
+    if consent.dry_run:
+        return False
+    if todo:
+        refuse_unreachable_peers(session, now, todo)
+        consent.given(todo)
+    with ExitStack() as stack:
+        # The canary starts with the first change, so that it does not run while a passphrase is typed.
+        begin = cache(lambda: stack.enter_context(with_canary(session, todo, on=canary and now.has_quorum)))
+        confirmed = replace(session, begin=begin)
+        if run:
+            run(confirmed)
+        else:
+            confirmed.execute(todo)
+    return True
