@@ -10,26 +10,24 @@ import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from etcdctl_remote.errors import Locked, Overdue
 from etcdctl_remote.remote.fence import Fenced, StartBy
 from etcdctl_remote.remote.fleet import Fleet
-from etcdctl_remote.remote.host import Command, Held, Host, Result
+from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.lock import hold
-from etcdctl_remote.remote.wire import Timeouts
+from tests.contract.lock_hosts import connect_fleet
 from tests.waiting import PATIENCE, until
 
-from .connections import PATIENT, Start
+from .connections import Start
 from .sshd import Sshd
 
 NAMES = ("n1", "n2", "n3")
@@ -44,44 +42,6 @@ TAKEN = (
 def hosts(start: Start, tmp_path: Path) -> list[Sshd]:
     """Three servers on this one machine, each with a folder of its own for what is to be the host's."""
     return [start(name, "MaxStartups 100") for name in NAMES]
-
-
-@dataclass
-class Own:
-    """A host whose commands find `@/` in its own folder."""
-
-    host: Host
-    folder: str
-
-    @property
-    def name(self) -> str:
-        return self.host.name
-
-    def run(self, command: Command, stdin: bytes = b"", *, check: bool = True, sent: None = None) -> Result:
-        return self.host.run(self._here(command), stdin, check=check, sent=sent)
-
-    def hold(self, command: Command, stdin: bytes = b"") -> Held:
-        return self.host.hold(self._here(command), stdin)
-
-    def _here(self, command: Command) -> Command:
-        return replace(command, args=tuple(arg.replace("@/", f"{self.folder}/") for arg in command.args))
-
-
-def reach(described: Mapping[str, str], patience: Timeouts = PATIENT) -> Fleet:
-    """Connect to the three; `described` has the ways to them, as JSON."""
-    ways = {name: json.loads(way) for name, way in described.items()}
-    nodes = tuple(
-        NodeSpec(
-            name,
-            "127.0.0.1",
-            ssh=SshSpec(way["user"], way["port"], Path(way["key"]), known_hosts=Path(way["known"])),
-        )
-        for name, way in ways.items()
-    )
-    spec = ClusterSpec("demo", Version(3, 6, 14), nodes, Path("inventory.yaml"))
-    fleet, _ = Fleet.connect(spec, patience=patience)
-    hosts = {name: Own(host, ways[name]["folder"]) for name, host in fleet.hosts.items()}
-    return replace(fleet, hosts=hosts)  # type: ignore[arg-type]
 
 
 def ways(hosts: list[Sshd]) -> dict[str, str]:
@@ -106,7 +66,7 @@ def connect(hosts: list[Sshd]) -> Iterator[Callable[[], Fleet]]:
     with ExitStack() as stack:
 
         def begin() -> Fleet:
-            fleet = reach(ways(hosts))
+            fleet = connect_fleet(ways(hosts))
             stack.callback(fleet.close)
             return fleet
 
@@ -150,9 +110,9 @@ from etcdctl_remote.errors import Problem
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote import lock as locks
 from etcdctl_remote.remote.lock import hold
-from tests.contract.test_fencing import reach
+from tests.contract.lock_hosts import connect_fleet
 locks.SILENCE = 3600.0
-fleet = reach(json.loads(sys.argv[1]))
+fleet = connect_fleet(json.loads(sys.argv[1]))
 with hold(fleet, "ann@laptop", "restart", path="@/run.lock") as lock:
     hosts = lock.fenced(fleet).hosts
     print("held", flush=True)

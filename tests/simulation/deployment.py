@@ -58,7 +58,7 @@ def parse_inventory(folder: Path, size: int = 3, pki: str = "", settings: str = 
 class HashingHost(NamedHost):
     """A host whose etcd says what it holds."""
 
-    parted: Mapping[str, str]
+    diverged: Mapping[str, str]
     rootless: Collection[str] = ()
 
     def run(self, command: Command) -> Result:
@@ -68,7 +68,7 @@ class HashingHost(NamedHost):
                 raise CommandFailed(self.name, command.about, 1, "Error: etcdserver: user name not found")
             return command_result("")
         assert "hashkv" in command.args
-        reply = {"header": {"revision": 1}, "hash": zlib.crc32(self.parted.get(self.name, "").encode())}
+        reply = {"header": {"revision": 1}, "hash": zlib.crc32(self.diverged.get(self.name, "").encode())}
         return command_result(json.dumps([{"HashKV": reply}]))
 
 
@@ -106,7 +106,7 @@ class Deployment:
     shown: list[Plan] = field(default_factory=list)
     messages: list[str] = field(default_factory=list)
     lost: dict[str, Problem] = field(default_factory=dict)
-    parted: dict[str, str] = field(default_factory=dict)
+    diverged: dict[str, str] = field(default_factory=dict)
     """What members hold that the others do not."""
     rootless: set[str] = field(default_factory=set)
     """Nodes whose certificate is no root user's; etcd's auth is on if there are any."""
@@ -123,7 +123,7 @@ class Deployment:
 
     def session(self) -> SimulatedSession:
         hosts: dict[str, Any] = {
-            name: HashingHost(name, self.parted, self.rootless)
+            name: HashingHost(name, self.diverged, self.rootless)
             for name in self.world.machines
             if name not in self.lost
         }
@@ -163,7 +163,7 @@ class Deployment:
     def starts(self) -> dict[str, int]:
         return {name: machine.starts for name, machine in self.world.machines.items()}
 
-    def assert_whole(self) -> None:
+    def assert_converged(self) -> None:
         """All serve over connections that are made anew, with all that was acknowledged; nothing is left to do."""
         self.world.cut_links()
         now = self.world.observe()
@@ -175,7 +175,7 @@ class Deployment:
                 if isinstance(content, bytes):
                     assert machine.file(file) == content.decode(), f"{name}: {file}"
 
-    def assert_unharmed(self) -> None:
+    def assert_never_disrupted(self) -> None:
         """No new connection would ever have failed, and there was a quorum all the time."""
         assert self.world.strangers == []
         assert self.world.lowest_alive is not None

@@ -40,18 +40,20 @@ from tests.waiting import PATIENCE
 
 def test_events_in_order_per_host() -> None:
     """A host's steps run in their order; each is announced before it runs and closed after."""
-    scene = ExecutorHarness()
+    harness = ExecutorHarness()
     steps = [FunctionStep(host, f"step {number}") for number in range(3) for host in ("n1", "n2")]
-    scene.run(Stage("first", tuple(steps)), Stage("second", (FunctionStep("n1", "last"),)))
-    assert scene.of("n1") == [
+    harness.run(Stage("first", tuple(steps)), Stage("second", (FunctionStep("n1", "last"),)))
+    assert harness.of("n1") == [
         "start step 0", "done step 0", "start step 1", "done step 1", "start step 2", "done step 2",
         "start last", "done last",
     ]  # fmt: skip
-    assert scene.of("n2") == scene.of("n1")[:6]
-    stages = [event for event in scene.events if isinstance(event, StageStarted)]
+    assert harness.of("n2") == harness.of("n1")[:6]
+    stages = [event for event in harness.events if isinstance(event, StageStarted)]
     assert stages == [StageStarted(1, 2, "first", ("n1", "n2")), StageStarted(2, 2, "second", ("n1",))]
-    assert scene.events[0] == stages[0]
-    assert scene.events.index(stages[1]) == len(scene.events) - 3, "a stage begins when the former has ended"
+    assert harness.events[0] == stages[0]
+    assert harness.events.index(stages[1]) == len(harness.events) - 3, (
+        "a stage begins when the former has ended"
+    )
 
 
 def test_hosts_work_side_by_side() -> None:
@@ -60,9 +62,9 @@ def test_hosts_work_side_by_side() -> None:
     steps = tuple(
         FunctionStep(name, "meet", lambda host, progress: void(meeting.wait())) for name in ("n1", "n2", "n3")
     )
-    scene = ExecutorHarness()
-    scene.run(Stage("all", steps))
-    assert all(scene.of(name) == ["start meet", "done meet"] for name in ("n1", "n2", "n3"))
+    harness = ExecutorHarness()
+    harness.run(Stage("all", steps))
+    assert all(harness.of(name) == ["start meet", "done meet"] for name in ("n1", "n2", "n3"))
 
 
 def void(_: object) -> None:
@@ -71,31 +73,31 @@ def void(_: object) -> None:
 
 def test_progress_is_told() -> None:
     """Bytes done and bytes in all, for the host that sends them."""
-    scene = ExecutorHarness()
-    scene.run(Stage("send", (FunctionStep("n2", "send", lambda host, progress: progress(3, 9)),)))
-    assert Transferred("n2", 3, 9) in scene.events
+    harness = ExecutorHarness()
+    harness.run(Stage("send", (FunctionStep("n2", "send", lambda host, progress: progress(3, 9)),)))
+    assert Transferred("n2", 3, 9) in harness.events
 
 
 def test_durations_are_told() -> None:
     """By the clock that was passed in."""
-    scene = ExecutorHarness()
-    scene.run(Stage("wait", (FunctionStep("n1", "wait", lambda host, progress: scene.time.sleep(7)),)))
-    assert StepDone("n1", "wait", 7.0) in scene.events
+    harness = ExecutorHarness()
+    harness.run(Stage("wait", (FunctionStep("n1", "wait", lambda host, progress: harness.time.sleep(7)),)))
+    assert StepDone("n1", "wait", 7.0) in harness.events
 
 
 def test_what_a_step_says_is_told() -> None:
     """Once it is done; the next step goes on."""
-    scene = ExecutorHarness()
-    scene.run(Stage("both", (FunctionStep("n1", "first", said="not quite"), FunctionStep("n1", "second"))))
-    assert scene.of("n1") == ["start first", "done first", "start second", "done second"]
-    assert [event for event in scene.events if isinstance(event, Said)] == [Said("n1", "not quite")]
+    harness = ExecutorHarness()
+    harness.run(Stage("both", (FunctionStep("n1", "first", said="not quite"), FunctionStep("n1", "second"))))
+    assert harness.of("n1") == ["start first", "done first", "start second", "done second"]
+    assert [event for event in harness.events if isinstance(event, Said)] == [Said("n1", "not quite")]
 
 
 def test_an_empty_plan_observes_nothing() -> None:
     """Nothing to do is nothing done."""
-    scene = ExecutorHarness()
-    scene.run()
-    assert (scene.events, scene.observations) == ([], 0)
+    harness = ExecutorHarness()
+    harness.run()
+    assert (harness.events, harness.observations) == ([], 0)
 
 
 def test_broadcast_tells_everybody() -> None:
@@ -111,7 +113,7 @@ def test_broadcast_tells_everybody() -> None:
 
 def test_a_failure_stops_the_next_stage_not_the_other_hosts() -> None:
     """One host's disk is full: the others finish this stage, nobody begins the next."""
-    scene = ExecutorHarness()
+    harness = ExecutorHarness()
     slow = threading.Event()
     first = (
         FunctionStep("n1", "write", broken),
@@ -121,13 +123,13 @@ def test_a_failure_stops_the_next_stage_not_the_other_hosts() -> None:
         FunctionStep("n3", "write"),
     )
     with pytest.raises(CommandFailed, match="n1: write: exit 28: disk full"):
-        scene.run(Stage("install", first), Stage("start", (FunctionStep("n2", "start"),)))
-    assert scene.of("n1") == ["start write", "failed write"]
-    (failed,) = (event for event in scene.events if isinstance(event, StepFailed))
+        harness.run(Stage("install", first), Stage("start", (FunctionStep("n2", "start"),)))
+    assert harness.of("n1") == ["start write", "failed write"]
+    (failed,) = (event for event in harness.events if isinstance(event, StepFailed))
     assert (failed.host, failed.error) == ("n1", "write: exit 28: disk full"), "a host is named once"
-    assert scene.of("n2") == ["start write", "done write", "start enable", "done enable"]
-    assert scene.of("n3") == ["start write", "done write"]
-    assert [event.title for event in scene.events if isinstance(event, StageStarted)] == ["install"]
+    assert harness.of("n2") == ["start write", "done write", "start enable", "done enable"]
+    assert harness.of("n3") == ["start write", "done write"]
+    assert [event.title for event in harness.events if isinstance(event, StageStarted)] == ["install"]
 
 
 def test_every_failure_is_kept() -> None:
@@ -136,9 +138,9 @@ def test_every_failure_is_kept() -> None:
     def gone(host: str, progress: Progress) -> None:
         raise Unreachable(f"{host}: no route")
 
-    scene = ExecutorHarness()
+    harness = ExecutorHarness()
     with pytest.raises(Unreachable) as caught:
-        scene.run(
+        harness.run(
             Stage(
                 "install",
                 (
@@ -164,10 +166,10 @@ def test_a_programming_error_names_its_host() -> None:
 
 def test_a_step_on_a_host_that_is_not_connected() -> None:
     """It is an error before any step of the stage runs."""
-    scene = ExecutorHarness()
+    harness = ExecutorHarness()
     with pytest.raises(Failed, match="not connected to n4"):
-        scene.run(Stage("install", (FunctionStep("n1", "write"), FunctionStep("n4", "write"))))
-    assert scene.of("n1") == []
+        harness.run(Stage("install", (FunctionStep("n1", "write"), FunctionStep("n4", "write"))))
+    assert harness.of("n1") == []
 
 
 # -- interrupts ------------------------------------------------------------------------------
@@ -198,15 +200,16 @@ import os, signal, sys, time
 from etcdctl_remote.plan.execute import Executor
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.plan.scene import Do, Named
+from tests.unit.plan.executor_harness import FunctionStep, NamedHost
 def hang(host, progress):
     os.write(1, b"running\n")
     time.sleep(600)
 def tell(event):
     pass
-stages = (Stage("one", (Do("n1", "hang", hang), Do("n2", "hang", hang))), Stage("two", (Do("n1", "x"),)))
+first = Stage("one", (FunctionStep("n1", "hang", hang), FunctionStep("n2", "hang", hang)))
+stages = (first, Stage("two", (FunctionStep("n1", "x"),)))
 try:
-    Executor(Fleet({n: Named(n) for n in ("n1", "n2")}), None, tell).execute(Plan("p", stages))
+    Executor(Fleet({n: NamedHost(n) for n in ("n1", "n2")}), None, tell).execute(Plan("p", stages))
 except KeyboardInterrupt:
     print("interrupted", flush=True)
     sys.exit(130)

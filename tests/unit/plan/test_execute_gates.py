@@ -28,61 +28,61 @@ from tests.unit.plan.executor_harness import CLOSED, OPEN, ExecutorHarness, Fake
 
 def test_a_closed_gate_stops_the_run_before_the_first_step() -> None:
     """The reason, and what to do; nothing of the stage or of later ones happens."""
-    scene = ExecutorHarness()
+    harness = ExecutorHarness()
     with pytest.raises(Refused) as caught:
-        scene.run(
+        harness.run(
             Stage("first", (FunctionStep("n1", "a"),)),
             Stage("second", (FunctionStep("n1", "b"),), gate=CLOSED),
             Stage("third", (FunctionStep("n1", "c"),)),
         )
     assert caught.value.message == "second: not now"
     assert "continues from here" in caught.value.hint
-    assert scene.of("n1") == ["start a", "done a"]
+    assert harness.of("n1") == ["start a", "done a"]
 
 
 def test_an_open_gate_is_asked_once() -> None:
     """On one observation, made after the stage before has ended."""
-    scene = ExecutorHarness()
+    harness = ExecutorHarness()
     seen: list[float] = []
     gate: Gate = lambda now: seen.append(now.taken_at)  # noqa: E731
-    before = FunctionStep("n1", "a", lambda host, progress: scene.time.sleep(50))
-    scene.run(Stage("first", (before,)), Stage("second", (FunctionStep("n1", "b"),), gate=gate))
+    before = FunctionStep("n1", "a", lambda host, progress: harness.time.sleep(50))
+    harness.run(Stage("first", (before,)), Stage("second", (FunctionStep("n1", "b"),), gate=gate))
     assert seen == [1050.0]
-    assert scene.of("n1")[-1] == "done b"
+    assert harness.of("n1")[-1] == "done b"
 
 
 @pytest.mark.parametrize("takes", [FRESH + 0.01, 60.0])
 def test_a_stale_observation_decides_nothing(takes: float) -> None:
     """The gate would open, but what it saw is too old by then; for a minute a quicker look is hoped for."""
-    scene = ExecutorHarness(takes=takes)
+    harness = ExecutorHarness(takes=takes)
     with pytest.raises(Refused, match=r"too slow for a reliable safety check"):
-        scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
-    assert scene.of("n1") == []
-    assert scene.observations >= ATTEMPTS
+        harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
+    assert harness.of("n1") == []
+    assert harness.observations >= ATTEMPTS
     assert (
         TRANSIENT
-        <= scene.time() - 1000
+        <= harness.time() - 1000
         <= max(ATTEMPTS * takes, TRANSIENT + takes) + ATTEMPTS * LONGEST_PAUSE
     )
 
 
 def test_a_host_that_is_busy_for_a_while_is_waited_for() -> None:
     """Its first answers are stale; the first fresh one opens the gate."""
-    scene = ExecutorHarness(takes=FRESH + 0.5)
+    harness = ExecutorHarness(takes=FRESH + 0.5)
 
     def gate(now: ClusterState) -> None:
-        scene.takes = FRESH / 2 if scene.observations == 10 else scene.takes
+        harness.takes = FRESH / 2 if harness.observations == 10 else harness.takes
 
-    scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=gate))
-    assert scene.observations == 11
-    assert scene.of("n1") == ["start restart", "done restart"]
+    harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=gate))
+    assert harness.observations == 11
+    assert harness.of("n1") == ["start restart", "done restart"]
 
 
 def test_an_observation_of_two_seconds_is_fresh() -> None:
     """The border belongs to the fresh side."""
-    scene = ExecutorHarness(takes=FRESH)
-    scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
-    assert scene.observations == 1
+    harness = ExecutorHarness(takes=FRESH)
+    harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
+    assert harness.observations == 1
 
 
 @dataclass(frozen=True)
@@ -109,38 +109,38 @@ def test_what_ended_a_stage_may_open_the_next_ones_gate(
     takes: float, no: frozenset[float], seen: list[float], observations: int
 ) -> None:
     """If it was seen less than a second ago, and says yes; a no of it is not taken: all is looked at anew."""
-    scene, gate = ExecutorHarness(takes=takes), Asked((), no=no)
-    scene.run(
+    harness, gate = ExecutorHarness(takes=takes), Asked((), no=no)
+    harness.run(
         Stage("first", (FunctionStep("n1", "a"),), until=OPEN),
         Stage("second", (FunctionStep("n2", "b"),), gate=gate),
     )
     assert gate.seen == seen
-    assert scene.observations == observations
-    assert scene.of("n2") == ["start b", "done b"]
+    assert harness.observations == observations
+    assert harness.of("n2") == ["start b", "done b"]
 
 
 def test_a_permit_is_shown_every_member() -> None:
     """What ends the stage before it dials all of them, too; before any other gate it dials whom it says."""
-    scene = ExecutorHarness()
+    harness = ExecutorHarness()
     ends = Stage("first", (FunctionStep("n1", "a"),), until=OPEN, dials=("n1",))
-    scene.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=Asked(())))
-    assert scene.dialled == [("n1", "n2", "n3")]
-    scene.dialled.clear()
-    scene.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=OPEN))
-    assert scene.dialled == [("n1",), ()]
+    harness.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=Asked(())))
+    assert harness.dialled == [("n1", "n2", "n3")]
+    harness.dialled.clear()
+    harness.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=OPEN))
+    assert harness.dialled == [("n1",), ()]
 
 
 @pytest.mark.parametrize(("disturbing", "looks"), [(False, 1), (True, 2)])
 def test_what_opened_a_gate_opens_the_next_if_nobody_was_disturbed(disturbing: bool, looks: int) -> None:
     """Files are written before a restart: the gate of that need not look anew; after a restart it must."""
-    scene, gate = ExecutorHarness(takes=0.4), Asked(())
+    harness, gate = ExecutorHarness(takes=0.4), Asked(())
     stages = (
         Stage("first", (FunctionStep("n1", "a"),), gate=gate),
         Stage("second", (FunctionStep("n1", "b"),), gate=gate),
     )
-    scene.run(*stages, disturbs=lambda step: disturbing)
-    assert scene.observations == looks
-    assert scene.of("n1") == ["start a", "done a", "start b", "done b"]
+    harness.run(*stages, disturbs=lambda step: disturbing)
+    assert harness.observations == looks
+    assert harness.of("n1") == ["start a", "done a", "start b", "done b"]
 
 
 @pytest.mark.parametrize(
@@ -149,11 +149,11 @@ def test_what_opened_a_gate_opens_the_next_if_nobody_was_disturbed(disturbing: b
 )
 def test_what_a_plan_was_made_of_opens_its_first_gate(dials: Sequence[str], later: float, looks: int) -> None:
     """If that was just now, and every member was asked for its links."""
-    scene = ExecutorHarness()
-    now = scene.observe(dials)
-    scene.time.sleep(later)
-    scene.run(Stage("restart", (FunctionStep("n1", "a"),), gate=Asked(())), seen=now)
-    assert scene.observations == 1 + looks
+    harness = ExecutorHarness()
+    now = harness.observe(dials)
+    harness.time.sleep(later)
+    harness.run(Stage("restart", (FunctionStep("n1", "a"),), gate=Asked(())), seen=now)
+    assert harness.observations == 1 + looks
 
 
 @dataclass(frozen=True)
@@ -171,26 +171,26 @@ def test_who_was_just_seen_to_follow_is_not_asked_for_leadership(
     leader: int, stops: bool, asked: int
 ) -> None:
     """If it stops next: then etcd hands over whatever it has by then. All else is told as it always is."""
-    scene, step = (
+    harness, step = (
         ExecutorHarness(state=lambda number: observed([Voter()] * 3, leader)),
         Moves("n2", "n3", 3, (), stops),
     )
     gate = Asked((Intent(Act.MOVE_LEADER, "n2"),))
-    scene.run(Stage("restart", (step, FunctionStep("n2", "restart")), gate=gate))
+    harness.run(Stage("restart", (step, FunctionStep("n2", "restart")), gate=gate))
     assert len(step.asked) == asked
-    assert scene.of("n2") == [f"start {step}", f"done {step}", "start restart", "done restart"]
+    assert harness.of("n2") == [f"start {step}", f"done {step}", "start restart", "done restart"]
 
 
-def slow_to_write(scene: ExecutorHarness) -> None:
+def slow_to_write(harness: ExecutorHarness) -> None:
     """Have the journal keep us waiting when it is told that a step starts: once."""
-    tell = scene.events.append
+    tell = harness.events.append
 
     def listen(event: Event) -> None:
         tell(event)
-        if isinstance(event, StepStarted) and scene.time() < 1005:
-            scene.time.sleep(5)
+        if isinstance(event, StepStarted) and harness.time() < 1005:
+            harness.time.sleep(5)
 
-    scene.events = Slow(listen)
+    harness.events = Slow(listen)
 
 
 class Slow(list[Event]):
@@ -204,41 +204,41 @@ class Slow(list[Event]):
 def test_a_gate_that_grew_old_is_asked_again_before_the_step() -> None:
     """The journal may wait for its disk or for another run; meanwhile a member may have died."""
     for later, steps in ((OPEN, ["restart"]), (CLOSED, [])):
-        scene, ran = ExecutorHarness(), list[str]()
+        harness, ran = ExecutorHarness(), list[str]()
         gate: Gate = lambda now, later=later: later(now) if now.taken_at > 1000 else None  # type: ignore[misc]  # noqa: E731
-        slow_to_write(scene)
+        slow_to_write(harness)
         step = FunctionStep("n1", "restart", lambda host, progress, ran=ran: ran.append("restart"))  # type: ignore[misc]
         stage = Stage("restart", (step,), gate=gate)
         if later is OPEN:
-            scene.run(stage)
-            assert scene.observations == 2
+            harness.run(stage)
+            assert harness.observations == 2
         else:
             with pytest.raises(Refused, match="restart: not now"):
-                scene.run(stage)
+                harness.run(stage)
         assert ran == steps
 
 
 def test_a_step_that_disturbs_late_in_its_stage_is_gated_anew() -> None:
     """A hand-over may take seconds; whoever restarts after it is judged by what is true then."""
-    scene, ran = ExecutorHarness(), list[str]()
+    harness, ran = ExecutorHarness(), list[str]()
     gate: Gate = lambda now: None if now.taken_at < 1010 else "n2 has gone"  # noqa: E731
 
     def hand_over(host: str, progress: object) -> None:
-        scene.time.sleep(20)
+        harness.time.sleep(20)
 
     steps = (
         FunctionStep("n1", "hand over", hand_over),
         FunctionStep("n1", "restart", lambda host, progress: ran.append(host)),
     )
     with pytest.raises(Refused, match="Restart n1: n2 has gone"):
-        scene.run(Stage("Restart n1", steps, gate=gate), disturbs=lambda step: True)
+        harness.run(Stage("Restart n1", steps, gate=gate), disturbs=lambda step: True)
     assert ran == []
 
 
 @pytest.mark.parametrize(("late", "looks"), [(1, 2), (ATTEMPTS, ATTEMPTS)])
 def test_a_step_that_came_to_its_host_too_late_is_gated_anew(late: int, looks: int) -> None:
     """The link stalled, and the host did nothing: what is true now decides. A link that always stalls ends the run."""
-    scene, came = ExecutorHarness(), itertools.count(1)
+    harness, came = ExecutorHarness(), itertools.count(1)
 
     def restart(host: str, progress: Progress) -> None:
         if next(came) <= late:
@@ -246,37 +246,37 @@ def test_a_step_that_came_to_its_host_too_late_is_gated_anew(late: int, looks: i
 
     stage = Stage("restart", (FunctionStep("n1", "restart", restart),), gate=OPEN)
     with pytest.raises(Overdue) if late == ATTEMPTS else nullcontext():
-        scene.run(stage)
-    assert scene.observations == looks
+        harness.run(stage)
+    assert harness.observations == looks
     assert next(came) == min(late + 1, ATTEMPTS) + 1
 
 
 def test_one_slow_answer_gets_a_second_chance() -> None:
     """A host that was busy once does not end a rolling restart."""
-    scene = ExecutorHarness(takes=3.0)
+    harness = ExecutorHarness(takes=3.0)
 
     def then_quick(number: int) -> ClusterState:
-        scene.takes = 0.1
+        harness.takes = 0.1
         return observed([Voter()])
 
-    scene.state = then_quick
-    scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
-    assert scene.observations == 2
+    harness.state = then_quick
+    harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
+    assert harness.observations == 2
 
 
 def test_a_gate_that_opens_in_a_moment_ends_nothing() -> None:
     """Moving the leader makes an election, in which nobody serves for a blink."""
-    scene = ExecutorHarness()
-    scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=after(9)))
-    assert scene.observations == 10
-    assert scene.of("n1") == ["start restart", "done restart"]
+    harness = ExecutorHarness()
+    harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=after(9)))
+    assert harness.observations == 10
+    assert harness.of("n1") == ["start restart", "done restart"]
 
 
-def passing(scene: ExecutorHarness, until: float) -> Gate:
+def passing(harness: ExecutorHarness, until: float) -> Gate:
     """A gate whose reason goes away at a time."""
 
     def gate(now: ClusterState) -> str | None:
-        left = until - scene.time.now
+        left = until - harness.time.now
         return Transient("n1 came up a moment ago", left) if left > 0 else None
 
     return gate
@@ -285,30 +285,32 @@ def passing(scene: ExecutorHarness, until: float) -> Gate:
 @pytest.mark.parametrize("takes", [0.0, 1.4])
 def test_a_reason_that_passes_by_itself_is_waited_for(takes: float) -> None:
     """To its end, however slow the looks are."""
-    scene = ExecutorHarness(takes=takes)
-    scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=passing(scene, scene.time.now + 14)))
-    assert scene.of("n1") == ["start restart", "done restart"]
+    harness = ExecutorHarness(takes=takes)
+    harness.run(
+        Stage("restart", (FunctionStep("n1", "restart"),), gate=passing(harness, harness.time.now + 14))
+    )
+    assert harness.of("n1") == ["start restart", "done restart"]
 
 
 def test_a_reason_that_never_passes_is_not_waited_for_for_ever() -> None:
     """A host that boots again and again."""
-    scene = ExecutorHarness(takes=1.0)
+    harness = ExecutorHarness(takes=1.0)
     with pytest.raises(Refused, match="came up a moment ago"):
-        scene.run(
+        harness.run(
             Stage(
                 "restart",
                 (FunctionStep("n1", "restart"),),
                 gate=lambda now: Transient("n1 came up a moment ago", 9.0),
             )
         )
-    assert 60 < scene.time.now - 1000 < 75
+    assert 60 < harness.time.now - 1000 < 75
 
 
 def test_a_closed_gate_beats_slowness() -> None:
     """What was seen is said even if it was seen slowly."""
-    scene = ExecutorHarness(takes=5.0)
+    harness = ExecutorHarness(takes=5.0)
     with pytest.raises(Refused, match="restart: not now"):
-        scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=CLOSED))
+        harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=CLOSED))
 
 
 def after(number: int) -> Gate:
@@ -319,26 +321,26 @@ def after(number: int) -> Gate:
 
 def test_waits_until_the_gate_holds() -> None:
     """Each time it does not, the reason is told; then the next stage begins."""
-    scene = ExecutorHarness()
-    scene.run(
+    harness = ExecutorHarness()
+    harness.run(
         Stage("start", (FunctionStep("n1", "start"),), until=after(3)),
         Stage("next", (FunctionStep("n1", "next"),)),
     )
-    assert [event for event in scene.events if isinstance(event, Waiting)] == [Waiting("not yet")] * 3
-    assert scene.observations == 4
-    assert scene.of("n1")[-1] == "done next"
+    assert [event for event in harness.events if isinstance(event, Waiting)] == [Waiting("not yet")] * 3
+    assert harness.observations == 4
+    assert harness.of("n1")[-1] == "done next"
 
 
 def test_the_deadline_is_explained() -> None:
     """Members run and never serve: at the deadline whoever knows the journals says why."""
-    scene = ExecutorHarness()
+    harness = ExecutorHarness()
     with pytest.raises(TimedOut, match="explained: start: not now"):
-        scene.run(
+        harness.run(
             Stage("start", (FunctionStep("n1", "start"),), until=CLOSED, deadline=30),
             Stage("next", (FunctionStep("n1", "x"),)),
         )
-    assert 1030 <= scene.time.now < 1032
-    assert scene.of("n1") == ["start start", "done start"]
+    assert 1030 <= harness.time.now < 1032
+    assert harness.of("n1") == ["start start", "done start"]
 
 
 def test_without_an_explanation_the_reason_is_raised() -> None:
@@ -361,12 +363,12 @@ def down(*names: str) -> ClusterState:
 
 def test_a_crashed_process_is_not_waited_for() -> None:
     """Gone for longer than systemd would need: explained long before the deadline."""
-    scene = ExecutorHarness(state=lambda number: down("n2"))
+    harness = ExecutorHarness(state=lambda number: down("n2"))
     with pytest.raises(TimedOut, match="explained"):
-        scene.run(
+        harness.run(
             Stage("start", (FunctionStep("n1", "s"), FunctionStep("n2", "s")), until=CLOSED, deadline=300)
         )
-    assert PATIENCE <= scene.time.now - 1000 < PATIENCE + 1
+    assert PATIENCE <= harness.time.now - 1000 < PATIENCE + 1
 
 
 def test_nor_is_one_that_keeps_crashing_between_the_looks() -> None:
@@ -377,45 +379,45 @@ def test_nor_is_one_that_keeps_crashing_between_the_looks() -> None:
         unit = UnitState("activating", "start", pid=100 + number, crashes=40 + number // 10)
         return replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], unit=unit)})
 
-    scene = ExecutorHarness(state=state)
+    harness = ExecutorHarness(state=state)
     with pytest.raises(TimedOut, match="explained") as caught:
-        scene.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=300))
+        harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=300))
     assert "etcd keeps crashing on n1" in str(caught.value)
-    assert 1 < scene.time.now - 1000 < 60
+    assert 1 < harness.time.now - 1000 < 60
 
 
 def test_what_an_operator_runs_before_etcd_is_waited_for() -> None:
     """`ExecStartPre=` in a drop-in may take longer than a crash would: no process is there yet, and one will be."""
     now = down()
     first = replace(now.hosts["n1"], unit=UnitState("activating", "start-pre"))
-    scene = ExecutorHarness(state=lambda number: replace(now, hosts={**now.hosts, "n1": first}))
+    harness = ExecutorHarness(state=lambda number: replace(now, hosts={**now.hosts, "n1": first}))
     with pytest.raises(TimedOut):
-        scene.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
-    assert scene.time.now >= 1060
+        harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
+    assert harness.time.now >= 1060
 
 
 def test_a_process_that_comes_back_is_waited_for() -> None:
     """Down now and then, but never for long: patience begins anew each time."""
-    scene = ExecutorHarness(state=lambda number: down("n1") if number % 3 else down())
+    harness = ExecutorHarness(state=lambda number: down("n1") if number % 3 else down())
     with pytest.raises(TimedOut):
-        scene.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
-    assert scene.time.now >= 1060
+        harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
+    assert harness.time.now >= 1060
 
 
 @pytest.mark.parametrize(("host", "dials"), [("n1", ()), ("n2", ("n1",))])
 def test_a_lost_host_is_not_waited_for(host: str, dials: tuple[str, ...]) -> None:
     """Its link will not come back in this run, be it to act there or to ask; a short silence is no loss."""
     lost = replace(down(), hosts={}, unreachable={"n1": "the link broke"})
-    scene = ExecutorHarness(state=lambda number: lost if number > 20 or number == 5 else down())
+    harness = ExecutorHarness(state=lambda number: lost if number > 20 or number == 5 else down())
     with pytest.raises(Unreachable) as caught:
-        scene.run(Stage("start", (FunctionStep(host, "s"),), until=CLOSED, deadline=300, dials=dials))
+        harness.run(Stage("start", (FunctionStep(host, "s"),), until=CLOSED, deadline=300, dials=dials))
     assert caught.value.hosts == {"n1": "the link broke"}
-    assert 2 + PATIENCE <= scene.time.now - 1000 < 3 + PATIENCE
+    assert 2 + PATIENCE <= harness.time.now - 1000 < 3 + PATIENCE
 
 
 def test_hosts_of_other_stages_are_not_waited_for() -> None:
     """A process that is gone elsewhere is not this stage's crash."""
-    scene = ExecutorHarness(state=lambda number: down("n3"))
+    harness = ExecutorHarness(state=lambda number: down("n3"))
     with pytest.raises(TimedOut):
-        scene.run(Stage("restart", (FunctionStep("n1", "s"),), until=CLOSED, deadline=20))
-    assert scene.time.now >= 1020
+        harness.run(Stage("restart", (FunctionStep("n1", "s"),), until=CLOSED, deadline=20))
+    assert harness.time.now >= 1020

@@ -146,14 +146,15 @@ from etcdctl_remote.plan.execute import Executor
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.step import Plan, Progress, Stage
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.plan.scene import Do, Named
+from tests.unit.plan.executor_harness import FunctionStep, NamedHost
 def die(host, progress):
     os.kill(os.getpid(), signal.SIGKILL)
 journal = Journal(Path(sys.argv[1]))
-plan = Plan("deploy", (Stage("s", (Do("n1", "first"), Do("n1", "fatal", die), Do("n1", "never"))),))
+steps = (FunctionStep("n1", "first"), FunctionStep("n1", "fatal", die), FunctionStep("n1", "never"))
+plan = Plan("deploy", (Stage("s", steps),))
 journal.start("deploy", "demo", {})
 journal.plan(plan)
-Executor(Fleet({"n1": Named("n1")}), None, journal).execute(plan)
+Executor(Fleet({"n1": NamedHost("n1")}), None, journal).execute(plan)
 """
 
 

@@ -52,7 +52,7 @@ class Restart(RestartEtcd):
 
 def test_whose_etcd_a_step_takes_away_is_told_with_it() -> None:
     """When it begins: what a canary sees from then on is to be expected of that host."""
-    scene = ExecutorHarness()
-    scene.run(Stage("both", (FunctionStep("n2", "write"), Restart("n2")), gate=planned(RESTART, now=THREE)))
-    began = [event for event in scene.events if isinstance(event, StepStarted)]
+    harness = ExecutorHarness()
+    harness.run(Stage("both", (FunctionStep("n2", "write"), Restart("n2")), gate=planned(RESTART, now=THREE)))
+    began = [event for event in harness.events if isinstance(event, StepStarted)]
     assert [(event.step, event.stops) for event in began] == [("write", False), ("restart etcd", True)]

@@ -68,8 +68,8 @@ def test_typed_as_often_as_it_asks_for(make_deployment: DeploymentFactory, tmp_p
     deployment.replace_ca()
     assert ca_state(deployment) is None
     assert mutual_trust(deployment, out, "patroni") == (True, True)
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_the_last_words_before_a_pause_name_what_is_next(

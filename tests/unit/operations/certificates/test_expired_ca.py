@@ -45,7 +45,7 @@ def test_a_new_ca_everywhere_and_all_restart_together(make_deployment: Found, ta
     assert deployment.held.authorities != old.authorities
     assert deployment.held.rotation is None
     assert not deployment.rotate()
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_yes_is_not_enough(make_deployment: Found) -> None:
@@ -73,7 +73,7 @@ def test_members_that_are_down_are_started(make_deployment: Found) -> None:
     deployment.world.stop_all()
     todo = deployment.rotate(confirm="demo")
     assert kinds(todo)[-3:] == [StartEtcd.__name__] * 3
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_killed_at_every_step_it_is_finished(make_deployment: Found) -> None:
@@ -93,7 +93,7 @@ def test_killed_at_every_step_it_is_finished(make_deployment: Found) -> None:
             assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")
             assert deployment.replace_ca()
         assert deployment.held.authorities == made, cut
-        deployment.assert_whole()
+        deployment.assert_converged()
 
 
 def test_the_unreachable_is_left_out_and_follows(make_deployment: Found) -> None:
@@ -106,7 +106,7 @@ def test_the_unreachable_is_left_out_and_follows(make_deployment: Found) -> None
     assert set(step_hosts(todo)) == {"n1", "n2"}
     deployment.lost.clear()
     deployment.replace_ca()
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_leaves_that_expired_need_no_restart(make_deployment: Found) -> None:
@@ -115,4 +115,4 @@ def test_leaves_that_expired_need_no_restart(make_deployment: Found) -> None:
     before = deployment.starts()
     deployment.rotate(Due())
     assert deployment.starts() == before
-    deployment.assert_whole()
+    deployment.assert_converged()

@@ -51,7 +51,7 @@ def test_all_is_as_it_was_but_for_the_keys_of_the_cas(make_deployment: Found, pk
     with pytest.raises(Refused, match=r"ca.key is missing") as caught:
         deployment.rotate(FORCED)
     assert "`rotate-certs --ca`" in caught.value.hint
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
@@ -62,8 +62,8 @@ def test_new_cas_come_while_the_cluster_serves(make_deployment: Found, pki: str)
     assert deployment.replace_ca(pause="before-drop", confirm="demo")
     assert deployment.replace_ca(confirm="demo")
     assert deployment.rotate(FORCED)
-    deployment.assert_whole()
-    deployment.assert_unharmed()
+    deployment.assert_converged()
+    deployment.assert_never_disrupted()
 
 
 def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(make_deployment: Found) -> None:
@@ -76,8 +76,8 @@ def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(make_deployment: 
         True,
         False,
     )
-    deployment.assert_whole()
-    deployment.assert_unharmed()
+    deployment.assert_converged()
+    deployment.assert_never_disrupted()
 
 
 def test_lost_while_a_ca_was_replaced(make_deployment: Found) -> None:
@@ -88,8 +88,8 @@ def test_lost_while_a_ca_was_replaced(make_deployment: Found) -> None:
     assert rotation.under_way(deployment.held) == frozenset()
     assert not deployment.deploy()
     deployment.replace_ca(confirm="demo")
-    deployment.assert_whole()
-    deployment.assert_unharmed()
+    deployment.assert_converged()
+    deployment.assert_never_disrupted()
 
 
 def test_applications_that_nobody_knows_of_any_more(make_deployment: Found, tmp_path: Path) -> None:
@@ -124,8 +124,8 @@ def test_applications_that_nobody_knows_of_any_more(make_deployment: Found, tmp_
             deployment.replace_ca(confirm="demo")
         assert mutual_trust(deployment, out, "patroni") == (True, True)
     assert ca_state(deployment) is None
-    deployment.assert_whole()
-    deployment.assert_unharmed()
+    deployment.assert_converged()
+    deployment.assert_never_disrupted()
 
 
 def holding(deployment: Deployment) -> dict[str, dict[str, bytes]]:
@@ -216,7 +216,7 @@ def test_names_that_the_lost_key_would_have_to_sign(make_deployment: Found) -> N
     deployment.replace_ca(confirm="demo")
     deployment.cluster = replace(before, pki=replace(before.pki, names=("db.example.org",)))
     assert deployment.rotate()
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_what_was_revoked_stays_so(make_deployment: Found) -> None:

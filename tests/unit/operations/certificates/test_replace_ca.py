@@ -57,8 +57,8 @@ def test_two_rolling_restarts_and_none_for_leaves(
     assert not old.authorities.client.signed(new.leaf("n1", Kind.SERVER).certificate)
     assert deployment.world.strangers == []
     if size > 1:
-        deployment.assert_unharmed()
-    deployment.assert_whole()
+        deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_the_plan_is_what_is_done(make_deployment: DeploymentFactory) -> None:
@@ -118,8 +118,8 @@ def test_one_of_two_cas(make_deployment: DeploymentFactory, which: str) -> None:
         stays = (kind is Kind.PEER) is (which == "client")
         assert (leaf == old.leaves[node, kind]) is stays
     assert restarts_since(deployment, before) == dict.fromkeys(before, 2)
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_one_of_one_ca_is_wrong_usage(make_deployment: DeploymentFactory) -> None:
@@ -146,8 +146,8 @@ def test_leaves_alone_are_not_renewed_while_members_lag_behind(make_deployment: 
     assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")
     assert deployment.held.seen == held
     deployment.replace_ca()
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_status_tells_of_a_replacement_that_waits(
@@ -225,8 +225,8 @@ def test_a_leader_that_changes_meanwhile(make_deployment: DeploymentFactory) -> 
 
     deployment.world.apply = unruly  # type: ignore[method-assign]
     deployment.replace_ca()
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_a_member_that_is_down_is_started_on_the_way(make_deployment: DeploymentFactory) -> None:
@@ -236,8 +236,8 @@ def test_a_member_that_is_down_is_started_on_the_way(make_deployment: Deployment
     deployment.world.forget()
     deployment.replace_ca()
     assert deployment.world.machines["n3"].running
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_twice_are_two_replacements(make_deployment: DeploymentFactory) -> None:
@@ -248,8 +248,8 @@ def test_twice_are_two_replacements(make_deployment: DeploymentFactory) -> None:
     todo = deployment.replace_ca()
     assert len(step_hosts(todo)) > 0
     assert deployment.held.authorities != first
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_a_store_that_no_member_trusts_any_more_restarts_nobody(make_deployment: DeploymentFactory) -> None:
@@ -298,8 +298,8 @@ def test_signing_elsewhere_is_told_before_anything_is_begun(
     deployment.replace_ca()
     assert ca_state(deployment) is None
     assert deployment.held.ca_bundle == chain.pem(chain.load(ca.certificate.read_bytes()))
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_nobody_is_cut_off_by_a_new_ca(

@@ -39,8 +39,8 @@ def test_killed_at_every_step_the_next_run_finishes(
         assert deployment.held.authorities == new, f"another replacement was begun after a kill at {cut}"
         assert new != old.authorities
         assert max(restarts_since(deployment, before).values()) <= 3, cut
-        deployment.assert_unharmed()
-        deployment.assert_whole()
+        deployment.assert_never_disrupted()
+        deployment.assert_converged()
 
 
 def test_killed_twice_and_more(make_deployment: DeploymentFactory) -> None:
@@ -55,8 +55,8 @@ def test_killed_twice_and_more(make_deployment: DeploymentFactory) -> None:
         pytest.fail("it never came to an end")
     deployment.world.budget = None
     assert len(list((deployment.store.root / "ca").iterdir())) == 2
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 @pytest.mark.parametrize("cut", range(0, 24, 2))
@@ -74,14 +74,14 @@ def test_a_deploy_after_a_kill_brings_the_state_and_keeps_it(
         deployment.deploy()
         assert ca_state(deployment) is stopped
         assert deployment.held.ca_bundle == held.ca_bundle
-        deployment.assert_whole()
+        deployment.assert_converged()
     else:
         pytest.fail("nothing was cut off")
     if stopped:
         deployment.replace_ca()
     assert ca_state(deployment) is None
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 @pytest.mark.parametrize(
@@ -104,12 +104,12 @@ def test_back_from_each_state(make_deployment: DeploymentFactory, pause: str, ba
         any(isinstance(step, RestartEtcd) for stage in todo.stages for step in stage.steps) is not leaves_only
     )
     assert restarts_since(deployment, before) == dict.fromkeys(before, 0 if leaves_only else 1)
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
     deployment.replace_ca()
     assert ca_state(deployment) is None
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 @pytest.mark.long
@@ -127,12 +127,12 @@ def test_back_killed_at_every_step(make_deployment: DeploymentFactory, pause: st
             stopped = ca_state(deployment)
             deployment.deploy()
             assert ca_state(deployment) is stopped
-            deployment.assert_whole()
+            deployment.assert_converged()
         deployment.world.budget = None
         deployment.replace_ca()
         assert ca_state(deployment) is None
-        deployment.assert_unharmed()
-        deployment.assert_whole()
+        deployment.assert_never_disrupted()
+        deployment.assert_converged()
 
 
 @pytest.mark.parametrize("cut", [1, 4, 10, 13, 16, 20, 23])
@@ -152,8 +152,8 @@ def test_back_from_a_replacement_that_was_cut_off(make_deployment: DeploymentFac
     }
     assert stopped is not None
     assert ca_state(deployment) is before[stopped]
-    deployment.assert_whole()
+    deployment.assert_converged()
     deployment.replace_ca()
     assert ca_state(deployment) is None
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()

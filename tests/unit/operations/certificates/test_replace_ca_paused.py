@@ -36,8 +36,8 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
     deployment.replace_ca()
     assert ca_state(deployment) is None
     assert restarts_since(deployment, before) == dict.fromkeys(before, 2)
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_a_pause_that_is_past_is_wrong_usage(make_deployment: DeploymentFactory) -> None:
@@ -72,11 +72,11 @@ def test_names_that_change_in_the_middle(make_deployment: DeploymentFactory, pau
     deployment.rotate()
     assert ca_state(deployment) is stopped
     assert "x.example" in deployment.held.leaf("n2", Kind.SERVER).names
-    deployment.assert_whole()
+    deployment.assert_converged()
     deployment.replace_ca()
     assert "x.example" in deployment.held.leaf("n2", Kind.SERVER).names
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_leaves_are_renewed_during_a_pause(make_deployment: DeploymentFactory) -> None:
@@ -97,8 +97,8 @@ def test_leaves_are_renewed_during_a_pause(make_deployment: DeploymentFactory) -
     assert not set(deployment.shows().values()) & set(before.values())
     assert ca_state(deployment) == "new-leaves"
     deployment.replace_ca()
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_leaves_that_a_running_member_would_not_take_are_not_installed(
@@ -119,7 +119,7 @@ def test_leaves_that_a_running_member_would_not_take_are_not_installed(
     deployment.world.stop("n3")
     deployment.world.start("n3")
     deployment.replace_ca()
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_a_ca_that_was_to_be_another_one_is_not_confused(make_deployment: DeploymentFactory) -> None:
@@ -131,4 +131,4 @@ def test_a_ca_that_was_to_be_another_one_is_not_confused(make_deployment: Deploy
         deployment.replace_ca(which=frozenset(("peer",)))
     assert deployment.held.seen == before
     deployment.replace_ca()
-    deployment.assert_whole()
+    deployment.assert_converged()

@@ -37,8 +37,8 @@ def test_every_leaf_is_renewed_and_nobody_restarts(make_deployment: DeploymentFa
     assert deployment.starts() == before
     assert all(deployment.shows()[name] != shown[name] for name in shown)
     assert not deployment.rotate()
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_nothing_due_is_nothing_to_do(make_deployment: DeploymentFactory) -> None:
@@ -56,8 +56,8 @@ def test_the_last_third_is_due(make_deployment: DeploymentFactory) -> None:
     assert not deployment.rotate(Due(timedelta(days=30)), dry_run=True)
     todo = deployment.rotate()
     assert todo.notes[0].startswith("server certificate for n1 (expires in 11")
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 @pytest.mark.parametrize(
@@ -80,7 +80,7 @@ def test_only_what_is_asked_for_is_renewed(
         (node, kind.value) for (node, kind), leaf in after.items() if leaf != before[node, kind]
     } == renewed
     assert set(step_hosts(todo)) == {node for node, _ in renewed}
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_an_unknown_node_is_wrong_usage(make_deployment: DeploymentFactory) -> None:
@@ -119,8 +119,8 @@ def test_killed_after_any_step_the_next_run_finishes(make_deployment: Deployment
         )
         assert deployment.held.leaves == issued
         assert deployment.starts() == before
-        deployment.assert_unharmed()
-        deployment.assert_whole()
+        deployment.assert_never_disrupted()
+        deployment.assert_converged()
 
 
 def test_names_that_changed_in_the_inventory_reissue_the_leaves_concerned(
@@ -140,7 +140,7 @@ def test_names_that_changed_in_the_inventory_reissue_the_leaves_concerned(
             assert "server certificate for n2 (names changed: +x.example)" in todo.notes
         assert deployment.starts() == before
         assert "x.example" in deployment.held.leaf("n2", Kind.SERVER).names
-        deployment.assert_unharmed()
+        deployment.assert_never_disrupted()
 
 
 @pytest.mark.parametrize(
@@ -165,7 +165,7 @@ def test_a_damaged_file_is_put_right(
     assert step_hosts(todo) == ["n2"]
     assert said in todo.notes
     assert deployment.held.leaves == before
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_a_host_with_other_certificates_gets_ours(make_deployment: DeploymentFactory) -> None:
@@ -185,7 +185,7 @@ def test_a_host_with_other_certificates_gets_ours(make_deployment: DeploymentFac
     todo = deployment.rotate()
     assert step_hosts(todo) == ["n2"]
     assert todo.notes[0].startswith("the certificates on n2 differ from the certificate store")
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_a_member_that_was_stopped_is_not_started(make_deployment: DeploymentFactory) -> None:
@@ -200,7 +200,7 @@ def test_a_member_that_was_stopped_is_not_started(make_deployment: DeploymentFac
     assert not deployment.world.machines["n3"].running
     assert not deployment.rotate()
     deployment.world.start("n3")
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> None:
@@ -214,8 +214,8 @@ def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> 
     deployment.lost.clear()
     assert step_hosts(deployment.rotate()) == ["n2"]
     assert not deployment.rotate()
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_nobody_reached_is_unreachable(make_deployment: DeploymentFactory) -> None:
@@ -313,7 +313,7 @@ def test_a_ca_in_its_last_third_is_named(make_deployment: DeploymentFactory) -> 
         "a CA is being replaced (state 2 of 3, use new certificates): run `rotate-certs --ca` to finish"
         in todo.notes
     )
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_what_was_not_carried_out_is_an_error(make_deployment: DeploymentFactory) -> None:

@@ -23,12 +23,12 @@ def test_back_takes_the_leaves_before(make_deployment: DeploymentFactory) -> Non
     todo = deployment.rotate(back=True)
     assert todo.notes == ("all certificates (back to generation 0001)",)
     assert deployment.shows() == first
-    deployment.assert_whole()
+    deployment.assert_converged()
     deployment.rotate(back=True)
     assert deployment.shows() == second
     assert deployment.starts() == starts
-    deployment.assert_unharmed()
-    deployment.assert_whole()
+    deployment.assert_never_disrupted()
+    deployment.assert_converged()
 
 
 def test_there_may_be_nothing_to_go_back_to(make_deployment: DeploymentFactory) -> None:
@@ -49,7 +49,7 @@ def test_back_to_leaves_that_have_expired_is_refused(make_deployment: Deployment
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
     assert "server: not valid after" in caught.value.hosts["n1"]
     assert deployment.held.seen == before
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_expired_leaves_are_replaced_under_members_that_still_run(make_deployment: DeploymentFactory) -> None:
@@ -61,7 +61,7 @@ def test_expired_leaves_are_replaced_under_members_that_still_run(make_deploymen
     assert [stage.hosts for stage in todo.stages] == [("n1", "n2", "n3")]
     assert todo.notes[0].startswith("server certificate for n1 (expired on")
     assert deployment.starts() == starts
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_members_that_fell_over_expired_leaves_are_started(make_deployment: DeploymentFactory) -> None:
@@ -73,7 +73,7 @@ def test_members_that_fell_over_expired_leaves_are_started(make_deployment: Depl
         deployment.world.machines[name].failed = True
     todo = deployment.rotate(Due())
     assert [type(step) for step in todo.stages[-1].steps] == [StartEtcd] * 3
-    deployment.assert_whole()
+    deployment.assert_converged()
 
 
 def test_killed_in_a_rescue_the_next_run_finishes(make_deployment: DeploymentFactory) -> None:
@@ -95,7 +95,7 @@ def test_killed_in_a_rescue_the_next_run_finishes(make_deployment: DeploymentFac
                 "check `logs --node n3`, then run `start`",
             )
             deployment.world.start("n3")
-        deployment.assert_whole()
+        deployment.assert_converged()
 
 
 def test_a_store_older_than_a_revocation_cuts_nobody_off(make_deployment: DeploymentFactory) -> None:

@@ -81,8 +81,8 @@ def test_a_plan_that_was_agreed_to_is_signed_and_carried_out(sealed: Deployment,
     before = sealed.shows()
     sealed.rotate(FORCED)
     assert not set(sealed.shows().values()) & set(before.values())
-    sealed.assert_whole()
-    sealed.assert_unharmed()
+    sealed.assert_converged()
+    sealed.assert_never_disrupted()
 
 
 def test_a_list_is_signed_by_the_sealed_key_once_agreed_to(

@@ -55,4 +55,4 @@ def test_a_leaf_that_is_due_and_a_key_that_is_sealed(
     found.cluster = parse_inventory(tmp_path, pki=f"{sealing}, names: [db.example.org]")
     task(found, tmp_path)
     assert SEALED in found.shown[0].notes
-    found.assert_whole()
+    found.assert_converged()

@@ -205,7 +205,7 @@ def test_nothing_begins_while_an_alarm_is_raised(deploy_release: DeploymentFacto
 def test_members_that_have_parted_are_refused(deploy_release: DeploymentFactory) -> None:
     """Before anything is stopped or told to etcd; what has begun goes on."""
     deployment = deploy_release("3.5.37")
-    deployment.parted["n3"] = "a stray key"
+    deployment.diverged["n3"] = "a stray key"
     with pytest.raises(Refused, match="the members hold different data at revision") as error:
         upgrade(deployment, Version(3, 6, 18))
     assert (
@@ -213,7 +213,7 @@ def test_members_that_have_parted_are_refused(deploy_release: DeploymentFactory)
     )
     assert set(error.value.hosts) == {"n1", "n2", "n3"}
     assert set(release_world(deployment).runs.values()) == {Version(3, 5, 37)}
-    deployment.parted["n2"] = "another"
+    deployment.diverged["n2"] = "another"
     with pytest.raises(Refused) as error:
         upgrade(deployment, Version(3, 6, 18))
     assert "no majority agrees" in error.value.hint
@@ -222,7 +222,7 @@ def test_members_that_have_parted_are_refused(deploy_release: DeploymentFactory)
 def test_the_data_of_a_big_database_is_not_compared(deploy_release: DeploymentFactory) -> None:
     """No member takes a write while it hashes; the plan says so, and what does it by hand."""
     deployment = deploy_release("3.5.37")
-    deployment.parted["n3"] = "a stray key"
+    deployment.diverged["n3"] = "a stray key"
     seen_as(deployment, lambda host: _seen(host, db_size=3 << 30) if host.endpoint else host)
     todo = upgrade(deployment, Version(3, 6, 18))
     assert any(
