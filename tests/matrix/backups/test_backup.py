@@ -136,7 +136,7 @@ def test_two_of_three_are_destroyed_then_all(
     saved = _drilled_on_a_node(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0):
         each(lab3.nodes, lambda node: execute(node, drive.BLANK))
-    drive.fails(lab3, 4, "no host has any data", "restore --from latest", task="recover")
+    drive.fails(lab3, 4, "no host has any usable data", "restore --from latest", task="recover")
     done = drive.must(lab3, "restore", "--from", saved["name"], "--confirm", lab3.name)
     record_property(
         SUMMARY_LINE, f"all three destroyed: serves again {done.seconds:.1f} s after `restore` was typed"
@@ -162,7 +162,7 @@ def _back_to_one_member(lab: Lab, survivor: LabNode) -> None:
     undone(
         lab,
         1,
-        f"the restore was undone, but no member was started: only {survivor.name} had data",
+        f"the restore was undone, but no member was started: before the restore, only {survivor.name} had data",
         "`recover`",
     )
     drive.must(lab, "recover", "--confirm", lab.name)

@@ -58,7 +58,7 @@ def test_the_last_data_is_found(lab3: Lab, tmp_path: Path) -> None:
     running, disk = drive.pids(lab), (lab.state / "certs" / lab.name / "current").readlink()
     refused = clocks.run(lab, 3 * YEAR, "restore", "--undo", "--confirm", lab.name)
     assert refused.code == 4, refused
-    drive.assert_line(refused, "this computer's clock (", "nothing was issued, nothing was changed")
+    drive.assert_line(refused, "this computer's clock (", "nothing was issued; nothing was changed")
     assert (drive.pids(lab), (lab.state / "certs" / lab.name / "current").readlink()) == (running, disk)
     drive.must(lab, "restore", "--undo", "--confirm", lab.name)
     assert drive.get(lab.nodes[1], "last") == "lost"
