@@ -191,7 +191,7 @@ def gather(failures: Mapping[str, Exception], doing: str) -> Problem:
         return on(*next(iter(problems.items())))
     kinds = (Unreachable, Refused, Failed, UsageError)
     kind = next((k for k in kinds if any(isinstance(p, k) for p in problems.values())), Failed)
-    seen = {host: _told(host, problem) for host, problem in problems.items()}
+    seen = {host: _host_line(host, problem) for host, problem in problems.items()}
     rerun = any(problem.rerun for problem in problems.values())
     return kind(f"{doing} failed on {len(problems)} hosts", _hints(problems), seen, rerun=rerun)
 
@@ -229,7 +229,7 @@ def at(host: str) -> Iterator[None]:
 
 def none_reached(problems: Mapping[str, Problem]) -> Unreachable:
     """Say of every host why it cannot be reached, and what to do."""
-    seen = {host: _told(host, problem) for host, problem in problems.items()}
+    seen = {host: _host_line(host, problem) for host, problem in problems.items()}
     return Unreachable("all hosts are unreachable", _hints(problems), seen)
 
 
@@ -270,7 +270,7 @@ def _as_problem(host: str, error: Exception, doing: str) -> Problem:
     return problem
 
 
-def _told(host: str, problem: Problem) -> Coded:
+def _host_line(host: str, problem: Problem) -> Coded:
     """Return one host's line: its message without its name, then the problem's own lines for hosts."""
     lines = (bare(host, problem), *(f"{k}: {v}" for k, v in problem.hosts.items()))
     return Coded(problem.code, "; ".join(lines))

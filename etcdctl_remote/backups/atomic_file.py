@@ -56,13 +56,13 @@ def writing(path: Path) -> Iterator[BufferedRandom]:
 
 
 @contextmanager
-def explain_errors(what: str, way: str = "") -> Iterator[None]:
+def explain_errors(what: str, fix: str = "") -> Iterator[None]:
     """Turn an OSError into a message that says what was tried; Refused if permission is denied."""
     try:
         yield
     except OSError as error:
         kind = Refused if error.errno in FORBIDDEN else Failed
-        raise kind(f"{what}: {error.strerror or error}", way) from error
+        raise kind(f"{what}: {error.strerror or error}", fix) from error
 
 
 def piece_writer(file: BufferedRandom, path: Path, sent: Callable[[int], None]) -> Callable[[bytes], None]:
@@ -80,10 +80,10 @@ def piece_writer(file: BufferedRandom, path: Path, sent: Callable[[int], None]) 
 
 def failed(path: Path, error: OSError) -> Failed:
     """Say why a file could not be written."""
-    way = f"check that {path.parent} exists and that you can write to it"
+    fix = f"check that {path.parent} exists and that you can write to it"
     if error.errno in (errno.ENOSPC, errno.EDQUOT):
-        way = "free some space there, then run the task again"
-    return Failed(f"{path} cannot be written: {error.strerror or error}; the file was not created", way)
+        fix = "free some space there, then run the task again"
+    return Failed(f"{path} cannot be written: {error.strerror or error}; the file was not created", fix)
 
 
 def taken(where: str, name: str) -> Refused:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from ..desired.inventory.places import copying, is_address
 from ..errors import Problem
 from .listing import newest_pki
-from .store import Store
+from .store import BackupStore
 
 
 @dataclass(frozen=True)
@@ -21,14 +21,14 @@ class Certificates:
     name: str
 
     @property
-    def way(self) -> str:
+    def command(self) -> str:
         """The commands that import them."""
         if is_address(self.url):
             return f"`{copying(self.url, self.name)}`, then `certs.restore --from {self.name}`"
         return f"`certs.restore --from {shlex.quote(f'{self.url}/{self.name}')}`"
 
 
-def certificates(stores: Iterable[Store], cluster: str) -> Certificates | None:
+def certificates(stores: Iterable[BackupStore], cluster: str) -> Certificates | None:
     """Find the newest certificates in any store. A store that does not respond is skipped."""
     found: list[Certificates] = []
     for store in stores:

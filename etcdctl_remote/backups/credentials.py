@@ -158,28 +158,28 @@ def _amazon_keys(
 
 def _profile_endpoint(place: StoreAddress, name: str, profile: Mapping[str, str], config: Path) -> str:
     """Return a profile's `endpoint_url`. Refuse if it names another server in a subsection: its keys belong there."""
-    endpoint, way = profile.get("endpoint_url", ""), "export AWS_ENDPOINT_URL_S3="
+    endpoint, fix = profile.get("endpoint_url", ""), "export AWS_ENDPOINT_URL_S3="
     services = _section(config, f"services {profile['services']}") if "services" in profile else {}
     if services is None:
         raise UsageError(
             f"s3://{place.host}: {config} lacks the `services` section of the profile {name}",
-            f"add it, or {way}URL",
+            f"add it, or {fix}URL",
         )
     for where, section in (("a `services` section", services), ("an `s3` subsection", profile)):
         nested = re.search(r"^endpoint_url\s*=\s*(\S+)", section.get("s3", ""), re.M)
         if nested and nested[1] != endpoint:
             raise UsageError(
                 f"s3://{place.host}: the profile {name} names its server in {where}, which is not supported",
-                f"run `{way}{shlex.quote(nested[1])}`, or add ?endpoint=URL to the address",
+                f"run `{fix}{shlex.quote(nested[1])}`, or add ?endpoint=URL to the address",
             )
     return endpoint
 
 
-def _complete(place: StoreAddress, ways: Sequence[str], environ: Mapping[str, str]) -> bool:
+def _complete(place: StoreAddress, groups: Sequence[str], environ: Mapping[str, str]) -> bool:
     """Whether all variables of one way are set; UsageError if there is only a part of one."""
     lacking = {
         first: [name for name in rest if not environ.get(name)]
-        for first, *rest in map(str.split, ways)
+        for first, *rest in map(str.split, groups)
         if environ.get(first)
     }
     if lacking and all(lacking.values()):

@@ -19,7 +19,7 @@ from ..plan.steps.snapshot import Damaged
 from ..remote.fleet import Fleet
 from .manifest import LARGEST, PKI, STAMP, SUFFIX, Manifest, NoManifest, name_of
 from .provenance import Provenance
-from .store import Store, at_most
+from .store import BackupStore, at_most
 
 TRIED = 10
 """How many manifests of one backup are read to find a proven one. A store can hold any number of forged ones."""
@@ -41,7 +41,7 @@ class Listing:
     """The backups whose origin is not proven, and why."""
 
 
-def look(store: Store, cluster: str, by: Provenance | None = None) -> Listing:
+def look(store: BackupStore, cluster: str, by: Provenance | None = None) -> Listing:
     """List a store's backups of a cluster; Failed or Unreachable if it does not respond."""
     by = by or Provenance()
     files = _by_backup(store.sizes(), cluster)
@@ -75,12 +75,12 @@ def _other(found: Manifest, backup: str, cluster: str) -> str:
 def _refuse_unresponsive(answers: Collection[Manifest | Exception | None]) -> None:
     """Raise if the store does not respond, so that its backups do not look damaged. One unreadable file is only listed."""
     lost = [each for each in answers if isinstance(each, Exception) and not isinstance(each, NoManifest)]
-    grave = [each for each in lost if isinstance(each, Unreachable) or not isinstance(each, Problem)]
-    if grave or (lost and len(lost) == len(answers)):
-        raise (grave or lost)[0]
+    fatal = [each for each in lost if isinstance(each, Unreachable) or not isinstance(each, Problem)]
+    if fatal or (lost and len(lost) == len(answers)):
+        raise (fatal or lost)[0]
 
 
-def known(store: Store, backup: str, names: Sequence[str], by: Provenance) -> Manifest | None:
+def known(store: BackupStore, backup: str, names: Sequence[str], by: Provenance) -> Manifest | None:
     """Read a backup's last proven manifest, or else its last; None if it has none."""
     first: Manifest | Problem | None = None
     for name in _tried(backup, names, by):
@@ -102,13 +102,13 @@ def _tried(backup: str, names: Sequence[str], by: Provenance) -> Sequence[str]:
 
     The very first is always included: in a store that forbids deletion it survives, whatever is added later.
     """
-    if not (by.able or by.noted):
+    if not (by.has_key or by.noted):
         return names[-1:]
     first = [name for name in names[:-TRIED] if name == f"{backup}{SUFFIX}"]
     return *reversed(names[-TRIED:]), *first
 
 
-def note(store: Store, manifest: Manifest) -> None:
+def note(store: BackupStore, manifest: Manifest) -> None:
     """Store a new manifest next to its backup. Then delete the older ones, if the store allows it."""
     before = manifest_files(store.sizes(), manifest.name)
     number = _number(before[-1]) + 1 if before else 1
@@ -160,7 +160,7 @@ def newest_pki(sizes: Collection[str], cluster: str) -> str:
     return max(filter(ours.fullmatch, sizes), default="")
 
 
-def read(store: Store, name: str) -> Manifest:
+def read(store: BackupStore, name: str) -> Manifest:
     """Fetch a manifest, up to the size limit; `NoManifest` if the file is not a manifest."""
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / name

@@ -159,8 +159,8 @@ class Manifest:
                 raise NoManifest(
                     f"{where} was written by a newer version of etcdctl-remote", "use that version"
                 )
-            if strange := found.keys() - {each.name for each in dataclasses.fields(cls)}:
-                raise ValueError(f"it has unknown fields: {', '.join(sorted(strange))}")
+            if unknown := found.keys() - {each.name for each in dataclasses.fields(cls)}:
+                raise ValueError(f"it has unknown fields: {', '.join(sorted(unknown))}")
             return _read(found)
         except (ValueError, LookupError, TypeError, AttributeError) as error:
             why = line(error, 200)

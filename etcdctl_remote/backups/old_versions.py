@@ -16,7 +16,7 @@ from ..untrusted import digits
 from .cloud import Bucket
 from .listing import MANIFEST, backup_pattern
 from .manifest import pki_of
-from .store import Store, listed
+from .store import BackupStore, listed
 
 PAGES = 100
 """How many pages of 1,000 versions are read at most."""
@@ -46,7 +46,7 @@ class _File:
     deleted: bool = False
 
 
-def keeps_deleted(store: Store, name: str) -> bool:
+def keeps_deleted(store: BackupStore, name: str) -> bool:
     """Whether a file's data stays after a delete. Google does not tell: all its objects have a version."""
     if not isinstance(store, Bucket) or store.place.kind == "gs":
         return False
@@ -56,7 +56,7 @@ def keeps_deleted(store: Store, name: str) -> bool:
     return store.version(name) not in (None, "null")
 
 
-def hidden_backups(store: Store, cluster: str) -> tuple[Hidden, ...]:
+def hidden_backups(store: BackupStore, cluster: str) -> tuple[Hidden, ...]:
     """Find the deleted backups of a cluster that are still stored, newest first."""
     found = _hidden(store, f"{cluster}-")
     return tuple(
@@ -64,12 +64,12 @@ def hidden_backups(store: Store, cluster: str) -> tuple[Hidden, ...]:
     )
 
 
-def hidden_backup(store: Store, name: str) -> Hidden | None:
+def hidden_backup(store: BackupStore, name: str) -> Hidden | None:
     """Find one deleted backup, whatever it is called."""
     return _hidden(store, name.removesuffix(".age")).get(name)
 
 
-def _hidden(store: Store, start: str) -> dict[str, Hidden]:
+def _hidden(store: BackupStore, start: str) -> dict[str, Hidden]:
     """Find the files that are deleted, or whose manifests all are."""
     if not isinstance(store, Bucket):
         return {}

@@ -48,7 +48,7 @@ class OnNode:
     """Whether its script is the one that this release installs."""
 
     @property
-    def strange(self) -> int:
+    def invalid(self) -> int:
         """How many manifests were skipped."""
         return len(self.passed)
 

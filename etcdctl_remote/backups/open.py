@@ -10,17 +10,17 @@ from ..desired.inventory import places
 from ..desired.inventory.model import ClusterSpec
 from ..errors import UsageError, collecting, refuse_mistakes
 from ..secret import Secret
-from .store import Store
+from .store import BackupStore
 
 Ask = Callable[[str], Secret]
 
 
-def opened(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[Store, ...]:
+def opened(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[BackupStore, ...]:
     """Return the stores of an inventory; UsageError lists everything that one of them lacks: credentials, a library.
 
     Nothing is contacted yet. `ask` is asked for the passphrase of an SSH key.
     """
-    found: list[Store] = []
+    found: list[BackupStore] = []
     wrong: list[UsageError] = []
     for text in cluster.backup.to:
         with collecting(wrong):
@@ -29,7 +29,7 @@ def opened(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[Store, ...]:
     return tuple(found)
 
 
-def store_of(text: str, inventory: Path, ask: Ask | None = None) -> Store:
+def store_of(text: str, inventory: Path, ask: Ask | None = None) -> BackupStore:
     """Open one location: an address, or a folder. A relative folder is relative to the inventory."""
     if not places.is_address(text):
         from .folder import Folder
@@ -48,7 +48,7 @@ def store_of(text: str, inventory: Path, ask: Ask | None = None) -> Store:
     return Bucket(text, place)
 
 
-def file_of(text: str, inventory: Path, ask: Ask | None = None) -> tuple[Store, str]:
+def file_of(text: str, inventory: Path, ask: Ask | None = None) -> tuple[BackupStore, str]:
     """Open the store of one backup, given by its path or address, and return the store and the backup's name."""
     path, mark, options = text.partition("?") if places.is_address(text) else (text, "", "")
     folder, slash, name = path.rpartition("/")

@@ -28,17 +28,17 @@ class Provenance:
     """The checksums of the manifests in the journal."""
     made: tuple[str, ...] = ()
     """The names of the backups that were made here, in their order."""
-    lacks: str = f"this computer has no {backup_key.FILE} to check the signature"
+    why_not: str = f"this computer has no {backup_key.FILE} to check the signature"
     """Why no signature can be checked, where there is no key."""
 
     @property
-    def able(self) -> bool:
+    def has_key(self) -> bool:
         """Whether there is a key that could have signed."""
         return bool(self.signer.keys)
 
-    def strange(self, doubted: Iterable[str]) -> frozenset[str]:
+    def unproven(self, doubted: Iterable[str]) -> frozenset[str]:
         """Return the unproven backups that do not count: all if there is a key, and none without a key to check them."""
-        return frozenset(doubted if self.able else ())
+        return frozenset(doubted if self.has_key else ())
 
     def doubt(self, found: Manifest) -> str:
         """Say why the origin of a backup is not proven; empty if it is."""
@@ -46,7 +46,11 @@ class Provenance:
             return ""
         if not found.signature:
             return "it is not signed"
-        return "it is not signed with this cluster's key" if self.able else f"it is signed, but {self.lacks}"
+        return (
+            "it is not signed with this cluster's key"
+            if self.has_key
+            else f"it is signed, but {self.why_not}"
+        )
 
 
 def read_provenance(cluster: ClusterSpec) -> Provenance:
@@ -58,7 +62,7 @@ def read_provenance(cluster: ClusterSpec) -> Provenance:
     try:
         return replace(journal, signer=backup_key.read(Store.beside(cluster).root))
     except UsageError as problem:
-        return replace(journal, lacks=problem.message)
+        return replace(journal, why_not=problem.message)
 
 
 def signed(found: Manifest, signer: Signer) -> Manifest:

@@ -41,10 +41,10 @@ def judge(
     manifests: Iterable[Manifest],
     keep: KeepSpec,
     now: datetime,
-    strange: Collection[str] = (),
+    unproven: Collection[str] = (),
     made: Sequence[str] = (),
 ) -> tuple[Decision, ...]:
-    """Judge the backups of one cluster in one store, newest first. The origin of the `strange` ones is not proven.
+    """Judge the backups of one cluster in one store, newest first. The origin of the `unproven` ones is not proven.
 
     If dates and revisions disagree, a backup stays if either order keeps it, unless `made` gives the true order.
 
@@ -56,8 +56,8 @@ def judge(
         Decision(each, ("its age is not known",), why) for each in everything if (why := each.ahead(now))
     ]
     known = everything[len(ahead) :]
-    found, other = (newest_first(known, strange, made, by_revision=by) for by in (False, True))
-    kept = [*_staying(found, keep, strange), *(_staying(other, keep, strange) if other != found else ())]
+    found, other = (newest_first(known, unproven, made, by_revision=by) for by in (False, True))
+    kept = [*_staying(found, keep, unproven), *(_staying(other, keep, unproven) if other != found else ())]
     judged = (
         Decision(each, tuple(why for why in kept[0] if any(each in one[why] for one in kept)))
         for each in found
@@ -66,15 +66,15 @@ def judge(
 
 
 def _staying(
-    found: list[Manifest], keep: KeepSpec, strange: Collection[str]
+    found: list[Manifest], keep: KeepSpec, unproven: Collection[str]
 ) -> Iterator[dict[str, list[Manifest]]]:
     """List what stays of all backups, then what stays of the proven ones."""
     yield _kept(found, keep)
-    ours = [each for each in found if each.name not in strange]
+    ours = [each for each in found if each.name not in unproven]
     of_ours = _kept(ours, keep)
     # A newer unproven backup may have the last copy of the certificates: keep all down to a proven one that has them.
     last = next((at for at, each in enumerate(found, 1) if each.pki and each in ours), len(found))
-    of_ours[CERTIFICATES] = [each for each in found[:last] if each.pki] if strange else []
+    of_ours[CERTIFICATES] = [each for each in found[:last] if each.pki] if unproven else []
     yield of_ours
 
 

@@ -161,9 +161,9 @@ class SftpFolder:
                 ask = self.ask
                 if self._keyring is None:
                     self._keyring = SshKeys(lambda path: ask(f"passphrase of {path}")) if ask else SshKeys()
-                way = route(SshSpec(self.place.user, self.place.port), self.place.host)
+                ssh_route = route(SshSpec(self.place.user, self.place.port), self.place.host)
                 gateways = Gateways(self._keyring, Timeouts())
-                self._link = open_route(way, self.place.host, gateways, gateways.patience)
+                self._link = open_route(ssh_route, self.place.host, gateways, gateways.patience)
             return self._link
 
     def _reporting(self, what: str) -> AbstractContextManager[None]:

@@ -23,12 +23,12 @@ def listed(sizes: Mapping[str, int]) -> dict[str, int]:
 
 def at_most(most: int, name: str, sent: Sent) -> Sent:
     """Return a callback that stops a fetch after `most` bytes: an endless file would fill the disk."""
-    came = 0
+    received = 0
 
     def counted(count: int) -> None:
-        nonlocal came
-        came += count
-        if came > most:
+        nonlocal received
+        received += count
+        if received > most:
             raise unchanged(
                 Damaged(
                     f"{name} is larger than expected: more than {size(most)} were received",
@@ -40,7 +40,7 @@ def at_most(most: int, name: str, sent: Sent) -> Sent:
     return counted
 
 
-class Store(Protocol):
+class BackupStore(Protocol):
     """Files under plain names, in one place."""
 
     @property

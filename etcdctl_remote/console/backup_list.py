@@ -110,9 +110,9 @@ def _doubted(place: StoreListing) -> str:
     names = sorted(place.listing.doubts, reverse=True)
     more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
     text = f"cannot verify the origin of {', '.join(names[:SHOWN])}{more}"
-    if not place.strange:
+    if not place.unproven:
         return text
-    newer = place.drilled and max(place.strange) > place.drilled.name
+    newer = place.drilled and max(place.unproven) > place.drilled.name
     refused = "; `latest` is refused while such a backup is the newest"
     return f"does not count: {text}{refused * bool(newer)}"
 
@@ -122,7 +122,7 @@ def verdict(report: Listings, place: StoreListing) -> str:
     if place.problem:
         return "cannot be read"
     if place.drilled is None:
-        ours = " signed with this cluster's key" if place.strange else ""
+        ours = " signed with this cluster's key" if place.unproven else ""
         return f"there is no drilled backup{ours} (maximum age: {age(report.max_age)})"
     old = age(report.taken - place.drilled.taken_at)
     return f"newest drilled backup is {old} old (maximum age: {age(report.max_age)})"
@@ -134,7 +134,7 @@ def document(report: Listings) -> dict[str, object]:
         "cluster": report.cluster,
         "at": report.taken.isoformat(),
         "max_age_seconds": int(report.max_age.total_seconds()),
-        "well": report.well,
+        "well": report.ok,
         "stores": [
             {
                 "url": place.url,

@@ -145,8 +145,8 @@ def _fixes(rows: Iterable[Row]) -> Iterable[Cell]:
     concerned: dict[str, list[Row]] = {}
     for fault, row in sorted(found, key=lambda pair: order[pair[0]]):
         concerned.setdefault(fault.do, []).append(row)
-    for do, whom in concerned.items():
-        yield Cell(f"→ {_names(whom)}: {do}", "yellow")
+    for do, names in concerned.items():
+        yield Cell(f"→ {_names(names)}: {do}", "yellow")
 
 
 def _names(rows: Iterable[Row]) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..codes import code_of
-from ..operations.status.members import Members, Row
+from ..operations.status.members import MemberRow, Members
 from .tables import Cell, Table
 
 HEADINGS = ("NODE", "MEMBER ID", "NAME", "ROLE", "PEER URL", "WHAT TO DO")
@@ -27,7 +27,7 @@ def members_table(found: Members) -> Table:
     return Table(HEADINGS, tuple(_row(row) for row in found.rows), after=tuple(after))
 
 
-def _row(row: Row) -> tuple[Cell | str, ...]:
+def _row(row: MemberRow) -> tuple[Cell | str, ...]:
     role = _SHOWN.get(row.role, row.role)
     role += " (learner)" if row.learner and row.role != "learner" else ""
     return (

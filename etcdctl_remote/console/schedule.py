@@ -48,7 +48,7 @@ def _old(found: ScheduleReport) -> Iterator[Cell]:
 def _row(node: OnNode) -> tuple[Cell | str, ...]:
     if node.schedule is None:
         return node.node, "", "", "", Cell("none", "yellow"), "no schedule; run `backup.schedule`"
-    odd = f" and {node.strange} with an invalid manifest" if node.strange else ""
+    odd = f" and {node.invalid} with an invalid manifest" if node.invalid else ""
     last = f"{_stamp(node.said_at)} {node.said}" if node.said else ""
     return (
         node.node,
@@ -115,6 +115,6 @@ def _document(node: OnNode) -> dict[str, object]:
             }
             for each in node.backups
         ],
-        "strange": node.strange,
+        "strange": node.invalid,
         "passed_over": list(node.passed),
     }

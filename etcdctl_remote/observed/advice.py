@@ -51,21 +51,21 @@ def advise(
     found = [each for each in diagnose(cluster, now) if each.row.node not in pending]
     return (
         *coded("certificate-expired", _certificates(expired)),
-        *_told(found, Fault.COPY),
-        *_told(found, Fault.DATA_GONE),
+        *_advice_for(found, Fault.COPY),
+        *_advice_for(found, Fault.DATA_GONE),
         *coded("several-clusters", _clusters(now)),
         *(() if now.has_quorum or now.denied or unasked(cluster, now) else _quorum(cluster, now, served)),
         *coded("not-in-inventory", _unlisted(now, rows)),
         *coded("auth-denied", _denied(cluster, now)),
-        *_told([each for each in found if each.row.node not in mute], Fault.DOWN),
+        *_advice_for([each for each in found if each.row.node not in mute], Fault.DOWN),
         *(_upkeep(cluster, now, rows, found) if now.has_quorum or now.denied else ()),
-        *_told(found, Fault.RISK),
+        *_advice_for(found, Fault.RISK),
         *coded("even-voters", _even(cluster, now) if (now.has_quorum or now.denied) and not pending else ()),
         *coded("certificate-expiring", _certificates([row for row in rows if row not in expired])),
     )
 
 
-def _told(found: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:
+def _advice_for(found: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:
     """Return the advice for one kind of fault. Advice that covers two members appears once."""
     return dict.fromkeys(each.advice for each in found if each.fault is fault)
 
@@ -78,7 +78,7 @@ def _upkeep(
     if away := moved(cluster, now):
         said = f"the inventory has new addresses for {', '.join(away)}"
         yield Coded("new-address", f"{said}: run `readdress` to move the members there")
-    yield from _told(found, Fault.MEMBERSHIP)
+    yield from _advice_for(found, Fault.MEMBERSHIP)
     yield from coded("mixed-versions", _versions(cluster, now))
     yield from coded("downgrade-unfinished", under_way(now))
     if not any(NOSPACE in row.alarms for row in rows):  # the alarm has its own advice

@@ -64,8 +64,8 @@ def silence(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
         return f"keeps exiting and restarting ({unit.crashes} times so far): `logs --node {name}` shows why"
     why = host.endpoint_error or host.members_error or f"etcd does not respond ({unit.active})"
     spare = now.has_quorum and (now.tolerates or 0) >= 0
-    way = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
-    by_hand = f"If it stays unhealthy, run `sudo systemctl restart --no-block etcd` on {name} ({way})"
+    fix = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
+    by_hand = f"If it stays unhealthy, run `sudo systemctl restart --no-block etcd` on {name} ({fix})"
     if (logged := host.failure) and logged.fix and logged.kind is not Topic.PEERS:
         return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}. {by_hand}"
     if unit.active == "activating":

@@ -138,11 +138,11 @@ def _first_start(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str
     )
     if host.data is Data.MEMBER or (url and token and row.id == member_id([url], token)):
         return "run `deploy`"
-    going_on = f"run `add-node --name {row.node}` to finish adding it"
+    resume = f"run `add-node --name {row.node}` to finish adding it"
     return (
-        going_on
+        resume
         if url and token
-        else f"run `deploy` if a deploy was interrupted. If the member was added later, {going_on}"
+        else f"run `deploy` if a deploy was interrupted. If the member was added later, {resume}"
     )
 
 

@@ -83,11 +83,11 @@ def failure(node: str, journal: Iterable[str], running_at: float = 0.0) -> Failu
             values = _values(cause, hits, node)
             means, fix = cause.means.format_map(values).rstrip(": "), cause.fix.format_map(values)
             return Failure(tuple(map(_short, hits[-SHOWN:])), means, fix, cause.kind, ended, hits[-1].at)
-        grave = [
+        fatal = [
             line for line in decisive if line.level in (*FATAL, "error") and not ENDING.search(line.tells)
         ]
-        if grave := _distinct(grave or (line for line in decisive if _DIED.match(line.text))):
-            return Failure(tuple(map(_short, grave[-SHOWN:])), ended=ended, at=grave[-1].at)
+        if fatal := _distinct(fatal or (line for line in decisive if _DIED.match(line.text))):
+            return Failure(tuple(map(_short, fatal[-SHOWN:])), ended=ended, at=fatal[-1].at)
     return None
 
 

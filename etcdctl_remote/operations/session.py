@@ -212,8 +212,8 @@ class Session:
         lost = {name: bare(name, problem) for name, problem in silent.items()}
         theirs = frozenset(name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs))
         known = (NotOurs, LoginFailed, HostKeyRefused)
-        ways = {name: problem.hint for name, problem in silent.items() if isinstance(problem, known)}
-        now = self._recognised(case_matched(self.cluster, ClusterState(hosts, lost, began, ways, theirs)))
+        fixes = {name: problem.hint for name, problem in silent.items() if isinstance(problem, known)}
+        now = self._recognised(case_matched(self.cluster, ClusterState(hosts, lost, began, fixes, theirs)))
         return now if held is None else self._links_tried(held, now)
 
     def _recognised(self, now: ClusterState) -> ClusterState:

@@ -52,7 +52,7 @@ def _made(key: Ed25519PrivateKey, text: bytes, signature: str) -> bool:
 def read(root: Path) -> Signer:
     """Read the keys of a store; UsageError if the file is damaged or unreadable."""
     place = root / FILE
-    way = "restore the file from a backup of the certificate store; if you remove it, the next backup creates a new key"
+    fix = "restore the file from a backup of the certificate store; if you remove it, the next backup creates a new key"
     try:
         content = place.read_bytes()
         refuse_open(place, root)
@@ -60,10 +60,10 @@ def read(root: Path) -> Signer:
     except FileNotFoundError:
         return Signer()
     except (OSError, ValueError, TypeError, UnsupportedAlgorithm) as error:
-        raise UsageError(f"{place} cannot be read: {error}", way) from error
+        raise UsageError(f"{place} cannot be read: {error}", fix) from error
     ours = tuple(key for key in keys if isinstance(key, Ed25519PrivateKey))
     if not ours or len(ours) < len(keys):
-        raise UsageError(f"{place} does not contain a valid key for signing backups", way)
+        raise UsageError(f"{place} does not contain a valid key for signing backups", fix)
     return Signer(ours)
 
 

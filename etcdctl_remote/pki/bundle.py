@@ -70,7 +70,7 @@ class Bundle:
 
     def _present(self, folder: int) -> Mapping[str, ExistingFile]:
         """Read the files that will be replaced; Refused if one is unrelated, or its owner cannot be kept."""
-        strange, others, found = [], [], {}
+        unknown, others, found = [], [], {}
         for name in self.former:
             try:
                 was = safe_write.existing(folder, name)
@@ -78,18 +78,18 @@ class Bundle:
                 others.append(name)
                 continue
             except OSError:
-                strange.append(name)
+                unknown.append(name)
                 continue
             if was is None:
                 continue
             found[name] = was
             if not self._predecessor(name, was.content):
-                strange.append(name)
+                unknown.append(name)
             elif not was.can_be_kept:
                 others.append(name)
-        if strange:
+        if unknown:
             raise Refused(
-                f"{self._paths(strange)}: already exists and was not issued here for this application; "
+                f"{self._paths(unknown)}: already exists and was not issued here for this application; "
                 "nothing was changed",
                 "move it aside, or choose another folder with --out",
             )

@@ -139,8 +139,8 @@ def _authorities(
 def _authority(leaves: Iterable[Leaf], bundle: bytes) -> Authority:
     """Build a CA from the signers of these leaves, followed by the other trusted roots."""
     roots = chain.load(bundle)
-    ways = [chain.upwards(leaf.certificate, (*leaf.carried, *roots)) for leaf in leaves]
-    above = [one for way in ways if way[-1] in roots for one in way[1:]]
+    paths = [chain.upwards(leaf.certificate, (*leaf.carried, *roots)) for leaf in leaves]
+    above = [one for path in paths if path[-1] in roots for one in path[1:]]
     if not above:
         raise ValueError("they were not signed by a CA that these nodes trust")
     return Authority(chain.pem(dict.fromkeys((*above, *roots))), None)

@@ -134,9 +134,9 @@ def _chain_errors(
             f"the chain ends at {plain_name(path[-1].subject)!r}: append the certificate of its issuer "
             f"{plain_name(path[-1].issuer)!r}, and any others up to the root"
         )
-    strange = [plain_name(one.subject) for one in given if one not in path]
-    if strange:
-        yield f"{', '.join(map(repr, strange))} is not part of this chain: remove it from the file"
+    unknown = [plain_name(one.subject) for one in given if one not in path]
+    if unknown:
+        yield f"{', '.join(map(repr, unknown))} is not part of this chain: remove it from the file"
     for one in path:
         yield from (f"{plain_name(one.subject)!r} {what}" for what in forbidden(one, use.profiles))
 

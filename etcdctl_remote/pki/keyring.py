@@ -68,12 +68,12 @@ class Passphrase:
     known: Secret | None = None
     by: str = _INVENTORY
     """The inventory key or flag that sets the source; for messages."""
-    lacks: str = field(init=False)
+    why_not: str = field(init=False)
     """Why its descriptor is unusable. Checked early, because later the number may belong to a file that we opened."""
 
     def __post_init__(self) -> None:
         kind, _, place = self.source.partition(":")
-        self.lacks = _unusable(int(place)) if kind == "fd" else ""
+        self.why_not = _unusable(int(place)) if kind == "fd" else ""
 
     def get(self, what: str, *, new: bool = False) -> Secret:
         """Read it once per run. A new passphrase must be typed twice."""
@@ -114,7 +114,7 @@ class Passphrase:
         return f"run the task from a terminal, or choose another source with {self.by}: env:NAME or fd:NUMBER"
 
     def _from_descriptor(self, number: int, what: str) -> Secret:
-        content, lacks = b"", self.lacks
+        content, lacks = b"", self.why_not
         if not lacks:
             try:
                 with os.fdopen(number, "rb", closefd=False) as stream:

@@ -31,7 +31,7 @@ class CanaryReport:
     why: str = ""
 
     @property
-    def grave(self) -> bool:
+    def lost_writes(self) -> bool:
         """Whether an acknowledged write was missing, permanently or for a moment."""
         return bool(self.lost or self.stale)
 

@@ -98,9 +98,9 @@ def planned(
     counts as steady, because it will be by then.
     """
     seen = quorum_view(without_recent_boots(now))
-    imagined = replace(seen, members=_repaired(seen, repaired))
-    verdicts = [judge(intent.act, (intent.target,), imagined) for intent in intents]
-    lasting = replace(imagined, members=tuple(map(_calm, imagined.members)))
+    assumed = replace(seen, members=_repaired(seen, repaired))
+    verdicts = [judge(intent.act, (intent.target,), assumed) for intent in intents]
+    lasting = replace(assumed, members=tuple(map(_settled, assumed.members)))
     lasting_refusals = [
         line
         for intent in intents
@@ -112,7 +112,7 @@ def planned(
     )
 
 
-def _calm(member: MemberView) -> MemberView:
+def _settled(member: MemberView) -> MemberView:
     """Return a live member without its temporary problems, such as lag or a missing link."""
     return replace(member, lag=0, cut=frozenset(), unsteady="", leaving="") if member.live else member
 

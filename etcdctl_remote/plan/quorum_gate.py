@@ -92,10 +92,10 @@ def may(intents: Collection[Intent], now: ClusterState) -> Verdict:
 def judge(act: Act, targets: Collection[str], on: QuorumView) -> Verdict:
     """Judge one act on one member, or on several at the same time."""
     if _whole(act, targets, on):
-        answers = on.untold or on.uncertain or any(voter.live for voter in on.voters)
+        answers = on.undecidable or on.uncertain or any(voter.live for voter in on.voters)
         return Verdict(risks=(Risk.OUTAGE,) if answers else ())
-    if on.untold:
-        return Verdict((on.untold,))
+    if on.undecidable:
+        return Verdict((on.undecidable,))
     taken = tuple(found for target in targets if (found := on.find(target)))
     if not any(voter.live for voter in on.voters):
         return _without_quorum(act, on)

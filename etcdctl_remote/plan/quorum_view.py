@@ -68,7 +68,7 @@ class QuorumView:
     members: tuple[MemberView, ...]
     nodes: tuple[str, ...] = ()
     """The nodes of the inventory that were observed."""
-    untold: Coded | Literal[""] = ""
+    undecidable: Coded | Literal[""] = ""
     """Why no verdict is possible: etcd's auth denies access, two clusters respond, or a CORRUPT alarm names no member."""
     uncertain: tuple[str, ...] = ()
     """Nodes whose etcd is running but does not report whether it has a quorum."""
@@ -85,7 +85,7 @@ def quorum_view(now: ClusterState) -> QuorumView:
     """Reduce an observation to what the gate needs."""
     nodes = owners(now)
     members = tuple(_member_view(member, nodes.get(member.id), now) for member in now.members)
-    return QuorumView(members, tuple(now.hosts), _untold(now), now.uncertain)
+    return QuorumView(members, tuple(now.hosts), _undecidable(now), now.uncertain)
 
 
 def owners(now: ClusterState) -> dict[int, str]:
@@ -108,20 +108,20 @@ def owners(now: ClusterState) -> dict[int, str]:
     return found
 
 
-def _untold(now: ClusterState) -> Coded | Literal[""]:
+def _undecidable(now: ClusterState) -> Coded | Literal[""]:
     if now.denied:
         said = "; ".join(f"{node}: {denial(node, now.hosts[node])}" for node in now.denied)
         return Coded("auth-denied", said)
     if len(now.cluster_ids) > 1:
         ids = ", ".join(f"{id:x} on {' '.join(on)}" for id, on in now.cluster_ids.items())
         return Coded("several-clusters", f"more than one cluster responds: {ids}")
-    if _accused(now) == {NOBODY}:
+    if _corrupt_ids(now) == {NOBODY}:
         said = f"the members hold different data, and the alarm {CORRUPT} does not name the faulty one"
         return Coded("corrupt", f"{said}: see `alarms`")
     return ""
 
 
-def _accused(now: ClusterState) -> set[int]:
+def _corrupt_ids(now: ClusterState) -> set[int]:
     """Return the member ids that CORRUPT alarms name, with `NOBODY` for an alarm that names none.
 
     If one alarm names a member, the unnamed ones are about that member too. etcd before 3.6 keeps raising them
@@ -146,7 +146,7 @@ def _member_view(member: Member, node: str | None, now: ClusterState) -> MemberV
         known=node is not None,
         live=False,
         votes=_linked(member, now),
-        corrupt=member.id in _accused(now),
+        corrupt=member.id in _corrupt_ids(now),
     )
     if host is None:
         return seen

@@ -19,25 +19,25 @@ def look_again(
     fleet: Fleet, hosts: Mapping[str, Host], trials: Sequence[Trial], stack: ExitStack
 ) -> list[Trial]:
     """Retry failed or forbidden connections with the node's own bash, which reports the reason."""
-    again = [trial.way for trial in trials if trial.outcome in ("refused", "unknown")]
+    again = [trial.conn for trial in trials if trial.outcome in ("refused", "unknown")]
     seen = dial(fleet, hosts, again, stack)
-    return [judge(trial, seen.get(trial.way)) for trial in trials]
+    return [judge(trial, seen.get(trial.conn)) for trial in trials]
 
 
 def dial(
-    fleet: Fleet, hosts: Mapping[str, Host], ways: Sequence[Connection], stack: ExitStack
+    fleet: Fleet, hosts: Mapping[str, Host], conns: Sequence[Connection], stack: ExitStack
 ) -> dict[Connection, str]:
     """Try these connections in parallel and return bash's result for each; empty if it timed out.
 
     The connections stay open as long as `stack`. Hosts without bash give no results.
     """
     by_source: dict[str, list[Connection]] = {}
-    for way in ways:
-        by_source.setdefault(way.source, []).append(way)
+    for conn in conns:
+        by_source.setdefault(conn.source, []).append(conn)
 
     def look(host: Host) -> dict[Connection, str]:
         own = by_source[host.name]
-        args = [f"{number} {way.host} {way.port}" for number, way in enumerate(own)]
+        args = [f"{number} {conn.host} {conn.port}" for number, conn in enumerate(own)]
         limit = f"{DIAL_SECONDS + 1:.0f}"
         words = (str(TTL), limit, *args)
         held = host.hold(
@@ -54,12 +54,12 @@ def dial(
         said = dict.fromkeys(own, "")
         for entry in held.first_line.split("|")[1:]:
             number, _, text = entry.partition(" ")
-            said |= {way: untrusted.line(text, 200) for way in own[untrusted.digits(number) :][:1]}
+            said |= {conn: untrusted.line(text, 200) for conn in own[untrusted.digits(number) :][:1]}
         return said
 
     found = fleet.spread({name: hosts[name] for name in by_source}, look, HOSTS) if by_source else {}
     return {
-        way: text for answer in found.values() if isinstance(answer, dict) for way, text in answer.items()
+        conn: text for answer in found.values() if isinstance(answer, dict) for conn, text in answer.items()
     }
 
 
@@ -68,13 +68,13 @@ def judge(trial: Trial, said: str | None) -> Trial:
     if said is None or "not found" in said:
         return trial
     if said == "open":
-        return Trial(trial.way, "tcp", trial.seen)
+        return Trial(trial.conn, "tcp", trial.seen)
     if said == "":
-        return Trial(trial.way, "lost", f"no response in {DIAL_SECONDS:g} s")
-    return Trial(trial.way, "refused", said)
+        return Trial(trial.conn, "lost", f"no response in {DIAL_SECONDS:g} s")
+    return Trial(trial.conn, "refused", said)
 
 
-def connected(way: Connection, said: str | None) -> Trial:
+def connected(conn: Connection, said: str | None) -> Trial:
     """Use bash's result alone, for a connection that is not tested with TLS."""
-    trial = judge(Trial(way, "unknown", "the host has no bash that can open connections"), said)
+    trial = judge(Trial(conn, "unknown", "the host has no bash that can open connections"), said)
     return replace(trial, outcome="connected", seen="") if trial.outcome == "tcp" else trial

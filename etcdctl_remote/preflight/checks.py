@@ -16,7 +16,7 @@ from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
 from . import facts as look
 from . import firewall
-from .connections import Connection, Trial, ways
+from .connections import Connection, Trial, among
 from .disk import measure
 from .facts import Facts
 from .host_checks import RECORDED, judge
@@ -70,7 +70,7 @@ def run(
             found += lint(cluster, generation, fleet, read, counted(sent))
     if scope.network and hosts.facts and not _untrusted(cluster, generation, hosts.facts.values()):
         facts = {name: replace(one, settled=scope.moving) for name, one in hosts.facts.items()}
-        with scope.part("test the connections between the hosts", len(list(ways(cluster, facts)))) as sent:
+        with scope.part("test the connections between the hosts", len(list(among(cluster, facts)))) as sent:
             probed = probe(cluster, generation, fleet, facts, counted(sent))
         facts = _with_rules(fleet, facts, probed.trials)
         found += [*reach(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
@@ -144,21 +144,25 @@ def cut_off(
     facts = _facts(cluster, fleet).facts
     trials = probe(cluster, generation, fleet, facts).trials
     count = set(facts if peers is None else peers) | set(nodes)
-    theirs = [trial for trial in trials if trial.way.kind == "peer" and _joins(trial.way, set(nodes), count)]
+    theirs = [
+        trial for trial in trials if trial.conn.kind == "peer" and _joins(trial.conn, set(nodes), count)
+    ]
     facts = _with_rules(fleet, facts, theirs)
     return (*blocked(cluster, facts, theirs), *(mistaken(theirs) if leaves else ()))
 
 
 def _with_rules(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:
     """Read the firewall rules at both ends of each blocked connection."""
-    shut = [trial.way for trial in trials if trial.outcome in ("refused", "lost")]
-    rules = firewall.look(fleet, [end for way in shut for end in (way.target, way.source)]) if shut else {}
+    closed = [trial.conn for trial in trials if trial.outcome in ("refused", "lost")]
+    rules = (
+        firewall.look(fleet, [end for conn in closed for end in (conn.target, conn.source)]) if closed else {}
+    )
     return {name: replace(one, rules=rules.get(name, one.rules)) for name, one in facts.items()}
 
 
-def _joins(way: Connection, nodes: Set[str], others: Set[str]) -> bool:
+def _joins(conn: Connection, nodes: Set[str], others: Set[str]) -> bool:
     """Whether a connection has one end in `nodes` and both ends in `others`."""
-    ends = {way.source, way.target}
+    ends = {conn.source, conn.target}
     return bool(ends & nodes) and ends <= others
 
 

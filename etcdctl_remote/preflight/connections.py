@@ -36,7 +36,7 @@ class Connection:
 class Trial:
     """The result of testing one connection."""
 
-    way: Connection
+    conn: Connection
     outcome: str
     """`tls`, `connected` (TLS was not tried), `tcp` (connected, TLS could not be
     tried), `waiting` (etcd holds the port and does not answer yet), `refused`, `lost`, `certificate`, `broken` or
@@ -45,7 +45,7 @@ class Trial:
     tunnel: Tunnel | None = field(default=None, repr=False, compare=False)
 
 
-def ways(cluster: ClusterSpec, nodes: Collection[str]) -> Iterator[Connection]:
+def among(cluster: ClusterSpec, nodes: Collection[str]) -> Iterator[Connection]:
     """List every connection among `nodes`: peers and clients both ways, and etcdctl on each node."""
     ports = {"client": cluster.ports.client, "peer": cluster.ports.peer}
     chosen = [node for node in cluster.nodes if node.name in nodes]
@@ -62,6 +62,6 @@ def split(todo: Sequence[Connection], nodes: Sequence[str]) -> tuple[list[Connec
     if len(nodes) <= MANY:
         return list(todo), []
     at = {name: number for number, name in enumerate(nodes)}
-    near = [way for way in todo if (at[way.target] - at[way.source]) % len(nodes) <= WITNESSES]
+    near = [conn for conn in todo if (at[conn.target] - at[conn.source]) % len(nodes) <= WITNESSES]
     chosen = set(near)
-    return near, [way for way in todo if way not in chosen]
+    return near, [conn for conn in todo if conn not in chosen]

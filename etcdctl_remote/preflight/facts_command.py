@@ -71,5 +71,5 @@ def command(cluster: ClusterSpec) -> Command:
         about="inspect the host",
         writes=False,
         timeout=30,
-        telling=True,
+        detects_log=True,
     )

@@ -53,11 +53,11 @@ def _loopback(seen: Facts, node: NodeSpec) -> Iterator[Finding]:
     where = f"{name} resolves to {_listed(found)} on this host{_line(seen, name, found)}"
     fix = f"change the address to {node.bind}{_template(seen)}"
     if seen.node == node.name:
-        harm = "where etcd does not listen, so `etcdctl endpoint health --cluster` fails here"
-        yield Finding(seen.node, "names", Result.WARN, f"{where}, {harm}; {fix}")
+        effect = "where etcd does not listen, so `etcdctl endpoint health --cluster` fails here"
+        yield Finding(seen.node, "names", Result.WARN, f"{where}, {effect}; {fix}")
     else:
-        harm = f"a loopback address, so this host cannot reach {node.name}"
-        yield Finding(seen.node, "names", Result.FAIL, f"{where}, {harm}; {fix}")
+        effect = f"a loopback address, so this host cannot reach {node.name}"
+        yield Finding(seen.node, "names", Result.FAIL, f"{where}, {effect}; {fix}")
 
 
 def _listed(found: Found) -> str:

@@ -26,7 +26,7 @@ from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
 from . import source_addresses
 from .bash_dial import connected, dial, look_again
-from .connections import DIAL_SECONDS, Connection, Trial, split, ways
+from .connections import DIAL_SECONDS, Connection, Trial, among, split
 from .facts import Facts
 from .latency import Trips
 from .listeners import TLS_SECONDS, Listeners, open_listeners
@@ -88,28 +88,28 @@ def probe(
 
     def connect(todo: Sequence[Connection], _: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
         said = dial(fleet, hosts, todo, stack)
-        for _way in todo:
+        for _conn in todo:
             done()
-        return [connected(way, said.get(way)) for way in todo]
+        return [connected(conn, said.get(conn)) for conn in todo]
 
-    todo = list(ways(cluster, hosts))
+    todo = list(among(cluster, hosts))
     near, far = split(todo, list(hosts))
     network = _Network(cluster, fleet, hosts, facts)
     found = network.look(near, roles, shake_hands)
     if far:
         found |= network.look(far, {}, connect)
         if again := _unconfirmed(found):
-            others = tuple(trial for trial in found.trials if trial.way not in again)
+            others = tuple(trial for trial in found.trials if trial.conn not in again)
             found = replace(found, trials=others) | network.look(again, roles, shake_hands)
-        place = {way: number for number, way in enumerate(todo)}
-        found = replace(found, trials=tuple(sorted(found.trials, key=lambda trial: place[trial.way])))
+        place = {conn: number for number, conn in enumerate(todo)}
+        found = replace(found, trials=tuple(sorted(found.trials, key=lambda trial: place[trial.conn])))
     return replace(found, resolved=source_addresses.resolve(generation, fleet, hosts, found.sources))
 
 
 def _unconfirmed(found: Probe) -> list[Connection]:
     """List the connections that succeeded but are missing from the target's table. TLS will show what responds."""
-    ways = [trial.way for trial in found.trials if trial.outcome == "connected"]
-    return [way for way in ways if (way.source, way.target) not in found.sources]
+    conns = [trial.conn for trial in found.trials if trial.outcome == "connected"]
+    return [conn for conn in conns if (conn.source, conn.target) not in found.sources]
 
 
 @dataclass(frozen=True)
@@ -124,7 +124,7 @@ class _Network:
         with ExitStack() as stack:
             listeners = self._open(roles, stack)
             trials = attempt(
-                [way for way in todo if way.kind in listeners[way.target].open], listeners, stack
+                [conn for conn in todo if conn.kind in listeners[conn.target].open], listeners, stack
             )
             seen = self._seen(trials)
         unprobed = {(name, kind): why for name, found in listeners.items() for kind, why in found.why.items()}
@@ -150,7 +150,7 @@ class _Network:
     def _seen(self, trials: Sequence[Trial]) -> Probe:
         port = self.cluster.ports.peer
         closed = ("refused", "lost", "unknown")
-        opened = [trial.way for trial in trials if trial.way.kind == "peer" and trial.outcome not in closed]
+        opened = [trial.conn for trial in trials if trial.conn.kind == "peer" and trial.outcome not in closed]
         found = source_addresses.tables(self.fleet, self.hosts, port) if opened else {}
         lines = {name: table for name, table in found.items() if not isinstance(table, Exception)}
         seen, trips = source_addresses.read(port, opened, lines, self.facts)
@@ -170,56 +170,58 @@ def _try_all(
     roles: Mapping[str, Contexts],
     done: Callable[[], None],
 ) -> list[Trial]:
-    def one(way: Connection) -> Trial:
+    def one(conn: Connection) -> Trial:
         try:
-            return _try(way, fleet.hosts[way.source], listeners[way.target].open[way.kind], roles[way.source])
+            return _try(
+                conn, fleet.hosts[conn.source], listeners[conn.target].open[conn.kind], roles[conn.source]
+            )
         finally:
             done()
 
-    found = fleet.spread({str(number): way for number, way in enumerate(todo)}, one)
+    found = fleet.spread({str(number): conn for number, conn in enumerate(todo)}, one)
     return [
-        Trial(way, "unknown", reason(result)) if isinstance(result, Exception) else result
-        for way, result in zip(todo, found.values(), strict=True)
+        Trial(conn, "unknown", reason(result)) if isinstance(result, Exception) else result
+        for conn, result in zip(todo, found.values(), strict=True)
     ]
 
 
-def _try(way: Connection, host: Host, listener: str, role: Contexts) -> Trial:
+def _try(conn: Connection, host: Host, listener: str, role: Contexts) -> Trial:
     """Connect, then do the TLS handshake. The tunnel stays open so that the tables can be read."""
     began = time.monotonic()
     try:
-        tunnel = host.dial(way.host, way.port, DIAL_SECONDS)
+        tunnel = host.dial(conn.host, conn.port, DIAL_SECONDS)
     except PermissionError as error:
-        return Trial(way, "unknown", str(error.strerror or error))
+        return Trial(conn, "unknown", str(error.strerror or error))
     except TimeoutError as error:
         # If two channels are refused at once, paramiko gives a reason for only one. The other fails quickly.
         late = time.monotonic() - began > DIAL_SECONDS * 0.9
         return (
-            Trial(way, "lost", f"no response in {DIAL_SECONDS:g} s")
+            Trial(conn, "lost", f"no response in {DIAL_SECONDS:g} s")
             if late
-            else Trial(way, "unknown", str(error))
+            else Trial(conn, "unknown", str(error))
         )
     except OSError as error:
-        return Trial(way, "refused", str(error.strerror or error))
+        return Trial(conn, "refused", str(error.strerror or error))
     if listener == "plain":
-        return Trial(way, "tcp", "", tunnel)
+        return Trial(conn, "tcp", "", tunnel)
     try:
-        call(tunnel, role.dial[way.kind], way.host, TLS_SECONDS)
+        call(tunnel, role.dial[conn.kind], conn.host, TLS_SECONDS)
     except ssl.SSLCertVerificationError as error:
         if listener == "former" and error.verify_code in _OTHER_NAME:
-            return Trial(way, "tls", "", tunnel)
-        return Trial(way, "certificate", error.verify_message, tunnel)
+            return Trial(conn, "tls", "", tunnel)
+        return Trial(conn, "certificate", error.verify_message, tunnel)
     except ssl.SSLError as error:
-        return Trial(way, "certificate", error.reason or str(error), tunnel)
+        return Trial(conn, "certificate", error.reason or str(error), tunnel)
     except TimeoutError:
         return Trial(
-            way,
+            conn,
             "waiting" if listener in ("etcd", "former") else "broken",
             "the TLS handshake got no response",
             tunnel,
         )
     except (OSError, EOFError) as error:
-        return Trial(way, "broken", str(error) or "the connection was closed", tunnel)
-    return Trial(way, "tls", "", tunnel)
+        return Trial(conn, "broken", str(error) or "the connection was closed", tunnel)
+    return Trial(conn, "tls", "", tunnel)
 
 
 def _close(trials: Sequence[Trial]) -> None:

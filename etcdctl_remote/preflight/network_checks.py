@@ -35,25 +35,25 @@ def reach(
 
 
 def _tried(node: str, probe: Probe) -> bool:
-    return any(trial.way.source == node for trial in probe.trials)
+    return any(trial.conn.source == node for trial in probe.trials)
 
 
 def _good(node: str, probe: Probe) -> Finding:
     """For a node whose connections all work, say which nodes it reaches and with which source address."""
-    others, shook = (
+    others, handshakes = (
         dict.fromkeys(
-            trial.way.target
+            trial.conn.target
             for trial in probe.trials
-            if trial.way.source == node != trial.way.target and trial.outcome in outcomes
+            if trial.conn.source == node != trial.conn.target and trial.outcome in outcomes
         )
         for outcomes in (("tls", "connected"), ("tls",))
     )
     seen = {str(a) for (one, _), source in probe.sources.items() if one == node for a in source.addresses}
     where = f"both ports of {' '.join(others)}" if others else "its own client port"
-    if len(shook) == len(others):
+    if len(handshakes) == len(others):
         where += " over TLS"
-    elif shook:
-        where += f", {' '.join(shook)} over TLS"
+    elif handshakes:
+        where += f", {' '.join(handshakes)} over TLS"
     return Finding(node, CHECK, Result.PASS, f"reaches {where}{_as(sorted(seen))}")
 
 
@@ -67,13 +67,13 @@ def _as(seen: list[str]) -> str:
 def blocked(cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> Iterator[Finding]:
     """Group by the port that is not reached: one rule on its host opens it to all."""
     groups: dict[tuple[str, int, str, str], list[Connection]] = {}
-    shut = [trial for trial in trials if trial.outcome in ("refused", "lost")]
-    commands = _commands(cluster, facts, [trial.way for trial in shut])
-    for trial in shut:
-        key = (trial.way.target, trial.way.port, trial.outcome, trial.seen)
-        groups.setdefault(key, []).append(trial.way)
-    for (target, port, outcome, seen), ways in groups.items():
-        sources = [cluster.node(way.source) for way in ways]
+    closed = [trial for trial in trials if trial.outcome in ("refused", "lost")]
+    commands = _commands(cluster, facts, [trial.conn for trial in closed])
+    for trial in closed:
+        key = (trial.conn.target, trial.conn.port, trial.outcome, trial.seen)
+        groups.setdefault(key, []).append(trial.conn)
+    for (target, port, outcome, seen), conns in groups.items():
+        sources = [cluster.node(conn.source) for conn in conns]
         who = ", ".join(f"{node.name} ({node.bind})" for node in sources)
         what = (
             "drops the packets"
@@ -81,23 +81,23 @@ def blocked(cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[T
             else "rejects the connection, or the address belongs to another machine"
         )
         text = (
-            f"port {port} of {target} ({ways[0].host}) cannot be reached from {who}: {seen.lower()}; a firewall "
+            f"port {port} of {target} ({conns[0].host}) cannot be reached from {who}: {seen.lower()}; a firewall "
             f"{what}. "
         )
-        for node, way_in in _opening_hints(cluster, facts, ways, commands).items():
-            yield Finding(node, CHECK, Result.FAIL, text + way_in)
+        for node, hint in _opening_hints(cluster, facts, conns, commands).items():
+            yield Finding(node, CHECK, Result.FAIL, text + hint)
 
 
 def _opening_hints(
     cluster: ClusterSpec,
     facts: Mapping[str, Facts],
-    ways: Sequence[Connection],
+    conns: Sequence[Connection],
     commands: Mapping[str, Sequence[str]],
 ) -> dict[str, str]:
     """Say by host how to open a port, with all of that host's `commands`. Without any, fall back to `open_port`."""
-    if not (nodes := _commands(cluster, facts, ways)):
-        target, sources = ways[0].target, [cluster.node(way.source) for way in ways]
-        return {target: open_port(facts.get(target), sources, ways[0].port)}
+    if not (nodes := _commands(cluster, facts, conns)):
+        target, sources = conns[0].target, [cluster.node(conn.source) for conn in conns]
+        return {target: open_port(facts.get(target), sources, conns[0].port)}
     saved = (
         "then save the rules in that host's usual way, or a reboot restores the old ones. "
         "If the port stays closed, open it in the firewall between the hosts"
@@ -106,13 +106,13 @@ def _opening_hints(
 
 
 def _commands(
-    cluster: ClusterSpec, facts: Mapping[str, Facts], ways: Iterable[Connection]
+    cluster: ClusterSpec, facts: Mapping[str, Facts], conns: Iterable[Connection]
 ) -> dict[str, list[str]]:
     """List by host the commands that allow these connections in each chain that may block them."""
     found: dict[str, dict[str, None]] = {}
-    for way in ways:
-        source, target = _end(cluster, facts, way.source), _end(cluster, facts, way.target)
-        for node, command in opening(source, target, way.port):
+    for conn in conns:
+        source, target = _end(cluster, facts, conn.source), _end(cluster, facts, conn.target)
+        for node, command in opening(source, target, conn.port):
             found.setdefault(node, {})[command] = None
     return {node: list(commands) for node, commands in found.items()}
 
@@ -125,13 +125,13 @@ def _end(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> HostRul
 
 def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> str:
     """Give the ufw or firewalld commands that open a port, if one of the two is active."""
-    froms = [node.bind for node in sources]
+    addresses = [node.bind for node in sources]
     active = target.firewalls if target else frozenset()
     rich = "firewall-cmd --permanent --add-rich-rule='rule family={} source address={} port port={} protocol=tcp accept'"
     commands = {
-        "ufw": [f"ufw allow from {one} to any port {port} proto tcp" for one in froms],
+        "ufw": [f"ufw allow from {one} to any port {port} proto tcp" for one in addresses],
         "firewalld": [
-            *(rich.format("ipv6" if ":" in one else "ipv4", one, port) for one in froms),
+            *(rich.format("ipv6" if ":" in one else "ipv4", one, port) for one in addresses),
             "firewall-cmd --reload",
         ],
     }
@@ -153,22 +153,22 @@ def mistaken(trials: Iterable[Trial]) -> Iterator[Finding]:
     for trial in trials:
         if trial.outcome == "certificate" and UNREAD in trial.seen.upper():
             text = (
-                f"{trial.way}: etcd responds without a certificate: its certificate files on {trial.way.target} are "
+                f"{trial.conn}: etcd responds without a certificate: its certificate files on {trial.conn.target} are "
                 "missing or unreadable. Do not restart it. Run `deploy` to restore them"
             )
-            yield Finding(trial.way.source, CHECK, Result.FAIL, text)
+            yield Finding(trial.conn.source, CHECK, Result.FAIL, text)
         elif trial.outcome == "certificate":
             text = (
-                f"{trial.way}: TLS failed: {trial.seen}. Another machine, another process or an etcd with other "
-                f"certificates responds there: check nodes.{trial.way.target} in the inventory, and `ss -ltnp` on that host"
+                f"{trial.conn}: TLS failed: {trial.seen}. Another machine, another process or an etcd with other "
+                f"certificates responds there: check nodes.{trial.conn.target} in the inventory, and `ss -ltnp` on that host"
             )
-            yield Finding(trial.way.source, CHECK, Result.FAIL, text, tls=True)
+            yield Finding(trial.conn.source, CHECK, Result.FAIL, text, tls=True)
         elif trial.outcome == "broken":
             text = (
-                f"{trial.way}: connected, but {trial.seen}: something between the hosts accepts connections "
+                f"{trial.conn}: connected, but {trial.seen}: something between the hosts accepts connections "
                 "but does not forward the data (a proxy, a load balancer, or an MTU problem)"
             )
-            yield Finding(trial.way.source, CHECK, Result.FAIL, text)
+            yield Finding(trial.conn.source, CHECK, Result.FAIL, text)
 
 
 # -- the wrong source ------------------------------------------------------------------------
@@ -176,14 +176,14 @@ def mistaken(trials: Iterable[Trial]) -> Iterator[Finding]:
 
 def _sources(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iterator[Finding]:
     """Compare each node's source address with its peer certificate, by etcd's own rule."""
-    for name in dict.fromkeys(dialler for dialler, _ in probe.sources):
+    for name in dict.fromkeys(client for client, _ in probe.sources):
         names = generation.leaf(name, Kind.PEER).names
-        strange: dict[str, list[str]] = {}
-        for (dialler, acceptor), source in probe.sources.items():
-            if dialler == name and not _lenient(cluster.node(acceptor)):
+        unknown: dict[str, list[str]] = {}
+        for (client, acceptor), source in probe.sources.items():
+            if client == name and not _lenient(cluster.node(acceptor)):
                 for text in _refused(source, names, probe, acceptor):
-                    strange.setdefault(text, []).append(acceptor)
-        for seen, acceptors in strange.items():
+                    unknown.setdefault(text, []).append(acceptor)
+        for seen, acceptors in unknown.items():
             certain = all(probe.sources[name, acceptor].certain for acceptor in acceptors)
             listed = ", ".join(sorted(one for one in names if not one.startswith("urn:")))
             text = (
@@ -227,15 +227,17 @@ def _unprobed(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe) ->
     yield from _warnings(probe, "tcp", "connected, but TLS cannot be tested: sshd forbids forwarding")
     for trial in probe.trials:
         if trial.outcome == "unknown":
-            yield Finding(trial.way.source, CHECK, Result.WARN, f"{trial.way} cannot be tested: {trial.seen}")
+            yield Finding(
+                trial.conn.source, CHECK, Result.WARN, f"{trial.conn} cannot be tested: {trial.seen}"
+            )
 
 
 def _warnings(probe: Probe, outcome: str, text: str) -> Iterator[Finding]:
     """Give one warning for each source node, naming all its connections with this outcome."""
-    ways: dict[str, list[Trial]] = {}
+    conns: dict[str, list[Trial]] = {}
     for trial in probe.trials:
         if trial.outcome == outcome:
-            ways.setdefault(trial.way.source, []).append(trial)
-    for source, trials in ways.items():
-        to = ", ".join(f"{trial.way.target}:{trial.way.port}" for trial in trials)
+            conns.setdefault(trial.conn.source, []).append(trial)
+    for source, trials in conns.items():
+        to = ", ".join(f"{trial.conn.target}:{trial.conn.port}" for trial in trials)
         yield Finding(source, CHECK, Result.WARN, f"to {to}: {text}")

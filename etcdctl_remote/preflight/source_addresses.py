@@ -40,13 +40,13 @@ def read(
     """Find the source addresses and the round-trip times in the tables of both ends."""
     far = {name: round_trips(table) for name, table in lines.items()}
     trips = {
-        (way.source, way.target): far[way.source][address]
-        for way in opened
-        for address in _addresses(way, facts)
-        if address in far.get(way.source, {})
+        (conn.source, conn.target): far[conn.source][address]
+        for conn in opened
+        for address in _addresses(conn, facts)
+        if address in far.get(conn.source, {})
     }
     parsed = {name: _live(sockets.parse(table), facts[name]) for name, table in lines.items()}
-    return sources(port, opened, parsed, lambda way: _addresses(way, facts)), trips
+    return sources(port, opened, parsed, lambda conn: _addresses(conn, facts)), trips
 
 
 def _live(table: Collection[Socket], facts: Facts) -> list[Socket]:
@@ -55,9 +55,9 @@ def _live(table: Collection[Socket], facts: Facts) -> list[Socket]:
     return [one for one in table if not own or one.local.address in own or one.local.address.is_loopback]
 
 
-def _addresses(way: Connection, facts: Mapping[str, Facts]) -> set[Address]:
+def _addresses(conn: Connection, facts: Mapping[str, Facts]) -> set[Address]:
     """What the dialler's table shows as the far end of this way."""
-    texts = facts[way.source].names.get(way.host, (way.host,))
+    texts = facts[conn.source].names.get(conn.host, (conn.host,))
     return {address for text in texts if (address := as_address(text))}
 
 
@@ -69,20 +69,20 @@ def sources(
 ) -> dict[tuple[str, str], Source]:
     """Join the dialler's table with the acceptor's, for each way to a peer port."""
     dialled = {
-        way: {
+        conn: {
             entry.local
-            for entry in tables.get(way.source, ())
-            if entry.remote.port == port and entry.remote.address in addresses(way)
+            for entry in tables.get(conn.source, ())
+            if entry.remote.port == port and entry.remote.address in addresses(conn)
         }
-        for way in opened
+        for conn in opened
     }
     explained: set[End] = {end for ends in dialled.values() for end in ends}
     found: dict[tuple[str, str], Source] = {}
-    for way in opened:
-        accepted = {entry.remote for entry in tables.get(way.target, ()) if entry.local.port == port}
-        source = sockets.source_of(dialled[way], accepted, explained)
+    for conn in opened:
+        accepted = {entry.remote for entry in tables.get(conn.target, ()) if entry.local.port == port}
+        source = sockets.source_of(dialled[conn], accepted, explained)
         if source.addresses:
-            found[way.source, way.target] = source
+            found[conn.source, conn.target] = source
     return found
 
 
@@ -91,8 +91,8 @@ def resolve(
 ) -> dict[str, frozenset[Address]]:
     """Ask an acceptor for the DNS names of peers whose address no certificate names."""
     wanted: dict[str, set[str]] = {}
-    for (dialler, acceptor), source in found.items():
-        names = generation.leaf(dialler, Kind.PEER).names
+    for (client, acceptor), source in found.items():
+        names = generation.leaf(client, Kind.PEER).names
         if not all(sockets.admitted(address, names) for address in source.addresses):
             dns = {name for name in names if as_address(name) is None and ":" not in name}
             wanted.setdefault(acceptor, set()).update(dns)

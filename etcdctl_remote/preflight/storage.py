@@ -54,12 +54,12 @@ def data(host: CheckedHost) -> Iterator[Finding]:
                 )
             yield host.says("data", Result.FAIL, text)
         elif marked and holds != "member" and path == paths.data:
-            way = f"mount its disk, or run `replace-node --name {facts.node}`"
-            text = f"{path} {HOLDS[holds]}, but this host had a member: {way}. Never start the member without its data"
+            fix = f"mount its disk, or run `replace-node --name {facts.node}`"
+            text = f"{path} {HOLDS[holds]}, but this host had a member: {fix}. Never start the member without its data"
             yield host.says("data", Result.FAIL, text)
         elif facts.strange and facts.user_exists and holds == "member":
-            way = f"run `sudo chown -R {host.cluster.user}: {facts.links.get(path, path)}`, then `deploy`"
-            text = f"{facts.strange[0]} is not owned by {host.cluster.user}: {way}"
+            fix = f"run `sudo chown -R {host.cluster.user}: {facts.links.get(path, path)}`, then `deploy`"
+            text = f"{facts.strange[0]} is not owned by {host.cluster.user}: {fix}"
             # A running member works with these files, so a deploy may continue. Its next start may fail.
             yield host.says("data", Result.WARN if facts.ours else Result.FAIL, text)
         else:
@@ -174,10 +174,10 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
             bad = True
             where = f"{path} resolves to {real}, and " if real != path else f"{path}: "
             by = "in the drop-in in etcd.service.d" if found[0].option in extra else "under `service`"
-            way = "choose another directory under `paths`"
+            fix = "choose another directory under `paths`"
             if found[0].option != "PrivateTmp":  # systemd-tmpfiles deletes unused files there
-                way += f", or change {found[0].option} {by}"
-            yield host.says("sandbox", Result.FAIL, f"{where}{found[0]}; {way}")
+                fix += f", or change {found[0].option} {by}"
+            yield host.says("sandbox", Result.FAIL, f"{where}{found[0]}; {fix}")
     if not bad:
         yield host.says("sandbox", Result.PASS, "the unit lets etcd use its directories")
 

@@ -80,15 +80,15 @@ class Fleet:
         all hosts; without it there are no prompts. `patience` is for tests.
         """
         tell(f"connecting to {len(cluster.nodes)} host{'s' if len(cluster.nodes) > 1 else ''}")
-        way = _Connector(cluster, read_only, password, patience, tell)
-        fleet = cls({}, [way.close])
+        connector = _Connector(cluster, read_only, password, patience, tell)
+        fleet = cls({}, [connector.close])
         try:
-            found = fleet.spread({node.name: node for node in cluster.nodes}, way.connect, HOSTS)
+            found = fleet.spread({node.name: node for node in cluster.nodes}, connector.connect, HOSTS)
         except BaseException:
             fleet.close()
             raise
-        if way.unchecked:
-            tell(UNCHECKED.format(", ".join(sorted(way.unchecked))))
+        if connector.unchecked:
+            tell(UNCHECKED.format(", ".join(sorted(connector.unchecked))))
         failures = {name: error for name, error in found.items() if isinstance(error, Exception)}
         if failures and (require_all or not all(isinstance(error, Problem) for error in failures.values())):
             fleet.close()
@@ -230,7 +230,7 @@ class _Connector:
         self.timeout = max((node.ssh.timeout for node in cluster.nodes), default=10.0)
         self.sudo = SudoPassword(lambda: ask("sudo password")) if ask else SudoPassword()
         self._lock = threading.Lock()
-        self._doors = defaultdict[tuple[str, int], threading.Semaphore](lambda: threading.Semaphore(LOGINS))
+        self._slots = defaultdict[tuple[str, int], threading.Semaphore](lambda: threading.Semaphore(LOGINS))
         self._began = time.monotonic()
         self._gateways: Gateways | None = None
         self._open: list[Callable[[], None]] = []
@@ -248,19 +248,19 @@ class _Connector:
 
     def _connected(self, node: NodeSpec) -> Host:
         """Resolve the route, then connect. fabric is imported here, while other threads already connect."""
-        way = route(node.ssh, node.host)
-        if any(each.unchecked for each in (*way.hops, way.target)):
+        ssh_route = route(node.ssh, node.host)
+        if any(each.unchecked for each in (*ssh_route.hops, ssh_route.target)):
             self.unchecked.add(node.name)
         if self.read_only:
-            way = way.remembering(self._seen)
+            ssh_route = ssh_route.remembering(self._seen)
         from .jump_hosts import open_route
         from .ssh_host import SshHost
 
         patience = self.patience or Timeouts(connect=node.ssh.timeout)
         with self._lock:
-            door = self._doors[way.target.host, way.target.port]
-        with door:
-            link = open_route(way, node.name, self.gateways(), patience)
+            slot = self._slots[ssh_route.target.host, ssh_route.target.port]
+        with slot:
+            link = open_route(ssh_route, node.name, self.gateways(), patience)
         host = SshHost(node.name, link, self.sudo, self.read_only, sudo=link.server.user != "root")
         with self._lock:
             self._open.append(link.close)

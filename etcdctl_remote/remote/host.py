@@ -31,7 +31,7 @@ class Command:
     """Seconds for the whole command, connection trouble included."""
     secret: bool = False
     """Whether it is given keys or passwords: Refused where sudo would record them."""
-    telling: bool = False
+    detects_log: bool = False
     """Whether its script must be able to detect sudo's recording: see `sudo_log`."""
 
 

@@ -56,7 +56,7 @@ class Gateways:
                 link.close()
 
 
-def open_route(way: Route, host: str, gateways: Gateways, patience: Timeouts) -> Link:
+def open_route(ssh_route: Route, host: str, gateways: Gateways, patience: Timeouts) -> Link:
     """Connect to a host through its hops."""
-    via = gateways.reach(way.hops, host)
-    return open_link(way.target, host, gateways.keyring, patience, via, way.hops)
+    via = gateways.reach(ssh_route.hops, host)
+    return open_link(ssh_route.target, host, gateways.keyring, patience, via, ssh_route.hops)

@@ -175,12 +175,12 @@ def _too_few(left_out: Mapping[str, Problem], nodes: int) -> Problem:
     if len(left_out) == 1:
         return problem
     seen = f"{len(left_out)} of {nodes} hosts cannot be locked, and the task needs a majority; nothing was changed"
-    way = (
+    fix = (
         "; if the hosts are lost for good, `status` shows how to recover the cluster"
         if isinstance(problem, Unreachable)
         else ""
     )
-    return type(problem)(seen, f"{problem.hint}{way}", problem.hosts)
+    return type(problem)(seen, f"{problem.hint}{fix}", problem.hosts)
 
 
 def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:

@@ -53,8 +53,8 @@ def logged_in(server: Server, hops: Sequence[Server], patience: Timeouts) -> soc
         tempfile.TemporaryFile() as said,
     ):
         path = Path(folder) / "ssh"
-        way = ("-o", f"ProxyCommand={through(hops, folder)}") if hops else ()
-        words = ["ssh", *_sharing(path, server, patience), *trust(server, folder), *way, *server.by_name]
+        proxy = ("-o", f"ProxyCommand={through(hops, folder)}") if hops else ()
+        words = ["ssh", *_sharing(path, server, patience), *trust(server, folder), *proxy, *server.by_name]
         try:
             subprocess.run(  # noqa: S603 (arguments are a list, and `--` ends the options)
                 words,
@@ -70,8 +70,8 @@ def logged_in(server: Server, hops: Sequence[Server], patience: Timeouts) -> soc
         except (OSError, subprocess.TimeoutExpired) as error:
             said.seek(0)
             lines = said.read().decode("utf-8", "replace").splitlines()
-            telling = [line for line in lines if not DROPPED.search(line)] or lines
-            return untrusted.line(telling[-1], 200) if telling else str(error)
+            useful = [line for line in lines if not DROPPED.search(line)] or lines
+            return untrusted.line(useful[-1], 200) if useful else str(error)
 
 
 def shared(server: Server, patience: Timeouts) -> socket.socket | None:
@@ -92,8 +92,8 @@ def shared(server: Server, patience: Timeouts) -> socket.socket | None:
 def through(hops: Sequence[Server], folder: str) -> str:
     """Return the ProxyCommand that goes through all hops, with the inventory's settings for each."""
     *before, last = hops
-    way = ("-o", f"ProxyCommand={through(before, folder)}") if before else ()
-    words = ("ssh", *QUIET, *trust(last, folder), *way, "-W", "[HOST]:PORT", *last.by_name)
+    proxy = ("-o", f"ProxyCommand={through(before, folder)}") if before else ()
+    words = ("ssh", *QUIET, *trust(last, folder), *proxy, "-W", "[HOST]:PORT", *last.by_name)
     return shlex.join(words).replace("%", "%%").replace("[HOST]:PORT", "[%h]:%p")
 
 

@@ -44,18 +44,18 @@ def prompt(nonce: str) -> bytes:
     return f"PASSWORD-{nonce}:".encode()
 
 
-def line(mode: Mode, nonce: str, size: int, limit: float | None, *, telling: bool = False) -> str:
+def line(mode: Mode, nonce: str, size: int, limit: float | None, *, detects_log: bool = False) -> str:
     """The command line: it reads `size` bytes of shell script from standard input and runs them.
 
     `limit` is in seconds; the host kills a command that takes longer, even when we are gone.
-    With `telling`, $stdin and $stdout tell the script what these were before sudo. They are empty without sudo.
+    With `detects_log`, $stdin and $stdout tell the script what these were before sudo. They are empty without sudo.
     """
     sudo = {
         "plain": "",
         "free": f" sudo -n -- {ENVIRONMENT}",
         "password": f" sudo -S -p {prompt(nonce).decode()} -- {ENVIRONMENT}",
     }[mode]
-    before = f" sh -c {_word(scripts.load('ssh/before_sudo'))} sh" if telling and sudo else ""
+    before = f" sh -c {_word(scripts.load('ssh/before_sudo'))} sh" if detects_log and sudo else ""
     limited = "" if limit is None else f" timeout -k {KILL_AFTER} {math.ceil(limit)}"
     boot = f"sh -c {_word(scripts.load('ssh/boot'))} sh {mark(nonce).decode().strip()} {size} {mode}"
     return f"exec {ENVIRONMENT}{before}{sudo}{limited} {boot}"

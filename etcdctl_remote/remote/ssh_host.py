@@ -181,7 +181,7 @@ class SshHost:
     def _start(self, command: Command, text: bytes, mode: Mode, limit: float | None) -> RunningCommand:
         nonce = secrets.token_hex(8)
         deadline = time.monotonic() + command.timeout + GRACE
-        shown = line(mode, nonce, len(text), limit, telling=command.telling)
+        shown = line(mode, nonce, len(text), limit, detects_log=command.detects_log)
         running = RunningCommand(self.name, command, self.link.session(shown), nonce, deadline)
         if mode != "password":
             with suppress(OSError):  # the exit code will tell

@@ -18,7 +18,7 @@ LOOK = Command(
     scripts.load("ssh/recorded"),
     about="check whether sudo records input and output",
     writes=False,
-    telling=True,
+    detects_log=True,
 )
 HARMLESS = Command(
     scripts.load("ssh/nothing"), about="check whether keys can be sent safely", writes=False, secret=True

@@ -95,12 +95,12 @@ def backup_verify(
         ui = user_interface(out, listen)
         with session(path, "backup.verify", "command", partial=True, ui=ui, arguments=noted) as opened:
             found = operation(opened, stores_of(opened.cluster, ui.password), folder, name, everything=all_)
-            if not found.well and opened.journal:
+            if not found.ok and opened.journal:
                 opened.journal.exit = 1
     for silent in found.silent:
         out.warn(silent)
     out.result(verified(found), verified_document(found))
-    if not found.well:
+    if not found.ok:
         raise Exit(code=1)
 
 
@@ -138,7 +138,7 @@ def backup_list(
     out.result(BackupsView(report), document(report))
     if file:
         write_metrics(file, report)
-    if report.silent or (check and not report.well):
+    if report.silent or (check and not report.ok):
         raise Exit(code=1)
 
 

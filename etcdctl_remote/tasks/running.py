@@ -140,7 +140,7 @@ def change(
                 unedited=opened.unedited,
             )
             todo = operation(opened, consent)
-            if (todo.incomplete or (seen.report and seen.report.grave)) and opened.journal:
+            if (todo.incomplete or (seen.report and seen.report.lost_writes)) and opened.journal:
                 opened.journal.exit = 1
     if quiet and not todo and not todo.incomplete and asked.output != "json":
         return
@@ -202,7 +202,7 @@ def finish(
     found = canary.document(seen) if seen else {}
     lines = [f"{todo.title}: {end}", *([canary.summary(seen, stopped)] if seen else [])]
     out.result("\n".join(lines), {**document(todo), **found})
-    if todo.incomplete or (seen and seen.grave):
+    if todo.incomplete or (seen and seen.lost_writes):
         raise Exit(code=1)
 
 

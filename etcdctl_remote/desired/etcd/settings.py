@@ -111,9 +111,9 @@ def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
             if name == GATES:
                 on = {} if value is None else on | split_gates(value)
                 continue
-            for twin in _aliases(name):
-                merged.pop(twin, None)
-                on.pop(twin, None)
+            for alias in _aliases(name):
+                merged.pop(alias, None)
+                on.pop(alias, None)
             merged.pop(name, None)
             if value is not None:
                 merged[name] = _converted(name, as_text(value))
@@ -175,9 +175,9 @@ def _available(flag: Flag, version: Version) -> bool:
 def check(settings: Mapping[str, Value], version: Version) -> list[Complaint]:
     """List everything wrong with the operator's settings for this release."""
     return [complaint for name, value in settings.items() for complaint in _check(name, value, version)] + [
-        Complaint(name, f"`{name}` and `{twin}` are the same setting; expected only one of them")
+        Complaint(name, f"`{name}` and `{alias}` are the same setting; expected only one of them")
         for name in settings
-        for twin in _spellings(name, settings)
+        for alias in _spellings(name, settings)
     ]
 
 

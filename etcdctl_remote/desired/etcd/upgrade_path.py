@@ -96,14 +96,14 @@ def _before_leaving(low: Version, high: Version, target: Version) -> tuple[Versi
 
 
 def _refuse_unknown_lines(running: Mapping[str, Version]) -> None:
-    strange = {
+    unknown = {
         node: f"runs etcd {version}, a minor version that etcdctl-remote does not know"
         for node, version in running.items()
         if version.line not in versions.lines()
     }
-    if strange:
+    if unknown:
         known = f"known minor versions: {', '.join(versions.lines())}"
-        raise Refused("not every member runs a known etcd version; nothing was changed", known, strange)
+        raise Refused("not every member runs a known etcd version; nothing was changed", known, unknown)
 
 
 def _refuse_too_far_apart(running: Mapping[str, Version], low: Version, high: Version) -> None:

@@ -99,8 +99,8 @@ def hidden(path: str, wish: Mapping[str, object], *, writes: bool = False) -> st
     if found is None:
         return ""
     cleaned = ", because systemd-tmpfiles deletes unused files there"
-    way = cleaned if found.option == "PrivateTmp" else f", or change {found.option} under `service`"
-    return f"{found}; choose another directory{way}"
+    fix = cleaned if found.option == "PrivateTmp" else f", or change {found.option} under `service`"
+    return f"{found}; choose another directory{fix}"
 
 
 def check(wish: Mapping[str, Value]) -> list[Complaint]:

@@ -37,13 +37,13 @@ _COMMENT = re.compile(r"(^|\s)#.*")
 def explained(mistakes: Iterable[Mistake], text: str) -> list[Mistake]:
     """Replace the errors that a slip causes with the slip itself."""
     lines = [_COMMENT.sub("", line) for line in re.split("\r\n|\r|\n", text)]
-    slips = {at: found for at, line in enumerate(lines, 1) if (found := _mistake(at, line))}
+    by_line = {at: found for at, line in enumerate(lines, 1) if (found := _mistake(at, line))}
     said: list[Mistake] = []
     for mistake in mistakes:
         if not mistake.unread:
-            said.append(slips.get(mistake.line, mistake))
-        elif {mistake.line, _above(lines, mistake.line)} & slips.keys():
-            said += slips.values()  # the parser stopped here, so report all slips at once
+            said.append(by_line.get(mistake.line, mistake))
+        elif {mistake.line, _above(lines, mistake.line)} & by_line.keys():
+            said += by_line.values()  # the parser stopped here, so report all slips at once
         else:
             said.append(mistake)
     return said

@@ -58,8 +58,8 @@ def place(text: str) -> str:
         host, _, path = text.partition(":")
         if host.lower() in KINDS:
             raise ValueError(f"{text!r} is missing a slash; expected {KINDS[host.lower()]}")
-        way = path if path.startswith("/") else f"/~/{path}"
-        raise ValueError(f"{text!r} uses scp syntax; expected sftp://{host}{way}")
+        url_path = path if path.startswith("/") else f"/~/{path}"
+        raise ValueError(f"{text!r} uses scp syntax; expected sftp://{host}{url_path}")
     return text
 
 

@@ -109,7 +109,7 @@ def _syntax(error: yaml.MarkedYAMLError, text: str) -> Mistake:
     line, column = (mark.line + 1, mark.column + 1) if mark else (1, 1)
     what = ", ".join(part for part in (error.context, error.problem) if part)
     seen = "".join(text.splitlines()[line - 1 : line])
-    hint = next((f"; {way}" for words, way in _HINTS.items() if words in what), "")
+    hint = next((f"; {fix}" for words, fix in _HINTS.items() if words in what), "")
     if "\t" in seen[: len(seen) - len(seen.lstrip())]:
         hint = "; indent with spaces, not tabs"
     return Mistake(line, column, f"invalid YAML: {what}{hint}", unread=True)

@@ -119,13 +119,13 @@ def _issuer(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -> Iter
         f"{BUNDLES[role]} of {node}": bundle(seen.pem(BUNDLES[role])) if seen else (),
     }
     between = [*leaf.carried, *(one.certificate for one in _intermediates(survey, node, kind))]
-    strange = [
+    unknown = [
         where
         for where, cas in trusting.items()
         if cas and not chain.leads_to(leaf.certificate, between, [ca.certificate for ca in cas])
     ]
-    if strange:
-        yield Flaw(Validity.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(strange)}", fix)
+    if unknown:
+        yield Flaw(Validity.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(unknown)}", fix)
     elif survey.held and not survey.held.authorities.signer(kind).signed(leaf.certificate, between):
         now = survey.held.authorities.signer(kind).common_name
         yield Flaw(Validity.WRONG_ISSUER, f"signed by {leaf.issuer}, but the current CA is {now}", fix)

@@ -18,7 +18,7 @@ from ...backups.manifest import Manifest, NoManifest
 from ...backups.old_versions import hidden_backup, hidden_backups
 from ...backups.order import newest_first
 from ...backups.provenance import Provenance
-from ...backups.store import Store
+from ...backups.store import BackupStore
 from ...desired.inventory.places import copying, is_address
 from ...errors import Failed, Problem, Refused, UsageError, bare, unchanged
 from ...installed import page
@@ -33,7 +33,7 @@ SHOWN = 5
 class Copy:
     """A backup as one store has it."""
 
-    store: Store
+    store: BackupStore
     name: str
     size: int
     """The most bytes to fetch: never more than its manifest says."""
@@ -61,7 +61,7 @@ class Copies:
     """What may be newer than the `latest`, and why it was not taken."""
 
 
-def named(stores: Sequence[Store], name: str, by: Provenance) -> Copies:
+def named(stores: Sequence[BackupStore], name: str, by: Provenance) -> Copies:
     """Find a backup by its name, drilled or not. If any copy is proven, return only proven copies."""
     found: list[Copy] = []
     silent: dict[str, Problem] = {}
@@ -94,10 +94,10 @@ def named(stores: Sequence[Store], name: str, by: Provenance) -> Copies:
     )
 
 
-def _old_versions(stores: Sequence[Store]) -> str:
+def _old_versions(stores: Sequence[BackupStore]) -> str:
     """Mention them for any bucket: not every store, and not all credentials, let us list them."""
-    way = f'. A bucket may keep deleted backups: see {page("docs/backups.md")}, "Versioned buckets"'
-    return way if any(isinstance(store, Bucket) for store in stores) else ""
+    fix = f'. A bucket may keep deleted backups: see {page("docs/backups.md")}, "Versioned buckets"'
+    return fix if any(isinstance(store, Bucket) for store in stores) else ""
 
 
 @dataclass
@@ -125,7 +125,7 @@ class Catalog:
         return next(name for name in self.order if name in self.drilled)
 
     @property
-    def rival(self) -> str:
+    def highest(self) -> str:
         """The backup that is newest by revision, if that is not the newest by date; otherwise empty."""
         others = newest_first(self.known.values(), self._doubted, self.made, by_revision=True)
         found = next(each.name for each in others if each.name in self.drilled)
@@ -155,7 +155,7 @@ class Catalog:
         }
 
 
-def _seen(stores: Sequence[Store], cluster: str, now: datetime, by: Provenance) -> Catalog:
+def _seen(stores: Sequence[BackupStore], cluster: str, now: datetime, by: Provenance) -> Catalog:
     seen = Catalog(by.made)
     for store in stores:
         try:
@@ -182,7 +182,7 @@ def _seen(stores: Sequence[Store], cluster: str, now: datetime, by: Provenance) 
     return seen
 
 
-def latest(stores: Sequence[Store], cluster: str, now: datetime, by: Provenance) -> Copies:
+def latest(stores: Sequence[BackupStore], cluster: str, now: datetime, by: Provenance) -> Copies:
     """Find the newest backup that passed its drill; Refused where the operator has to choose.
 
     Earlier releases did not sign, so an unproven backup is taken with a warning. It is not taken if it is newer than a
@@ -193,9 +193,9 @@ def latest(stores: Sequence[Store], cluster: str, now: datetime, by: Provenance)
     if not seen.drilled:
         raise _none_drilled(seen, cluster, stores)
     newest = seen.newest
-    if newest not in seen.ours and (seen.last or (not seen.ours and (by.able or by.noted))):
+    if newest not in seen.ours and (seen.last or (not seen.ours and (by.has_key or by.noted))):
         raise _unclear(seen)
-    if seen.rival:
+    if seen.highest:
         raise _either(seen)
     if newest in seen.ahead and not seen.drilled.keys() <= set(by.made):
         raise _undated(seen)
@@ -218,14 +218,14 @@ def _passed_over(seen: Catalog, newest: str) -> Iterator[str]:
         yield f"{newest}: {seen.ahead[newest]}"
 
 
-def _none_drilled(seen: Catalog, cluster: str, stores: Sequence[Store]) -> Refused:
+def _none_drilled(seen: Catalog, cluster: str, stores: Sequence[BackupStore]) -> Refused:
     untried = dict(sorted(seen.untried.items())[-SHOWN:])
-    ways = list(dict.fromkeys(problem.hint for problem in seen.silent.values() if problem.hint))
-    if untried or not ways:
-        ways.append("`backup.list` shows the available backups; `--from NAME` also accepts an untested one")
+    fixes = list(dict.fromkeys(problem.hint for problem in seen.silent.values() if problem.hint))
+    if untried or not fixes:
+        fixes.append("`backup.list` shows the available backups; `--from NAME` also accepts an untested one")
     return Refused(
         f"found no backup of {cluster} that has passed a test restore; {CHANGED}",
-        "; ".join(ways) + ("" if untried or seen.silent else _old_versions(stores)),
+        "; ".join(fixes) + ("" if untried or seen.silent else _old_versions(stores)),
         {**{url: bare(url, problem) for url, problem in seen.silent.items()}, **untried},
     )
 
@@ -234,17 +234,17 @@ def _unclear(seen: Catalog) -> Refused:
     """Say which backups there are to choose from, when the origin of the newest is not proven."""
     if seen.last:
         why = f"it is newer than {seen.last}, the last drilled backup of verified origin"
-        way = f"run `restore --from {seen.last}`; or, if you trust the newer backup, `restore --from {seen.newest}`"
+        fix = f"run `restore --from {seen.last}`; or, if you trust the newer backup, `restore --from {seen.newest}`"
     else:
         why = "no backup location has any backup that was signed on this computer"
-        way = f"find out why the signed backups are missing; if you trust this backup, run `restore --from {seen.newest}`"
+        fix = f"find out why the signed backups are missing; if you trust this backup, run `restore --from {seen.newest}`"
     untried = sorted(seen.newer(seen.last or seen.newest).items())[-SHOWN:]
-    return Refused(f"the origin of {seen.newest} is not verified, and {why}; {CHANGED}", way, dict(untried))
+    return Refused(f"the origin of {seen.newest} is not verified, and {why}; {CHANGED}", fix, dict(untried))
 
 
 def _either(seen: Catalog) -> Refused:
     """Say which two backups may be the newest, and what decides it."""
-    dated, higher = seen.known[seen.newest], seen.known[seen.rival]
+    dated, higher = seen.known[seen.newest], seen.known[seen.highest]
     return Refused(
         f"{dated.name} has the later date, but {higher.name} has the higher revision: either the cluster was restored by "
         f"hand between the two backups, or a clock was wrong; {CHANGED}",
@@ -271,7 +271,7 @@ def some(lines: Iterable[str]) -> list[str]:
     return ([f"{more} more: `backup.list` shows them all"] if more > 0 else []) + ordered[-SHOWN:]
 
 
-def _copy(store: Store, there: Mapping[str, int], name: str, by: Provenance) -> Copy:
+def _copy(store: BackupStore, there: Mapping[str, int], name: str, by: Provenance) -> Copy:
     try:
         found = _manifest(store, there, name, by)
     except Problem as problem:
@@ -281,18 +281,18 @@ def _copy(store: Store, there: Mapping[str, int], name: str, by: Provenance) -> 
     return Copy(store, name, size, found, doubt=doubt)
 
 
-def _manifest(store: Store, there: Collection[str], name: str, by: Provenance) -> Manifest | None:
+def _manifest(store: BackupStore, there: Collection[str], name: str, by: Provenance) -> Manifest | None:
     """Read a backup's manifest; None if it has none."""
     names = manifest_files(there, name)
     try:
         found = known(store, name, names, by)
     except NoManifest as problem:
         url = store.url
-        way = copying(url, name) if is_address(url) else shlex.join(("cp", f"{url}/{name}", "."))
+        fix = copying(url, name) if is_address(url) else shlex.join(("cp", f"{url}/{name}", "."))
         raise unchanged(
             Refused(
                 f"{problem.message}",
-                f"the backup itself may be intact: to try it without a manifest, run `{way}`, then "
+                f"the backup itself may be intact: to try it without a manifest, run `{fix}`, then "
                 f"`restore --from ./{name}`",
             )
         ) from problem

@@ -20,7 +20,7 @@ from ...backups.raw import complete, is_database
 from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import unseal
 from ...backups.spool import refuse_full
-from ...backups.store import Sent, Store, at_most
+from ...backups.store import BackupStore, Sent, at_most
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Problem, Refused, UsageError, bare, unchanged
@@ -69,7 +69,7 @@ class FetchedBackup:
         return self.doubt and f"the origin of {self.name} is not verified ({self.doubt})"
 
 
-def located(cluster: ClusterSpec, text: str, ask: Ask | None = None) -> tuple[Sequence[Store], str]:
+def located(cluster: ClusterSpec, text: str, ask: Ask | None = None) -> tuple[Sequence[BackupStore], str]:
     """Return the stores to search and the name to find. `text` is a file, an address, or a name in `backup.to`."""
     if is_address(text):
         store, name = file_of(text, cluster.source, ask)
@@ -77,13 +77,13 @@ def located(cluster: ClusterSpec, text: str, ask: Ask | None = None) -> tuple[Se
     path = Path(text).expanduser()
     if "/" in text and path.is_dir():
         raw = next((each for each in (path / "member/snap/db", path / "snap/db") if each.is_file()), None)
-        way = (
+        fix = (
             f"to restore the database in it, use `--from {shlex.quote(str(raw))}`"
             if raw
             else "name a file in it"
         )
         raise UsageError(
-            f"{text} is a folder; {CHANGED}", f"{way}; `latest` searches the locations in `backup.to`"
+            f"{text} is a folder; {CHANGED}", f"{fix}; `latest` searches the locations in `backup.to`"
         )
     if "/" in text or path.is_file():
         return (Folder(path.absolute().parent),), path.name
@@ -95,7 +95,7 @@ class Fetcher:
     """Fetches backups of a cluster from its stores into a private folder."""
 
     cluster: ClusterSpec
-    stores: Sequence[Store]
+    stores: Sequence[BackupStore]
     folder: Path
     sent: Sent = lambda size: None
     foreign: bool = False
@@ -150,7 +150,7 @@ class Fetcher:
         members = {} if found else _listed(path)
         return FetchedBackup(path, copy.name, found, pki, members=members, doubt=copy.doubt, raw=raw)
 
-    def _certificates(self, store: Store, found: Manifest) -> Path:
+    def _certificates(self, store: BackupStore, found: Manifest) -> Path:
         """Fetch the certificates. They stay encrypted, but must be decryptable and match any signed checksum."""
         name, path = found.pki, self.folder / found.pki
         store.get(name, path, at_most(LARGEST, name, self.sent))
@@ -160,7 +160,7 @@ class Fetcher:
             decrypt(path.read_bytes(), name, self.cluster.backup.identity)
         return path
 
-    def _all(self) -> Iterator[Store]:
+    def _all(self) -> Iterator[BackupStore]:
         """Return the searched stores and the inventory's, except those that lack credentials or a library."""
         yield from self.stores
         asked = {store.url for store in self.stores}

@@ -12,7 +12,7 @@ from ...backups.manifest import Manifest
 from ...backups.old_versions import Hidden, hidden_backups, keeps_deleted
 from ...backups.provenance import read_provenance
 from ...backups.retention import Decision, judge
-from ...backups.store import Store
+from ...backups.store import BackupStore
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
 from ...remote.fleet import Fleet
@@ -39,7 +39,7 @@ class StoreListing:
     verdicts: tuple[Decision, ...] = ()
     """Newest first, after those that are dated in the future."""
     problem: Problem | None = None
-    strange: frozenset[str] = frozenset()
+    unproven: frozenset[str] = frozenset()
     """The backups that do not count because our key has not signed them. Empty if there is no key."""
     hidden: tuple[Hidden, ...] = ()
     """The deleted backups that a versioned bucket still stores, newest first."""
@@ -59,7 +59,7 @@ class StoreListing:
     def _counting(self) -> Iterator[Manifest]:
         """Yield the backups that count for the age check."""
         for each in self.verdicts:
-            if not each.ahead and each.manifest.name not in self.strange:
+            if not each.ahead and each.manifest.name not in self.unproven:
                 yield each.manifest
 
     @property
@@ -87,21 +87,21 @@ class Listings:
         return {place.url: place.problem for place in self.places if place.problem}
 
     @property
-    def well(self) -> bool:
+    def ok(self) -> bool:
         """Whether every place has what the policy asks for."""
         return not any(self.late(place) for place in self.places)
 
 
-def listed(cluster: ClusterSpec, stores: Iterable[Store], now: datetime) -> Listings:
+def listed(cluster: ClusterSpec, stores: Iterable[BackupStore], now: datetime) -> Listings:
     """Read all stores in parallel. One that does not respond does not hide the others."""
     there, by = {store.url: store for store in stores}, read_provenance(cluster)
 
-    def read(store: Store) -> StoreListing:
+    def read(store: BackupStore) -> StoreListing:
         found = look(store, cluster.name, by)
-        strange = by.strange(found.doubts)
-        verdicts = judge(found.manifests, cluster.backup.keep, now, strange, by.made)
+        unproven = by.unproven(found.doubts)
+        verdicts = judge(found.manifests, cluster.backup.keep, now, unproven, by.made)
         place = StoreListing(
-            store.url, found, verdicts, strange=strange, hidden=hidden_backups(store, cluster.name)
+            store.url, found, verdicts, unproven=unproven, hidden=hidden_backups(store, cluster.name)
         )
         return replace(place, versioned=bool(place.going) and keeps_deleted(store, place.going[-1].name))
 

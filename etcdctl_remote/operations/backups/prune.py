@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from ...backups.manifest import Manifest
-from ...backups.store import Store
+from ...backups.store import BackupStore
 from ...errors import Problem
 from ...plan.events import Listener, StepDone, StepFailed, StepStarted
 from ..consent import Declined
@@ -24,7 +24,9 @@ class Pruned:
     problems: tuple[Problem, ...]
 
 
-def prune(report: Listings, stores: Iterable[Store], agreed: Callable[[], bool], tell: Listener) -> Pruned:
+def prune(
+    report: Listings, stores: Iterable[BackupStore], agreed: Callable[[], bool], tell: Listener
+) -> Pruned:
     """Delete the backups after confirmation. A store that fails does not stop the others."""
     if any(place.going for place in report.places) and not agreed():
         raise Declined("not confirmed; nothing was deleted")
@@ -46,7 +48,7 @@ def staying(report: Listings) -> Iterator[str]:
         yield from some(f"{place.url}: keeping {name}: {why}" for name, why in place.listing.unknown.items())
 
 
-def _emptied(store: Store, place: StoreListing, tell: Listener) -> Iterator[Manifest]:
+def _emptied(store: BackupStore, place: StoreListing, tell: Listener) -> Iterator[Manifest]:
     """Delete a backup's keys, then the backup, then its manifest. If this is killed, the next run finds the rest."""
     for backup in place.going:
         step, began = f"delete {backup.name}", time.monotonic()

@@ -61,7 +61,7 @@ class Saved:
 
 def backup(
     session: Session,
-    stores: Sequence[backups.Store],
+    stores: Sequence[backups.BackupStore],
     folder: Path,
     *,
     drill: bool = True,
@@ -254,7 +254,7 @@ def _files(found: Manifest, path: Path, pki: bytes) -> list[Path]:
 
 
 def _store(
-    doing: StageReporter, stores: Sequence[backups.Store], files: Sequence[Path]
+    doing: StageReporter, stores: Sequence[backups.BackupStore], files: Sequence[Path]
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Put the files into every store; return the stores that took them, and what went wrong with the others."""
     whole = sum(file.stat().st_size for file in files)

@@ -28,9 +28,9 @@ def sign_and_record(session: Session, found: Manifest) -> Manifest:
                 f"that have a copy of {store.root}"
             )
     except Problem as problem:
-        way = f": {problem.hint}" if problem.hint else ""
+        fix = f": {problem.hint}" if problem.hint else ""
         session.ui.tell(
-            f"{found.name} is not signed, so other computers cannot verify its origin: {problem.message}{way}"
+            f"{found.name} is not signed, so other computers cannot verify its origin: {problem.message}{fix}"
         )
         found = replace(found, pki_sha256="", signature="")
     session.announce(BackedUp(found.name, found.stored_sha256, found.sum))

@@ -17,7 +17,7 @@ from ...backups.listing import look, note
 from ...backups.manifest import Drill, Manifest
 from ...backups.order import newest_first
 from ...backups.provenance import Provenance, read_provenance
-from ...backups.store import Sent, Store
+from ...backups.store import BackupStore, Sent
 from ...codes import Coded
 from ...desired.inventory.model import Version
 from ...errors import Problem, Refused, UsageError
@@ -51,18 +51,18 @@ class Verification:
     """Stores that did not respond, and why."""
 
     @property
-    def well(self) -> bool:
+    def ok(self) -> bool:
         """Whether all that was asked for could be restored."""
         return not self.silent and not any(each.problem for each in self.backups)
 
 
 def verify(
-    session: Session, stores: Sequence[Store], folder: Path, name: str = "", *, everything: bool = False
+    session: Session, stores: Sequence[BackupStore], folder: Path, name: str = "", *, everything: bool = False
 ) -> Verification:
     """Check and test-restore the newest backup of each store, or the named one, or all of them."""
     now = session.observe() if session.fleet.hosts else ClusterState({})
     run = _Run(session, now, read_provenance(session.cluster), folder)
-    found: list[tuple[Store, Manifest]] = []
+    found: list[tuple[BackupStore, Manifest]] = []
     silent: list[Problem] = []
     for store in stores:
         try:
@@ -90,7 +90,7 @@ class _Run:
     by: Provenance
     folder: Path
 
-    def choose(self, store: Store, name: str, *, everything: bool) -> Sequence[Manifest]:
+    def choose(self, store: BackupStore, name: str, *, everything: bool) -> Sequence[Manifest]:
         """List the backups to verify, newest first. By default the newest proven one is preferred to an unproven one."""
         listing = look(store, self.session.cluster.name, self.by)
         there = listing.manifests
@@ -109,12 +109,12 @@ class _Run:
             return there
         dated = newest_first(
             (each for each in there if not each.ahead(datetime.now(UTC))),
-            self.by.strange(listing.doubts),
+            self.by.unproven(listing.doubts),
             self.by.made,
         )
         return [each for each in dated if each.name not in listing.doubts][:1] or dated[:1] or there[:1]
 
-    def drill(self, known: Manifest, store: Store, doing: StageReporter) -> Verified:
+    def drill(self, known: Manifest, store: BackupStore, doing: StageReporter) -> Verified:
         """Test-restore one backup. Damage is recorded in its manifest; any other failure is only reported."""
         at = datetime.now(UTC).replace(microsecond=0)
         try:
@@ -130,7 +130,7 @@ class _Run:
         drill = Drill(at, restored.where, ok=True, seconds=restored.seconds)
         return Verified(replace(known, content=restored.content).after(drill), store.url)
 
-    def record(self, before: Manifest, store: Store, found: Verified) -> Verified:
+    def record(self, before: Manifest, store: BackupStore, found: Verified) -> Verified:
         """Store the new manifest; it is signed only if the backup's origin was proven before."""
         doubt, known = self.by.doubt(before), found.manifest
         found = replace(found, doubt=doubt)
@@ -157,7 +157,7 @@ class _Run:
                 raise
             return DrillSite(self.session, self.now, newer).restore(path, lambda size: None)
 
-    def _fetch_and_restore(self, known: Manifest, store: Store, sent: Sent) -> Restored:
+    def _fetch_and_restore(self, known: Manifest, store: BackupStore, sent: Sent) -> Restored:
         with TemporaryDirectory(dir=self.folder) as own:
             source = Fetcher(self.session.cluster, (store,), Path(own), sent).take(known.name)
             if source.manifest != known:  # otherwise the result would be signed into a different manifest

@@ -45,7 +45,7 @@ class Lockout:
 
 
 @dataclass(frozen=True)
-class Route:
+class Transition:
     """The states that one run goes through, and what that means for applications."""
 
     states: tuple[Generation, ...]
@@ -67,7 +67,7 @@ class Applications:
     overruled: bool
     """Whether `--confirm` was given: then no application is waited for."""
 
-    def route(self, asked: tuple[Generation, ...]) -> Route:
+    def route(self, asked: tuple[Generation, ...]) -> Transition:
         """Keep the states up to the first one that cannot be left without cutting off an application."""
         cutoffs = {number: found for number, here in enumerate(asked[:-1], 1) if (found := self.cutoff(here))}
         if cutoffs and not self.overruled:
@@ -76,10 +76,10 @@ class Applications:
                 f"to protect your applications, this run stops with exit code 4 after {rotation.reached(states[-1])}. "
                 "It then shows how to update them"
             )
-            return Route(states, True, (), (*self._notes(asked[0]), stops))
+            return Transition(states, True, (), (*self._notes(asked[0]), stops))
         names = dict.fromkeys(name for each in cutoffs.values() for name in each.applications)
         left_behind = tuple(f"will be locked out: {name}" for name in names)
-        return Route(asked, False, left_behind, (*self._notes(asked[0]), *left_behind))
+        return Transition(asked, False, left_behind, (*self._notes(asked[0]), *left_behind))
 
     def cutoff(self, here: Generation) -> Lockout | None:
         """Say what the state after `here` would cut off; None if nothing. A peer CA concerns no application."""
@@ -105,8 +105,8 @@ class Applications:
             ]
         if not found:
             return None
-        goes_on = f"Then continue with `rotate-certs --ca`. To continue now and lock them out, add --confirm {self.cluster}"
-        return Lockout(tuple(lines), f"{_advice(found, state)}. {goes_on}")
+        then = f"Then continue with `rotate-certs --ca`. To continue now and lock them out, add --confirm {self.cluster}"
+        return Lockout(tuple(lines), f"{_advice(found, state)}. {then}")
 
     def refuse_lockout(self, here: Generation) -> None:
         """Refuse to leave the state `here` while that would cut off an application, unless that is overruled."""

@@ -35,7 +35,7 @@ from ..rollout.lost_certificates import refuse_lacking, require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..session import Session, resolved
 from . import expired_ca
-from .applications import Applications, Route
+from .applications import Applications, Transition
 
 Pause = Literal["", "before-leaves", "before-drop"]
 PAUSES: dict[State, Pause] = {State.TRUST_BOTH: "before-leaves", State.NEW_LEAVES: "before-drop"}
@@ -161,7 +161,7 @@ def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ..
     )
 
 
-def _plan(cluster: ClusterSpec, route: Route, now: ClusterState) -> Plan:
+def _plan(cluster: ClusterSpec, route: Transition, now: ClusterState) -> Plan:
     """Plan all states: the first from what is seen, each further one as if those before were done."""
     stages: list[Stage] = []
     notes = [*cluster.warnings]

@@ -244,8 +244,8 @@ def _ca_notes(generation: Generation, clock: datetime) -> Iterator[str]:
         yield f"a CA is being replaced ({state}): run `rotate-certs --ca` to finish"
         return
     for ca in dict.fromkeys((generation.authorities.client, generation.authorities.peer)):
-        life = ca.not_after - ca.parsed.not_valid_before_utc
-        if ca.not_after - clock < life / 3:
+        lifetime = ca.not_after - ca.parsed.not_valid_before_utc
+        if ca.not_after - clock < lifetime / 3:
             yield f"the CA {ca.common_name!r} expires on {ca.not_after:%Y-%m-%d}: replace it with `rotate-certs --ca`"
 
 

@@ -49,17 +49,17 @@ def refuse_others(session: Session, *, partial: bool, by_name: bool = False) -> 
     token = held.token if held and not by_name else None
     seen = _looked(session)
     installed = {name: what for name, host in seen.items() if (what := installed_by_others(cluster, host))}
-    strange = {
+    unproven = {
         name: what for name, host in seen.items() if (what := other_cluster_reason(cluster, host, token))
     } | installed
     if held and any(proven(held, host) for host in seen.values()):
         session = replace(session, proven=True)
-    if not strange:
+    if not unproven:
         return session
-    _refuse_folder(cluster, token, seen, strange.keys() - installed.keys())
-    hint = "; ".join([LEAVE] * bool(installed) + [OTHER] * (strange.keys() != installed.keys()))
-    if partial and strange.keys() != seen.keys():
-        return session.without({name: NotOurs(f"{name}: {what}", hint) for name, what in strange.items()})
+    _refuse_folder(cluster, token, seen, unproven.keys() - installed.keys())
+    hint = "; ".join([LEAVE] * bool(installed) + [OTHER] * (unproven.keys() != installed.keys()))
+    if partial and unproven.keys() != seen.keys():
+        return session.without({name: NotOurs(f"{name}: {what}", hint) for name, what in unproven.items()})
     rest = {
         name: what
         for name, host in seen.items()
@@ -68,15 +68,15 @@ def refuse_others(session: Session, *, partial: bool, by_name: bool = False) -> 
     raise NotOurs(
         f"{cluster.source} lists hosts that do not belong to the cluster {cluster.name}; nothing was changed",
         hint,
-        dict(sorted((rest | strange).items())),
+        dict(sorted((rest | unproven).items())),
     )
 
 
 def _refuse_folder(
-    cluster: ClusterSpec, token: str | None, seen: Mapping[str, HostState], strange: Collection[str]
+    cluster: ClusterSpec, token: str | None, seen: Mapping[str, HostState], unproven: Collection[str]
 ) -> None:
     """Blame the certs folder if no host has our token, and the hosts with this cluster's name share another."""
-    theirs = {token_of(seen[name]) for name in strange if named(cluster, seen[name])}
+    theirs = {token_of(seen[name]) for name in unproven if named(cluster, seen[name])}
     if len(theirs) == 1 and token not in map(token_of, seen.values()) and None not in theirs:
         raise NotOurs(
             f"{cluster.name} was not deployed with the certificates in certs/{cluster.name}; nothing was changed",

@@ -20,9 +20,9 @@ def problem(session: Session) -> Problem:
     away = [name for name, each in session.unreachable.items() if _silent(each)]
     if away and session.fleet.hosts:
         with suppress(Problem):
-            ways = "; ".join(_hints(session, session.observe(), away))
+            fixes = "; ".join(_hints(session, session.observe(), away))
             found = copy(found)
-            found.hint = "; ".join(filter(None, (found.hint, ways)))
+            found.hint = "; ".join(filter(None, (found.hint, fixes)))
     return found
 
 

@@ -70,16 +70,16 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
     """Stop all members first. Then remove the data, and last the files that say which cluster a host belongs to."""
     refuse_unreachable(now)
     mine = {name: host for name, host in sorted(now.hosts.items()) if ours(cluster, host, token)}
-    strangers = {
+    foreign = {
         name: f"has an etcd that is not part of this {cluster.name} cluster ({host.unit.fragment or cluster.paths.data})"
         for name, host in now.hosts.items()
         if name not in mine and (host.unit.running or _occupied(cluster, host))
     }
-    if strangers:
+    if foreign:
         raise Refused(
             "some hosts in the inventory have an etcd that is not this cluster's",
             "remove those nodes from the inventory",
-            strangers,
+            foreign,
         )
     _refuse_moved(cluster, mine)
     stamp = f"{at:%Y%m%dT%H%M%S}"

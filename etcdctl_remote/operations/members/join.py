@@ -195,8 +195,8 @@ def unaddable(cluster: ClusterSpec, node: NodeSpec, now: ClusterState, advice: s
 def _too_few(now: ClusterState) -> str | None:
     """Say why too few voters are healthy. etcd needs the quorum of one more member; before 3.5.30 and 3.6.11, all."""
     voters, away = now.voters, membership.silent_voters(now)
-    careful = any(_wants_all(host.endpoint.version) for host in now.hosts.values() if host.endpoint)
-    need = len(voters) if careful or len(voters) == 1 else quorum(len(voters) + 1)
+    strict = any(_wants_all(host.endpoint.version) for host in now.hosts.values() if host.endpoint)
+    need = len(voters) if strict or len(voters) == 1 else quorum(len(voters) + 1)
     if len(voters) - len(away) >= need:
         return None
     return f"etcd adds a member only if {need} of {len(voters)} voters are healthy (unhealthy: {', '.join(away)})"
@@ -258,9 +258,9 @@ class CatchUp:
         return f"{self.node} has received {size(there)} of the database's {size(whole)}{pace}"
 
     def _pace(
-        self, what: str, now: ClusterState, there: int, whole: int, spelt: Callable[[float], str]
+        self, what: str, now: ClusterState, there: int, whole: int, show: Callable[[float], str]
     ) -> str:
         """Report the speed since the first observation, and the time left; empty while there is no progress."""
         since, before = self.first.setdefault(what, (now.taken_at, there))
         rate = (there - before) / max(now.taken_at - since, 0.001)
-        return f", {spelt(rate)} per second, about {(whole - there) / rate:.0f} s left" if rate > 0 else ""
+        return f", {show(rate)} per second, about {(whole - there) / rate:.0f} s left" if rate > 0 else ""

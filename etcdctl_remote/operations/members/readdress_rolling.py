@@ -274,8 +274,8 @@ def staying(cluster: ClusterSpec, now: ClusterState, name: str, held: Generation
     """Return the cluster with a member at its running address; Refused if its certificate does not name that."""
     there = as_running(cluster, now.hosts[name])
     node = there.node(name)
-    if strange := {node.bind, node.advertised.lower()} - _certified(held, name):
-        said = untrusted.line(", ".join(sorted(strange)), 200)
+    if unnamed := {node.bind, node.advertised.lower()} - _certified(held, name):
+        said = untrusted.line(", ".join(sorted(unnamed)), 200)
         raise Refused(
             f"{name} reports the address {said}, which its certificate does not name; nothing was changed",
             f"see `members` and `logs --node {name}`",

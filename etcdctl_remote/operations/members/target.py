@@ -75,8 +75,8 @@ def _ambiguities(
     for same in now.members:
         if same.name == node.name and (member is None or same.id != member.id):
             own = nodes.get(same.id)
-            way = f"it belongs to node {own.name}" if own else f"run `remove-node --name {same.id:x}` first"
-            yield f"member {same.id:x} at {' '.join(same.peer_urls)} is also named {node.name}: {way}"
+            fix = f"it belongs to node {own.name}" if own else f"run `remove-node --name {same.id:x}` first"
+            yield f"member {same.id:x} at {' '.join(same.peer_urls)} is also named {node.name}: {fix}"
     absent = [each for each in now.members if each.id not in nodes]
     if member is None and host is None and absent:
         found = ", ".join(f"{each.id:x} ({each.name or 'never started'})" for each in absent)

@@ -186,16 +186,16 @@ def undo_hint(cluster: ClusterSpec) -> str:
 
 
 @contextmanager
-def hint_on_failure(*ways_back: str) -> Iterator[None]:
+def hint_on_failure(*undos: str) -> Iterator[None]:
     """Tell the operator how to continue or undo, on any error in the block and on Ctrl-C."""
     again = "run the task again: it continues from here"
     try:
         yield
     except Problem as problem:
-        problem.hint, problem.rerun = "; or ".join((problem.with_rerun(again), *ways_back)), True
+        problem.hint, problem.rerun = "; or ".join((problem.with_rerun(again), *undos)), True
         raise
     except KeyboardInterrupt as pressed:
-        raise KeyboardInterrupt("; or ".join((again, *ways_back))) from pressed
+        raise KeyboardInterrupt("; or ".join((again, *undos))) from pressed
 
 
 @contextmanager
@@ -204,14 +204,14 @@ def hint_on_lost_host(task: str) -> Iterator[None]:
     try:
         yield
     except Unreachable as problem:
-        way = f"if a host is lost for good, {INSTEAD}, then run `{task}` again"
+        fix = f"if a host is lost for good, {INSTEAD}, then run `{task}` again"
         if task not in ("recover", "readdress"):
-            way = f"{way}; `start` starts the other members with the data they have now"
+            fix = f"{fix}; `start` starts the other members with the data they have now"
         if problem.hint:
-            way = (
-                f"{problem.hint}; {way}"
+            fix = (
+                f"{problem.hint}; {fix}"
                 if task == "readdress"
-                else f"{way}; if the host is not lost: {problem.hint}"
+                else f"{fix}; if the host is not lost: {problem.hint}"
             )
-        problem.hint = way
+        problem.hint = fix
         raise

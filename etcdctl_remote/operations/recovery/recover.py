@@ -206,11 +206,11 @@ def loss_note(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Surviv
         having = " and ".join(sorted(name for name, one in logs.items() if one.rank == last.rank))
         more = last.tail.index - best.tail.index
         many = f"log entries: {more}" if more > 0 else f"log entries of the later term {last.rank[0]}"
-        way = (
+        fix = (
             "its data is damaged"
             if damaged(now.hosts[last.node])
             else f"to keep them, run `recover --node {last.node}`"
         )
-        return f"writes {after} will be lost, although they are still on {having} ({many}); {way}"
+        return f"writes {after} will be lost, although they are still on {having} ({many}); {fix}"
     size = now.size(len(cluster.nodes))
     return f"any writes that the other {size - 1} members acknowledged {after} will be lost"

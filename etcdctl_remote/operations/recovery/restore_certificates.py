@@ -27,7 +27,7 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
         raise Refused(
             f"there are no certificates of {cluster.name} on this computer or next to {backup.name}. The newest ones are "
             f"{backup.elsewhere.name} in {backup.elsewhere.url}, but their origin is not verified; nothing was changed",
-            f"if only people you trust can write to that location, run {backup.elsewhere.way}, then run the task again. "
+            f"if only people you trust can write to that location, run {backup.elsewhere.command}, then run the task again. "
             "Or create a new CA with `certs.init`: every client will then need a new certificate",
         )
     if backup.pki is None:

@@ -131,11 +131,11 @@ def refuse_mixed(cluster: ClusterSpec, found: Mapping[str, Survivor]) -> None:
         return
     most = sorted(clusters.values(), key=len, reverse=True)
     best = [furthest(each).node for each in most]
-    ways = [f"`recover --node {node} --confirm {cluster.name}` uses the data of {node}" for node in best]
+    fixes = [f"`recover --node {node} --confirm {cluster.name}` uses the data of {node}" for node in best]
     raise Refused(
         f"the hosts have data of {len(clusters)} different clusters named {cluster.name}, and it is not clear which was "
         "in use last; nothing was changed",
-        f"choose a node of the cluster that was in use last: {', '.join(ways)}. The data of the other nodes is moved "
+        f"choose a node of the cluster that was in use last: {', '.join(fixes)}. The data of the other nodes is moved "
         f"aside, and `restore --undo --confirm {cluster.name}` brings it back",
         {name: f"has a member of cluster {one.tail.cluster:x}: {one}" for name, one in found.items()},
     )

@@ -127,14 +127,14 @@ def _refuse_staying(
     """Refuse if a host would stay in the restored cluster: it was added later, or its old data was removed."""
     marked = {name: host.marker.cluster_id for name, host in now.hosts.items() if host.marker}
     theirs = {0, *(one.cluster_id for one in kept.values())}
-    strays = (
+    extra = (
         now.hosts
         if note.done and not kept
         else {name for name, id in marked.items() if kept and id not in theirs}
     )
-    names = [name for name in now.hosts if name in strays and name not in kept]
+    names = [name for name in now.hosts if name in extra and name not in kept]
     who = ", ".join(names)
-    way = (
+    fix = (
         f"take {who} out of the inventory and run `restore --undo`. Then put {who} back in, and run "
         "`replace-node --name NODE` for each"
     )
@@ -142,7 +142,7 @@ def _refuse_staying(
         raise Refused(
             f"there is no data from before the last restore of {cluster.name} on {who}, which would stay in the restored "
             "cluster; nothing was changed",
-            way
+            fix
             if 2 * len(names) < len(now.hosts)
             else "find a backup from that time with `backup.list`, then run `restore --from BACKUP`",
         )

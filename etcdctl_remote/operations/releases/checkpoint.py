@@ -19,7 +19,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade
 from ...plan.version_conditions import agreed_on
 from ..session import Session
-from .steps import GO_ON, ReleaseChange, newest_etcdctl
+from .steps import RERUN, ReleaseChange, newest_etcdctl
 
 
 def needed(release: Version, running: Collection[Version]) -> bool:
@@ -72,7 +72,7 @@ def execute(session: Session, todo: Plan) -> None:
             raise kind(
                 f"{problem.message}; the downgrade, started only to make the members write snapshots, "
                 f"could not be cancelled: {second.message}",
-                f"{GO_ON}, and cancels the downgrade first. `status` shows whether the downgrade is still in progress",
+                f"{RERUN}, and cancels the downgrade first. `status` shows whether the downgrade is still in progress",
                 problem.hosts,
                 rerun=True,
             ) from problem

@@ -92,14 +92,14 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
     (target,) = change.releases
     restarts = rolling(change.desired(target), as_installed(now, change.releases))
     highest = max(running_releases(change.cluster, now).values())
-    way_back = (
+    undo = (
         "until the last member runs the older version, you can undo this with "
         f"`upgrade --to {highest}`, which cancels the downgrade first"
     )
     return Plan(
         f"downgrade {change.cluster.name}: {highest} → {target}",
         (*first.stages, *restarts.stages),
-        (way_back, *advisories.known(target), *first.notes),
+        (undo, *advisories.known(target), *first.notes),
     )
 
 

@@ -15,9 +15,9 @@ from ..session import Session
 def refuse_unfit_inventory(path: Path, stops: Sequence[Version]) -> None:
     """Refuse an inventory that is invalid for one of these versions, or whose `version` cannot be written."""
     if mistakes := reader.mistakes_at(path, stops):
-        way = " → ".join(map(str, stops))
+        via = " → ".join(map(str, stops))
         raise UsageError(
-            "\n".join(mistakes), f"fix those lines so that they are valid for etcd {way}; nothing was changed"
+            "\n".join(mistakes), f"fix those lines so that they are valid for etcd {via}; nothing was changed"
         )
     try:
         for version in stops:

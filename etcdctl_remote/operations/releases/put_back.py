@@ -32,7 +32,7 @@ from ..rollout.restart_member import restart_stages
 from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.verify import paths
 from ..session import Session
-from .steps import GO_ON, ReleaseChange, installed, replaceable
+from .steps import RERUN, ReleaseChange, installed, replaceable
 
 
 @dataclass(frozen=True)
@@ -110,7 +110,7 @@ def put_back_stranded(session: Session, consent: Consent, change: ReleaseChange,
     """Show the rollback plan for a `stranded` member and ask. Unless it is a dry run, the run ends with the result."""
     now = _observe(session, change, back)
     refuse_unreachable(now)
-    note = f"{back.node} does not start with etcd {back.new} and will be rolled back. Afterwards, {GO_ON}"
+    note = f"{back.node} does not start with etcd {back.new} and will be rolled back. Afterwards, {RERUN}"
     todo = replace(plan(change, back, now), notes=(note,))
     change, problem = replace(change, agreed=risks(todo)), Failed(f"`logs --node {back.node}` shows why")
     carry_out(
@@ -144,12 +144,12 @@ def _start_old(
         raise Failed(
             f"{node} did not come back with etcd {new}: {problem.message}; the rollback to {old} failed too: "
             f"{second.message}{serves}",
-            GO_ON if serves else _advice(change, now, node),
+            RERUN if serves else _advice(change, now, node),
             rerun=True,
         ) from problem
     raise Failed(
         f"{node} was rolled back to {old} and is healthy. It did not come back with etcd {new}: {problem.message}",
-        f"fix the cause, then {GO_ON}",
+        f"fix the cause, then {RERUN}",
         rerun=True,
     ) from problem
 
@@ -181,7 +181,7 @@ def _observe(session: Session, change: ReleaseChange, back: Fallback) -> Cluster
 def _advice(change: ReleaseChange, now: ClusterState, node: str) -> str:
     """Say what to do about a member that stays down."""
     other = f"run `replace-node --name {node}`" if replaceable(change.cluster, now) else "fix the inventory"
-    return f"`logs --node {node}` shows why. Fix the host and run `start`, or {other}. Then {GO_ON}"
+    return f"`logs --node {node}` shows why. Fix the host and run `start`, or {other}. Then {RERUN}"
 
 
 def _tried(host: HostState, new: Version, wanted: HostSpec) -> bool:
@@ -198,8 +198,8 @@ def _too_late(now: ClusterState, back: Fallback) -> str:
     if not any(others):
         return "the other members do not report the cluster version"
     highest = max(Version.parse(version) for version in others if version)
-    risen = highest.line != back.old.line and highest > back.old
-    return f"the cluster version is already {highest}" if risen else ""
+    raised = highest.line != back.old.line and highest > back.old
+    return f"the cluster version is already {highest}" if raised else ""
 
 
 def _files_in_use(spec: HostSpec, host: HostState, version: Version) -> HostSpec | None:

@@ -19,7 +19,7 @@ from ..rollout.stability import awaited
 from ..rollout.verify import converge, refuse_silent
 from ..session import Session
 from .put_back import fallback, put_back
-from .steps import GO_ON, ReleaseChange, installed, refuse_unsafe_change, running_releases
+from .steps import RERUN, ReleaseChange, installed, refuse_unsafe_change, running_releases
 
 AGREEMENT = 60.0
 """Seconds for the members to agree on a cluster version. The leader checks every four seconds."""
@@ -108,7 +108,7 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
             f"{said}; current state: "
             + _by_release(installed(cluster, now), now.unreachable)
             + (f", and a downgrade to {back} is in progress" if back else ""),
-            problem.with_rerun(GO_ON),
+            problem.with_rerun(RERUN),
             problem.hosts,
             rerun=True,
         ) from problem
@@ -135,7 +135,7 @@ def _refuse_repeated(todo: Plan, last: Plan | None) -> None:
     if last and [stage.steps for stage in todo.stages] == [stage.steps for stage in last.stages]:
         raise Failed(
             "the changes were reverted right after they were made",
-            f"find out what reverts them, then {GO_ON}",
+            f"find out what reverts them, then {RERUN}",
             todo.by_host,
             rerun=True,
         )

@@ -34,7 +34,7 @@ SNAPSHOTS = "snapshots"
 STAMP = "%Y%m%dT%H%M%SZ"
 RECENT = timedelta(days=1)
 """The maximum age of the snapshot that an interrupted or paused upgrade reuses."""
-GO_ON = "run the same command again: it continues where it stopped"
+RERUN = "run the same command again: it continues where it stopped"
 
 
 @dataclass(frozen=True)

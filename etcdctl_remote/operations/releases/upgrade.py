@@ -112,7 +112,7 @@ def _through_releases(session: Session, change: ReleaseChange) -> bool:
         if not restart_members(session, change, release):
             return False
         verify(session, change, release)
-        if release != change.releases[-1] and not _pass_stop_over(session, change, release):
+        if release != change.releases[-1] and not _pass_intermediate(session, change, release):
             return False
     return True
 
@@ -134,9 +134,9 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
         stages += [replace(stage, title=f"etcd {release}: {stage.title}") for stage in restarts]
         then, before = as_deployed(want, then), [release]
     verb = "downgrade" if releases[-1] < running[-1] else "upgrade"
-    way = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
+    via = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
     dangers = tuple(filter(None, [advisories.cost(releases[-1])]))
-    return Plan(f"{verb} {name}: {way}", tuple(stages), (*_notes(change, now), *first.notes), dangers=dangers)
+    return Plan(f"{verb} {name}: {via}", tuple(stages), (*_notes(change, now), *first.notes), dangers=dangers)
 
 
 def _preparation(change: ReleaseChange, now: ClusterState) -> Plan:
@@ -195,7 +195,7 @@ def _rewrite_members(now: ClusterState) -> Plan:
     return Plan("rewrite the member list", (Stage("Rewrite the member list for etcd 3.6", (step,)),))
 
 
-def _pass_stop_over(session: Session, change: ReleaseChange, release: Version) -> bool:
+def _pass_intermediate(session: Session, change: ReleaseChange, release: Version) -> bool:
     """Write an intermediate version into the inventory; return whether to continue. A failed write is retried at the end."""
     try:
         record_version(session, release)

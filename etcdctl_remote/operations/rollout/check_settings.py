@@ -92,12 +92,12 @@ def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHo
     dirs = cluster.paths.directories
     made = (cluster.paths.config, *dirs, *logs.directories(flags))
     given = given_first(spec, now.hosts[there.name])
-    yet_to_come = () if place.first else made if own else None
+    pending = () if place.first else made if own else None
     return TrialStart(
         there.name,
         str(cluster.version),
         cluster.user,
-        unit=_unit(spec, yet_to_come),
+        unit=_unit(spec, pending),
         release=Layout.release(cluster.version),
         name=spec.node,
         address=f"[{there.bind}]" if ":" in there.bind else there.bind,

@@ -160,5 +160,5 @@ def advise_resync(differ: Collection[str], words: Mapping[str, Hashable], cluste
             "check each member (`etcdctl --node NODE -c 'get KEY'`) against what your applications expect before "
             "you replace one, because no majority agrees"
         )
-    ways = ", then ".join(f"`replace-node --name {name} --confirm {cluster}`" for name in differ)
-    return f"run {ways} to copy the data from the other members"
+    fixes = ", then ".join(f"`replace-node --name {name} --confirm {cluster}`" for name in differ)
+    return f"run {fixes} to copy the data from the other members"

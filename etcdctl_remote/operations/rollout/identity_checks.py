@@ -66,14 +66,14 @@ def foreign_to_restore(want: DesiredState, now: ClusterState) -> dict[str, str]:
     An interrupted restore onto a blank host leaves data and its note, but perhaps no unit yet.
     """
     token, cluster = want.generation.token, want.cluster
-    strange = {
+    foreign = {
         name: _foreign(want, now, name)
         for name, host in now.hosts.items()
         if token_of(host) != token
         and (cluster.paths.restore_note not in host.paths or Data.UNKNOWN in (host.data, host.wal))
     }
     others = {name: other_cluster_reason(cluster, host, token) for name, host in now.hosts.items()}
-    return {name: what for name, what in (*strange.items(), *others.items()) if what}
+    return {name: what for name, what in (*foreign.items(), *others.items()) if what}
 
 
 def _foreign(want: DesiredState, now: ClusterState, name: str) -> str:

@@ -127,5 +127,5 @@ def _copy(cluster: ClusterSpec) -> str:
     with suppress(Problem):
         stores = [store_of(place, cluster.source) for place in cluster.backup.to if not is_address(place)]
         if copy := certificates(stores, cluster.name):
-            return copy.way
+            return copy.command
     return ""

@@ -111,10 +111,10 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
     if restart and now.denied:
         raise denied(want, now)
     quiet = [node for node in want.cluster.nodes if node not in restart]
-    turning = {node.name: _certificate_steps(want, specs[node.name], now) for node in quiet}
+    switches = {node.name: _certificate_steps(want, specs[node.name], now) for node in quiet}
     stages = [
         *set_aside_stages(want.cluster, now, stopping, _still_awaited(want, stopping)),
-        Stage("Write files", tuple(_without_restart(want, specs, turning, now))),
+        Stage("Write files", tuple(_without_restart(want, specs, switches, now))),
         *_peer_urls_first(want, now, [node.name for node in quiet]),
         Stage(
             "Start the members that are down",
@@ -129,7 +129,7 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
     serve = [name for name, host in now.hosts.items() if host.serving]
     stages += [
         switch_certificates.switch(want, want.cluster.node(name), steps, serve)
-        for name, steps in turning.items()
+        for name, steps in switches.items()
         if steps
     ]
     said = notes(want, [specs[node.name] for node in restart], now)
@@ -183,11 +183,11 @@ def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
 def _without_restart(
     want: DesiredState,
     specs: Mapping[str, HostSpec],
-    turning: Mapping[str, tuple[WriteFiles, ...]],
+    switches: Mapping[str, tuple[WriteFiles, ...]],
     now: ClusterState,
 ) -> Iterator[Step]:
     """Write the files of members that do not restart, except certificates that clients are using."""
-    for name, steps in turning.items():
+    for name, steps in switches.items():
         yield from _install(want, _without_certificates(want, specs[name], steps), now)
 
 

@@ -112,8 +112,8 @@ def refuse_unreachable(now: ClusterState) -> None:
     """Stop if a host has become unreachable since we connected: its state is unknown."""
     if now.unreachable:
         lost = dict(sorted(now.unreachable.items()))
-        ways = "; ".join(dict.fromkeys(now.hints.values())) or "run the task again"
-        raise unchanged(Unreachable("not every host could be checked", ways, lost))
+        fixes = "; ".join(dict.fromkeys(now.hints.values())) or "run the task again"
+        raise unchanged(Unreachable("not every host could be checked", fixes, lost))
 
 
 def refuse_vanished(want: DesiredState, now: ClusterState) -> None:

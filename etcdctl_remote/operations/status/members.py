@@ -20,7 +20,7 @@ Role = Literal["leader", "voter", "learner", "unstarted", "ghost", "not a member
 
 
 @dataclass(frozen=True)
-class Row:
+class MemberRow:
     """One member, or a node that is not a member."""
 
     role: Role
@@ -39,7 +39,7 @@ class Members:
     """The member list, compared with the inventory."""
 
     cluster: str
-    rows: tuple[Row, ...]
+    rows: tuple[MemberRow, ...]
     known: bool
     """Whether a quorum confirms the list. If not, the rows are what one member has, if any."""
     unreachable: tuple[str, ...] = ()
@@ -54,32 +54,32 @@ def members(session: Session) -> Members:
     return Members(session.cluster.name, found, bool(now.members), tuple(sorted(now.unreachable)))
 
 
-def _unconfirmed(cluster: ClusterSpec, now: ClusterState) -> Iterator[Row]:
+def _unconfirmed(cluster: ClusterSpec, now: ClusterState) -> Iterator[MemberRow]:
     """List what a member has without a quorum. No task can change the list then, so nothing is advised."""
     nodes = {peer_url(cluster, node): node.name for node in cluster.nodes}
     for member in now.last_members:
         node = next((nodes[url] for url in member.peer_urls if url in nodes), None)
         role = _role(StatusRow(node, member.id, "unknown"), member)
-        yield Row(role, member.id, member.name, member.peer_urls, node, member.learner)
+        yield MemberRow(role, member.id, member.name, member.peer_urls, node, member.learner)
 
 
-def _pending_first(cluster: ClusterSpec, now: ClusterState) -> Iterator[Row]:
+def _pending_first(cluster: ClusterSpec, now: ClusterState) -> Iterator[MemberRow]:
     """Advise to finish an interrupted removal or replacement: the usual advice could undo it."""
     pending = pending_change.advice(cluster, now)
     return (replace(row, fix=pending.get(row.node or "", row.fix)) for row in _rows(cluster, now))
 
 
-def _rows(cluster: ClusterSpec, now: ClusterState) -> Iterator[Row]:
+def _rows(cluster: ClusterSpec, now: ClusterState) -> Iterator[MemberRow]:
     """List the inventory's nodes in order, then members that are not in it, each with its first fault."""
     found = diagnose(cluster, now)
     for row in rows(cluster, now, {}):
         fix = next((each.advice for each in found if each.row == row), "")
         if member := listed(now, row):
-            yield Row(
+            yield MemberRow(
                 _role(row, member), member.id, member.name, member.peer_urls, row.node, member.learner, fix
             )
         else:
-            yield Row("not a member", None, "", (), row.node, fix=fix)
+            yield MemberRow("not a member", None, "", (), row.node, fix=fix)
 
 
 def _role(row: StatusRow, member: Member) -> Role:

@@ -113,18 +113,18 @@ def _blocked(session: Session, held: Generation | None, now: ClusterState) -> It
 def _first(session: Session, now: ClusterState) -> Iterator[Coded]:
     """Yield the most urgent advice: an unfinished restore, wrong names, lost certificates, blank hosts with backups."""
     if note := restore_state.unfinished(session.cluster, now):
-        way = restore_state.advice(session.cluster, note)
-        yield Coded("restore-unfinished", f"{note} has not finished: {way}")
+        fix = restore_state.advice(session.cluster, note)
+        yield Coded("restore-unfinished", f"{note} has not finished: {fix}")
     wrong = misnamed(session.cluster, now).items()
     yield from (Coded("wrong-name", f"{name} {what}") for name, what in wrong if not copied(now, name))
     yield from (Coded("start-unguarded", f"{name}: {what}") for name, what in unguarded(now).items())
     if now.formed and lost_certificates.gone(session):
-        way = lost_certificates.advise_restore(session.cluster)
+        fix = lost_certificates.advise_restore(session.cluster)
         said = f"the certificates of {session.cluster.name} are missing on this computer"
-        yield Coded("store-missing", f"{said}: {way}")
+        yield Coded("store-missing", f"{said}: {fix}")
     if now.has_quorum and lost_certificates.keyless(session):
-        way = lost_certificates.NEW_KEYS
-        yield Coded("ca-keys-lost", f"the CA keys are lost, so no certificate can be issued: {way}")
+        fix = lost_certificates.NEW_KEYS
+        yield Coded("ca-keys-lost", f"the CA keys are lost, so no certificate can be issued: {fix}")
     blank = now.hosts and len(never_deployed(now)) == len(now.hosts)
     if blank and (backups := backups_note(session.cluster)):
         yield Coded("backups-exist", backups)

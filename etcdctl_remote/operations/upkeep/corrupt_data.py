@@ -79,8 +79,8 @@ def plan_named_alarm(session: Session, now: ClusterState, name: str) -> Plan:
     return Plan(f"resolve {CORRUPT} of {session.cluster.name}", stages)
 
 
-def _again(way: str) -> str:
-    return f"{way}; then run `alarms.resolve` again"
+def _again(fix: str) -> str:
+    return f"{fix}; then run `alarms.resolve` again"
 
 
 def _replace(session: Session, name: str) -> str:

@@ -165,15 +165,15 @@ def refuse_short(cluster: ClusterSpec, now: ClusterState, todo: Plan) -> None:
         return
     down = [name for name in away if name in now.hosts and now.hosts[name].data is Data.MEMBER]
     lost = [name for name in away if name not in down]
-    ways = ["run `start`"] if down else []
+    fixes = ["run `start`"] if down else []
     if lost:
         instead = {place.lost: place.command for place in vacancies(cluster, now)}
         removing = ", ".join(instead.get(name) or f"`remove-node --name {name}`" for name in lost)
-        ways.append(f"bring back {' and '.join(lost)} (if permanently lost, run {removing})")
+        fixes.append(f"bring back {' and '.join(lost)} (if permanently lost, run {removing})")
     raise Refused(
         f"{', '.join(away)} {'does' if len(away) == 1 else 'do'} not respond, so no other member can be taken out "
         "of service for a defragmentation. The alarm stays active; nothing was changed",
-        f"{'; '.join(ways)}; then run `alarms.resolve`",
+        f"{'; '.join(fixes)}; then run `alarms.resolve`",
     )
 
 

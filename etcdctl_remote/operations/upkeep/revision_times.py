@@ -15,7 +15,7 @@ from itertools import accumulate
 from ...backups.listing import look
 from ...backups.open import store_of
 from ...backups.provenance import read_provenance
-from ...backups.store import Store
+from ...backups.store import BackupStore
 from ...desired.inventory.durations import duration
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
@@ -44,20 +44,20 @@ def known(
     """
     folders = [store_of(place, cluster.source) for place in cluster.backup.to if not is_address(place)]
     noted = (*_backups(cluster, folders, cluster_id), *_noted(past, cluster_id))
-    fallen = max(
+    dropped = max(
         (mark.at for mark in noted if mark.revision > current), default=datetime.min.replace(tzinfo=UTC)
     )
-    found = sorted((mark for mark in noted if mark.at > fallen), key=lambda mark: (mark.revision, mark.at))
+    found = sorted((mark for mark in noted if mark.at > dropped), key=lambda mark: (mark.revision, mark.at))
     latest = accumulate((mark.at for mark in found), max)
     return tuple(replace(mark, at=at) for mark, at in zip(found, latest, strict=True))
 
 
-def _backups(cluster: ClusterSpec, folders: Iterable[Store], cluster_id: int) -> Iterator[Mark]:
+def _backups(cluster: ClusterSpec, folders: Iterable[BackupStore], cluster_id: int) -> Iterator[Mark]:
     by = read_provenance(cluster)
     for folder in folders:
         with suppress(Problem):
             listing = look(folder, cluster.name, by)
-            ours = [each for each in listing.manifests if each.name not in by.strange(listing.doubts)]
+            ours = [each for each in listing.manifests if each.name not in by.unproven(listing.doubts)]
             for found in ours:
                 if found.content and found.cluster_id == cluster_id:
                     taken = found.taken_at + timedelta(seconds=found.seconds)

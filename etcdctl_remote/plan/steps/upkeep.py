@@ -192,5 +192,5 @@ def asked(host: Host, command: Command, hint: str = "see `alarms`") -> Result:
     except CommandFailed as error:
         said = etcdctl.error_line(error.stderr) or error.stderr
         program = next((arg for arg in command.args if arg.endswith("/etcdctl")), "")
-        way = auth.advise_users([host.name], program) if program and DENIAL.search(said) else hint
-        raise CommandFailed(error.host, error.about, error.exit_status, said, way) from error
+        fix = auth.advise_users([host.name], program) if program and DENIAL.search(said) else hint
+        raise CommandFailed(error.host, error.about, error.exit_status, said, fix) from error

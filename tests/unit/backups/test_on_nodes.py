@@ -58,7 +58,7 @@ def test_what_a_node_tells() -> None:
     """Times in UTC, the newest backup last, and that its script is the one we would install."""
     found = parsed(answer(manifest(), manifest(NOW - timedelta(hours=6))))
     assert found.schedule == HAS
-    assert (found.waits, found.current, found.failed, found.strange) == (True, True, False, 0)
+    assert (found.waits, found.current, found.failed, found.invalid) == (True, True, False, 0)
     assert found.next == found.said_at == datetime(2026, 11, 21, 0, 0, tzinfo=UTC)
     assert [each.taken_at for each in found.backups] == [NOW - timedelta(hours=6), NOW]
 
@@ -80,7 +80,7 @@ def test_what_a_node_tells() -> None:
 def test_a_manifest_that_cannot_be_right_is_counted_and_left_out(odd: str) -> None:
     """One from the future would be the newest for ever, and nobody would hear that there are no more backups."""
     found = parsed(answer(odd, manifest()))
-    assert ([each.taken_at for each in found.backups], found.strange) == ([NOW], 1)
+    assert ([each.taken_at for each in found.backups], found.invalid) == ([NOW], 1)
     assert found.passed[0].startswith((f"{FILE} is not a backup manifest: ", f"{FILE}: it is dated "))
 
 
@@ -152,7 +152,7 @@ def test_only_files_are_read(place: Path) -> None:
     (folder / "c.json").mkdir()
     (folder / "d.json").write_text(manifest())
     found = looked(place, folder)
-    assert (len(found.backups), found.strange) == (0, 1)
+    assert (len(found.backups), found.invalid) == (0, 1)
     assert found.passed[0].startswith("a.json is not a backup manifest")
     (folder / "a.json").write_text(manifest().replace(", ", ",\n"))
     assert len(looked(place, folder).backups) == 1
@@ -171,4 +171,4 @@ def test_a_link_shows_no_more_than_its_owner_may_read(place: Path) -> None:
     os.chown(folder, NOBODY, NOBODY)
     assert len(looked(place, folder).backups) == 1
     secret.chmod(0o600)
-    assert (looked(place, folder).backups, looked(place, folder).strange) == ((), 1)
+    assert (looked(place, folder).backups, looked(place, folder).invalid) == ((), 1)

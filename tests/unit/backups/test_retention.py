@@ -155,11 +155,11 @@ def test_what_others_lay_there_displaces_nothing_of_ours(
 ) -> None:
     """Any number, of any age, as good as they say: of ours stays at least what stays without them."""
     taken = {each.name for each in ours}
-    strange = [each for each in theirs if each.name not in taken]
-    names = {each.name for each in strange}
-    stay = {each.manifest.name for each in judge([*ours, *strange], policy, LATER, names) if each.why}
+    unproven = [each for each in theirs if each.name not in taken]
+    names = {each.name for each in unproven}
+    stay = {each.manifest.name for each in judge([*ours, *unproven], policy, LATER, names) if each.why}
     assert kept(ours, policy) <= stay
-    left = [each for each in (*ours, *strange) if each.name in stay]
+    left = [each for each in (*ours, *unproven) if each.name in stay]
     assert {each.manifest.name for each in judge(left, policy, LATER, names) if each.why} == stay
 
 

@@ -100,14 +100,14 @@ def who_is_meant(gate: Gate) -> None:
 
 def undecidable(gate: Gate) -> None:
     """Where nobody may judge nothing is allowed but an outage that somebody takes."""
-    on = gate.QuorumView((gate.MemberView("n0"),), ("n0", "n1"), untold="denied")
+    on = gate.QuorumView((gate.MemberView("n0"),), ("n0", "n1"), undecidable="denied")
     assert gate.judge(gate.Act.RESTART, ["n0"], on).refusals == ("denied",)
     assert actual_verdict(gate.judge(gate.Act.STOP, ["n0", "n1"], on)) == "outage"
     dark = gate.QuorumView((), ("n0", "n1"), uncertain=("n1",))
     why = "etcd is running on n1 but does not report whether it has a quorum: see `health` and `logs`"
     assert gate.judge(gate.Act.RESTART, ["n0"], dark).refusals == (why,)
     assert actual_verdict(gate.judge(gate.Act.RESTART, ["n0", "n1"], dark)) == "outage"
-    denied = gate.QuorumView((), ("n0",), untold="denied")
+    denied = gate.QuorumView((), ("n0",), undecidable="denied")
     assert actual_verdict(gate.judge(gate.Act.STOP, ["n0"], denied)) == "outage"
     quiet = gate.QuorumView((), ("n0", "n1"))
     assert actual_verdict(gate.judge(gate.Act.STOP, ["n0", "n1"], quiet)) == "yes"
@@ -343,11 +343,11 @@ def sees_whose(gate: Gate) -> None:
 def sees_who_may_judge(gate: Gate) -> None:
     """Denied by etcd's auth, two clusters, or nobody knows whose data is wrong: what is said stands for every answer."""
     two = observed([Voter(), Voter(), Voter(cluster=0xC2)])
-    assert gate.quorum_view(two).untold == "more than one cluster responds: c1 on n1 n2, c2 on n3"
+    assert gate.quorum_view(two).undecidable == "more than one cluster responds: c1 on n1 n2, c2 on n3"
     one = observed([Voter()] * 3)
-    assert gate.quorum_view(one).untold == ""
+    assert gate.quorum_view(one).undecidable == ""
     denied = _with(one, "n1", endpoint=None, endpoint_error="etcdserver: permission denied")
-    assert "n1" in gate.quorum_view(denied).untold
+    assert "n1" in gate.quorum_view(denied).undecidable
     assert gate.quorum_view(_with(one, "n1", members=None)).uncertain == ("n1",)
     endpoint = one.hosts["n2"].endpoint
     assert endpoint is not None
@@ -360,7 +360,7 @@ def sees_who_may_judge(gate: Gate) -> None:
         (("alarm:CORRUPT ", "memberID:99 alarm:CORRUPT "), False),
     ):
         seen = _with(one, "n2", endpoint=replace(endpoint, errors=alarms))
-        assert ("does not name the faulty one" in gate.quorum_view(seen).untold) is nobodys, (
+        assert ("does not name the faulty one" in gate.quorum_view(seen).undecidable) is nobodys, (
             "one that answers is enough"
         )
 

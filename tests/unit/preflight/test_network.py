@@ -12,7 +12,7 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.pki.profiles import Address
 from etcdctl_remote.preflight.bash_dial import judge
-from etcdctl_remote.preflight.connections import Connection, Trial, split, ways
+from etcdctl_remote.preflight.connections import Connection, Trial, among, split
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.network import Probe, probe
 from etcdctl_remote.preflight.network_checks import open_port, reach
@@ -23,7 +23,7 @@ from etcdctl_remote.remote.fleet import Fleet
 from .host_facts import certificates, cluster, fresh_facts
 
 FACTS = {name: fresh_facts(name) for name in ("n1", "n2", "n3")}
-ALL = list(ways(cluster(), FACTS))
+ALL = list(among(cluster(), FACTS))
 
 
 def end(address: str, port: int) -> End:
@@ -32,7 +32,7 @@ def end(address: str, port: int) -> End:
 
 def findings(trials: Sequence[Trial], **more: object) -> list[Finding]:
     """Judge a probe in which every way but those given went well."""
-    tried = {trial.way: trial for trial in trials}
+    tried = {trial.conn: trial for trial in trials}
     probe = Probe(tuple(tried.get(way, Trial(way, "tls")) for way in ALL))
     return reach(cluster(), certificates(), FACTS, replace(probe, **more))  # type: ignore[arg-type]
 
@@ -51,13 +51,13 @@ def test_others_dial_what_is_advertised_the_node_itself_what_it_binds() -> None:
     """Behind NAT nobody need reach his own outer address."""
     one, two, three = cluster().nodes
     wish = replace(cluster(), nodes=(one, replace(two, advertise="192.0.2.2"), three))
-    dialled = {(w.source, w.host) for w in ways(wish, FACTS) if w.target == "n2"}
+    dialled = {(w.source, w.host) for w in among(wish, FACTS) if w.target == "n2"}
     assert dialled == {("n1", "192.0.2.2"), ("n3", "192.0.2.2"), ("n2", "10.226.82.12")}
 
 
 def test_a_node_without_ssh_is_left_out() -> None:
     """It can neither dial nor listen for us."""
-    assert {(w.source, w.target) for w in ways(cluster(), ["n1", "n3"])} == {
+    assert {(w.source, w.target) for w in among(cluster(), ["n1", "n3"])} == {
         ("n1", "n1"),
         ("n1", "n3"),
         ("n3", "n3"),
@@ -69,7 +69,7 @@ def test_of_many_nodes_each_is_dialled_over_tls_by_two() -> None:
     """By itself, too; every other way is tried without. Up to nine nodes dial each other over TLS, as etcd does."""
     for count, by_tls in ((9, 9 * 8 * 2 + 9), (10, 10 * 2 * 2 + 10)):
         nodes = cluster(count).nodes
-        todo = list(ways(cluster(count), [node.name for node in nodes]))
+        todo = list(among(cluster(count), [node.name for node in nodes]))
         near, far = split(todo, [node.name for node in nodes])
         assert len(near) == by_tls
         assert {*near, *far} == {*todo}
@@ -220,7 +220,7 @@ def test_facts_of_one_host_are_enough_for_one_node() -> None:
     """A cluster of one dials its own client port and nothing else."""
     facts: dict[str, Facts] = {"n1": fresh_facts()}
     alone = cluster(1)
-    found = reach(alone, certificates(), facts, Probe(tuple(Trial(w, "tls") for w in ways(alone, facts))))
+    found = reach(alone, certificates(), facts, Probe(tuple(Trial(w, "tls") for w in among(alone, facts))))
     assert [f.message for f in found] == ["reaches its own client port over TLS"]
 
 

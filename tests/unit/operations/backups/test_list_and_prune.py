@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.manifest import pki_of
 from etcdctl_remote.backups.provenance import signed
-from etcdctl_remote.backups.store import Store
+from etcdctl_remote.backups.store import BackupStore
 from etcdctl_remote.console.backup_list import BackupsView, document
 from etcdctl_remote.console.style import plain
 from etcdctl_remote.desired.inventory.model import KeepSpec
@@ -33,11 +33,11 @@ LATER = NOW + 72 * HOUR
 """When backups are pruned."""
 
 
-def look_at(*stores: Store, keep: KeepSpec = KEEP_ONE, at: datetime = NOW) -> Listings:
+def look_at(*stores: BackupStore, keep: KeepSpec = KEEP_ONE, at: datetime = NOW) -> Listings:
     return listed(retention_spec(keep), stores, at)
 
 
-def pruned(*stores: Store, keep: KeepSpec = KEEP_ONE, events: list[Event] | None = None) -> Pruned:
+def pruned(*stores: BackupStore, keep: KeepSpec = KEEP_ONE, events: list[Event] | None = None) -> Pruned:
     messages = [] if events is None else events
     return prune(look_at(*stores, keep=keep, at=LATER), stores, lambda: True, messages.append)
 
@@ -62,7 +62,7 @@ def test_a_silent_place_hides_no_other(full: Folder, tmp_path: Path) -> None:
     report = look_at(broken, full)
     assert [(place.url, len(place.verdicts)) for place in report.places] == [(broken.url, 0), (full.url, 5)]
     assert set(report.silent) == {broken.url}
-    assert (report.late(report.places[1]), report.well) == (False, False)
+    assert (report.late(report.places[1]), report.ok) == (False, False)
 
 
 @pytest.mark.parametrize(("hours", "late"), [(24, False), (25, True)])
@@ -71,8 +71,8 @@ def test_only_a_drilled_backup_is_young_enough(tmp_path: Path, hours: int, late:
     folder = Folder(tmp_path / "backups")
     store(folder, manifest(NOW - hours * HOUR))
     store(folder, manifest(NOW, drilled=None))
-    assert look_at(folder).well is not late
-    assert not look_at(Folder(tmp_path / "none")).well
+    assert look_at(folder).ok is not late
+    assert not look_at(Folder(tmp_path / "none")).ok
 
 
 def test_one_that_claims_to_be_taken_in_the_future(tmp_path: Path) -> None:
@@ -81,7 +81,7 @@ def test_one_that_claims_to_be_taken_in_the_future(tmp_path: Path) -> None:
     store(folder, ahead)
     store(folder, manifest(NOW - 25 * HOUR))
     report = look_at(folder)
-    assert not report.well
+    assert not report.ok
     text = BackupsView(report).text(plain)
     assert f"does not count: {ahead.name}: it is dated 2030-05-23 10:15 UTC" in text
     assert "newest drilled backup is 25 h old (maximum age: 24 h)" in text
@@ -247,13 +247,13 @@ def test_what_nobody_speaks_for_is_shown_and_does_not_count(tmp_path: Path) -> N
     report = listed(spec, [folder], NOW)
     names = ", ".join(manifest(NOW - hours * HOUR).name for hours in range(3))
     expected = f"cannot verify the origin of {names} and 2 more"
-    assert report.well
+    assert report.ok
     assert f"\n{expected}\n" in BackupsView(report).text(plain)
 
     signer = with_signing_key(tmp_path / "certs" / "demo")
     report = listed(spec, [folder], NOW)
     text = BackupsView(report).text(plain)
-    assert not report.well
+    assert not report.ok
     assert f"does not count: {expected}" in text
     assert "there is no drilled backup signed with this cluster's key" in text
     assert json.dumps(document(report)).count('"doubt": "it is not signed"') == 5

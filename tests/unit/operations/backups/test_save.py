@@ -19,7 +19,7 @@ from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import look
 from etcdctl_remote.backups.manifest import Content, Drill
 from etcdctl_remote.backups.provenance import read_provenance
-from etcdctl_remote.backups.store import Store
+from etcdctl_remote.backups.store import BackupStore
 from etcdctl_remote.console.backup_results import saved, saved_document
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
@@ -143,7 +143,7 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
     monkeypatch.chdir(tmp_path)
 
     def run(
-        *stores: Store,
+        *stores: BackupStore,
         ok: bool = True,
         messages: list[str] | None = None,
         pki: bytes = b"",

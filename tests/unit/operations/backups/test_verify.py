@@ -114,7 +114,7 @@ def test_a_store_that_does_not_answer_hides_no_other(folder: Folder, drill: Dril
     found = verify(fake_session(), [silent, folder], tmp_path)
     assert [each.problem for each in found.backups] == [""]
     assert "not mounted does not exist" in found.silent[0]
-    assert not found.well
+    assert not found.ok
     with pytest.raises(Failed, match="not mounted does not exist"):
         verify(fake_session(), [silent], tmp_path)
 

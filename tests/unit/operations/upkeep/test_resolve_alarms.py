@@ -151,7 +151,7 @@ def test_nobodys_alarm_is_given_to_who_differs(make_deployment: DeploymentFactor
     )
     assert world.alarms == [(0, "CORRUPT"), (world.id("n3"), "CORRUPT")]
     assert world.done == [("n1", "raise the alarm CORRUPT for n3, whose data differs")]
-    assert quorum_view(world.observe({})).untold == ""
+    assert quorum_view(world.observe({})).undecidable == ""
 
 
 def test_a_leader_whose_data_differs_goes_first(make_deployment: DeploymentFactory) -> None:
