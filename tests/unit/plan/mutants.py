@@ -7,7 +7,8 @@ import sys
 import types
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from unittest.mock import patch
+
+import pytest
 
 import etcdctl_remote.plan.quorum_gate
 
@@ -67,11 +68,11 @@ def _still(node: ast.AST) -> list[ast.AST]:
 def module(codes: Mapping[str, types.CodeType], package: str) -> types.ModuleType:
     """Make modules of code as if they stood in their package, later ones of earlier ones; all their names in one."""
     whole = types.ModuleType(package)
-    with patch.dict(sys.modules):
+    with pytest.MonkeyPatch.context() as patch:
         for name, code in codes.items():
             made = types.ModuleType(f"{package}.{name}")
             made.__package__ = package
-            sys.modules[made.__name__] = made
+            patch.setitem(sys.modules, made.__name__, made)
             exec(code, made.__dict__)  # noqa: S102 (our own module, changed by one word)
             vars(whole).update(vars(made))
     return whole
