@@ -120,7 +120,8 @@ def test_hosts_work_side_by_side(server: Sshd, connect: Connect, tmp_path: Path)
     """Six steps, each of which ends only once all of them have begun."""
     fleet = connect(server, *(f"n{number}" for number in range(6)))
     meet = 'cd "$1" && : >"here.$2" && until [ "$(ls here.* | wc -l)" = 6 ]; do sleep 0.05; done'
-    fleet.each(lambda host: host.run(command(meet, str(tmp_path), host.name)))
+    exits = fleet.each(lambda host: host.run(command(meet, str(tmp_path), host.name)).exit)
+    assert exits == {f"n{number}": 0 for number in range(6)}
 
 
 def test_at_most_ten_at_a_time(server: Sshd, connect: Connect) -> None:

@@ -187,7 +187,8 @@ def test_a_node_that_is_off_is_made_fresh(lab3: nodes.Lab) -> None:
     execute(node, "systemctl enable etcd.service")
     faults.power_off(node)
     faults.reset(lab3)
-    execute(node, "! test -e /etc/systemd/system/etcd.service && systemctl is-system-running")
+    state = execute(node, "! test -e /etc/systemd/system/etcd.service && systemctl is-system-running")
+    assert state.strip() == "running"
 
 
 def test_a_small_disk_fills_up_and_is_freed(lab_factory: LabOf) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import replace
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -54,14 +55,24 @@ def test_what_is_written_is_sound() -> None:
     assert list(entries(map(json.dumps, SOUND))) == SOUND
 
 
-def test_whoever_reads_back_gets_through_any_damage(tmp_path: Path) -> None:
-    """`defrag`, `compact` and backups go by the journal."""
-    lines = damaged()
-    for number in range(0, len(lines), 7):
-        some = [*map(json.dumps, SOUND[:3]), *lines[number : number + 7]]
-        defrag_time.seen(entries(some))
-        tuple(revision_times._noted(entries(some), 0xC1))
-        saved(some)
+def test_whoever_reads_back_gets_through_any_damage() -> None:
+    """`defrag`, `compact` and backups go by the journal: each reads the sound entries on both sides of the damage."""
+    measurement = defrag_time.Measurement("n1", 4, 1.0)
+    mark = revision_times.Mark(datetime(2026, 12, 20, 10, tzinfo=UTC), 5, "the run a")
+    sound = [json.dumps(entry) for entry in SOUND]
+    for line in damaged():
+        lines = [*sound, line, *sound]
+        measurements = defrag_time.seen(entries(lines))
+        marks = tuple(revision_times._noted(entries(lines), 0xC1))
+        names, checksums = saved(lines)
+        # A changed entry whose fields still have the right types is sound, and is read between the two.
+        read = [entry["event"] for entry in entries([line])]
+        assert len(measurements) == 2 + read.count("defragmented"), line[:200]
+        assert (measurements[0], measurements[-1]) == (measurement, measurement)
+        assert len(marks) == 2 + (read == ["revision"] and '"c1"' in line), line[:200]
+        assert (marks[0], marks[-1]) == (mark, mark)
+        assert names == ()
+        assert checksums - {"x"} == {"0a"}
 
 
 @pytest.mark.parametrize("line", ["[1, 2]", '"x"', '{"run": "a", "event": 5}', "no json", '{"run": 1}'])

@@ -24,3 +24,4 @@ def test_data_that_comes_while_a_channel_is_closed(monkeypatch: pytest.MonkeyPat
 
     monkeypatch.setattr(pipe, "close", close)
     hang_up(channel)
+    assert channel.in_buffer.empty() == b"late"

@@ -97,5 +97,11 @@ def test_what_would_keep_etcd_from_starting_is_refused(extra: str, said: str) ->
 
 def test_what_the_unit_does_not_hide_may_be_used() -> None:
     """An option of the operator's opens it."""
-    parse_inventory(extra="settings: {log-outputs: /home/ann/log/x}\nservice: {ProtectHome: false}\n")
-    parse_inventory(extra=f"settings: {{enable-log-rotation: true, log-outputs: [stderr, {FILE}]}}\n")
+    opened = parse_inventory(
+        extra="settings: {log-outputs: /home/ann/log/x}\nservice: {ProtectHome: false}\n"
+    )
+    assert opened.nodes[0].settings["log-outputs"] == "/home/ann/log/x"
+    rotated = parse_inventory(
+        extra=f"settings: {{enable-log-rotation: true, log-outputs: [stderr, {FILE}]}}\n"
+    )
+    assert rotated.nodes[0].settings["log-outputs"] == f"stderr,{FILE}"

@@ -84,5 +84,7 @@ def test_a_place_with_which_no_cluster_lives(extra: str, said: str) -> None:
 
 def test_an_option_that_lets_etcd_in_is_taken() -> None:
     """Read-only homes are opened by the line that the data directory has anyway."""
-    parse_inventory(extra="paths: {data: /home/kv}\nservice: {ProtectHome: read-only}\n")
-    parse_inventory(extra="paths: {data: /var/tmp/kv}\nservice: {PrivateTmp: false}\n")
+    home = parse_inventory(extra="paths: {data: /home/kv}\nservice: {ProtectHome: read-only}\n")
+    assert (home.paths.data, home.service["ProtectHome"]) == ("/home/kv", ("read-only",))
+    temporary = parse_inventory(extra="paths: {data: /var/tmp/kv}\nservice: {PrivateTmp: false}\n")
+    assert (temporary.paths.data, temporary.service["PrivateTmp"]) == ("/var/tmp/kv", ("false",))

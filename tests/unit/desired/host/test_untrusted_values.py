@@ -134,7 +134,8 @@ def test_no_file_takes_a_control_character(text: str, end: str) -> None:
 def test_shells_read_the_scripts() -> None:
     """The wrapper and its environment, as `sh` does."""
     for text in (render.etcdctl_sh(CLUSTER), render.etcdctl_env(CLUSTER, CLUSTER.nodes[0])):
-        subprocess.run(["sh", "-n"], input=text.encode(), check=True)
+        done = subprocess.run(["sh", "-n"], input=text.encode(), capture_output=True, check=False)
+        assert (done.returncode, done.stderr) == (0, b"")
 
 
 @untrusted_input.few_examples
