@@ -56,8 +56,8 @@ class AddressWorld(SnapshotWorld):
 
 def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> Deployment:
     """A cluster all of whose hosts came up with other addresses, and an inventory that has them."""
-    found = new_deployment(folder, size)
-    world = found.world = AddressWorld(**vars(found.world))
+    deployment = new_deployment(folder, size)
+    world = deployment.world = AddressWorld(**vars(deployment.world))
     monkeypatch.setattr(settle, "SETTLE", 0.0)
     monkeypatch.setattr(settle, "INTERVAL", 0.0)
     monkeypatch.setattr(recover, "verify_members", lambda *given: None)
@@ -67,29 +67,29 @@ def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 
     for module in (recover, readdress_rebuild, resume):
         monkeypatch.setattr(module, "read_logs", lambda session, now: world.logs(now))
     monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)
-    change_addresses(found)
-    return found
+    change_addresses(deployment)
+    return deployment
 
 
-def change_addresses(found: Deployment) -> None:
+def change_addresses(deployment: Deployment) -> None:
     """Have all hosts come up elsewhere."""
     nodes = tuple(
-        replace(node, address=node.bind.replace("10.0.0.", "10.1.0.")) for node in found.cluster.nodes
+        replace(node, address=node.bind.replace("10.0.0.", "10.1.0.")) for node in deployment.cluster.nodes
     )
-    found.cluster = replace(found.cluster, nodes=nodes)
-    found.world.stop_all()
+    deployment.cluster = replace(deployment.cluster, nodes=nodes)
+    deployment.world.stop_all()
     for node in nodes:
-        found.world.machines[node.name].peer = found.cluster.peer_url(node)
+        deployment.world.machines[node.name].peer = deployment.cluster.peer_url(node)
     for node in nodes:
-        found.world.start(node.name)
+        deployment.world.start(node.name)
 
 
-def readdress(found: Deployment, folder: Path, *, dry_run: bool = False) -> Plan:
+def readdress(deployment: Deployment, folder: Path, *, dry_run: bool = False) -> Plan:
     """What the advice says: `readdress --confirm demo`."""
-    agreed = unattended_consent(found.shown, dry_run=dry_run, confirm="demo")
-    return readdress_rolling.readdress_rolling(proven_session(found), agreed, folder, "")
+    agreed = unattended_consent(deployment.shown, dry_run=dry_run, confirm="demo")
+    return readdress_rolling.readdress_rolling(proven_session(deployment), agreed, folder, "")
 
 
-def proven_session(found: Deployment) -> Session:
+def proven_session(deployment: Deployment) -> Session:
     """A session whose hosts have shown by what lies on them whose they are."""
-    return replace(found.session(), proven=True)
+    return replace(deployment.session(), proven=True)

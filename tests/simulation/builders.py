@@ -25,7 +25,7 @@ AGED = "has known vulnerabilities"
 
 
 def desired_cluster(tmp_path: Path, size: int = 3, settings: str = "") -> DesiredState:
-    """A wish for n1 … nN; the certificates are the same for the same folder."""
+    """The desired state of n1 … nN; the certificates are the same for the same folder."""
     nodes = ", ".join(f"n{i}: 10.0.0.{i}" for i in range(1, size + 1))
     text = INVENTORY.format(nodes=nodes, settings=settings)
     cluster = reader.parse(text, tmp_path / "inventory.yaml")

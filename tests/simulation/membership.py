@@ -264,7 +264,7 @@ def membership_world(want: DesiredState, extra: Sequence[DesiredState] = ()) -> 
 
 
 def growing_cluster(tmp_path: Path, start: int, end: int) -> tuple[DesiredState, MembershipWorld]:
-    """A cluster of `start` members, and a wish for `end` of them."""
+    """A cluster of `start` members, and the desired state for `end` of them."""
     few = desired_cluster(tmp_path, start)
     many = desired_cluster(tmp_path, end)
     return many, membership_world(few, [many])

@@ -1,6 +1,6 @@
 """Whoever follows the program's advice, word for word, has a well cluster again after at most three commands.
 
-Each situation is one that an operator was in; `obey` runs what the last message names.
+Each situation is one that an operator was in; `follow` runs what the last message names.
 """
 
 from __future__ import annotations

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,16 +12,15 @@ from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind
 from tests.simulation.clocks import set_node_clocks
-from tests.simulation.deployment import FORCED, Deployment, days_ago
+from tests.simulation.deployment import FORCED, DeploymentFactory, days_ago
 from tests.simulation.fake_hosts import cluster_spec, fake_session
 
-Found = Callable[..., Deployment]
 HOUR = 3600.0
 
 
 @pytest.mark.parametrize("ahead", [(-HOUR,) * 3, (9e7, 9e7, 0.0), (400.0, -400.0, 1.0)])
 def test_a_clock_that_most_nodes_deny_is_named(
-    make_deployment: Found, monkeypatch: pytest.MonkeyPatch, ahead: tuple[float, ...]
+    make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch, ahead: tuple[float, ...]
 ) -> None:
     """By leaves, by CAs, in a dry run, and where nothing seems due; nothing is saved."""
     deployment = make_deployment()
@@ -43,7 +41,7 @@ def test_a_clock_that_most_nodes_deny_is_named(
 
 
 def test_a_ca_that_has_ended_by_that_clock_alone_stays(
-    make_deployment: Found, monkeypatch: pytest.MonkeyPatch
+    make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Else all members would restart together, for nothing."""
     deployment = make_deployment(born=days_ago(4000))
@@ -53,7 +51,7 @@ def test_a_ca_that_has_ended_by_that_clock_alone_stays(
 
 
 def test_one_wrong_node_is_not_this_computers_fault(
-    make_deployment: Found, monkeypatch: pytest.MonkeyPatch
+    make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """And some minutes are what new certificates are dated back."""
     deployment = make_deployment()

@@ -70,9 +70,9 @@ def skip_host_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(apply, "refuse_rejected_leaves", lambda *_: None)
 
 
-def refuse_clients(monkeypatch: pytest.MonkeyPatch, found: Deployment) -> set[int]:
+def refuse_clients(monkeypatch: pytest.MonkeyPatch, deployment: Deployment) -> set[int]:
     """Have every port refuse all but the nodes' own certificates; the ports that were dialled with others."""
-    good = [one.certificate_pem for one in found.held.credentials.values()]
+    good = [one.certificate_pem for one in deployment.held.credentials.values()]
     dialled_with: set[int] = set()
 
     def taken(host: Any, address: str, port: int, own: Credential, protocol: str) -> Acceptance:

@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd
 from tests.simulation.cluster import Crash
-from tests.simulation.deployment import Deployment, days_ago, step_hosts
+from tests.simulation.deployment import Deployment, DeploymentFactory, days_ago, step_hosts
 
-Found = Callable[..., Deployment]
 SHORT = "leaf_days: 90, ca_days: 100"
 
 
-def expired(make_deployment: Found, pki: str = "") -> Deployment:
+def expired(make_deployment: DeploymentFactory, pki: str = "") -> Deployment:
     """A cluster whose CAs ended 20 days ago; it runs on over connections that stood."""
     deployment = make_deployment(born=days_ago(120), pki=", ".join(filter(None, (SHORT, pki))))
     assert not deployment.world.observe().has_quorum
@@ -29,7 +26,9 @@ def kinds(todo: object) -> list[str]:
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
 @pytest.mark.parametrize("task", ["rotate", "replace_ca"])
-def test_a_new_ca_everywhere_and_all_restart_together(make_deployment: Found, task: str, pki: str) -> None:
+def test_a_new_ca_everywhere_and_all_restart_together(
+    make_deployment: DeploymentFactory, task: str, pki: str
+) -> None:
     """It says what is different from usual, and wants the cluster's name."""
     deployment = expired(make_deployment, pki)
     before, old = deployment.starts(), deployment.held
@@ -48,7 +47,7 @@ def test_a_new_ca_everywhere_and_all_restart_together(make_deployment: Found, ta
     deployment.assert_converged()
 
 
-def test_yes_is_not_enough(make_deployment: Found) -> None:
+def test_yes_is_not_enough(make_deployment: DeploymentFactory) -> None:
     """What interrupts wants the cluster's name; nothing is saved without it, or with another."""
     deployment = expired(make_deployment)
     before = deployment.held.seen
@@ -58,7 +57,7 @@ def test_yes_is_not_enough(make_deployment: Found) -> None:
     assert (deployment.held.seen, deployment.world.done) == (before, [])
 
 
-def test_a_dry_run_shows_it(make_deployment: Found) -> None:
+def test_a_dry_run_shows_it(make_deployment: DeploymentFactory) -> None:
     """And changes nothing."""
     deployment = expired(make_deployment)
     before = deployment.held.seen
@@ -67,7 +66,7 @@ def test_a_dry_run_shows_it(make_deployment: Found) -> None:
     assert (deployment.held.seen, deployment.world.done) == (before, [])
 
 
-def test_members_that_are_down_are_started(make_deployment: Found) -> None:
+def test_members_that_are_down_are_started(make_deployment: DeploymentFactory) -> None:
     """The whole cluster fell over it."""
     deployment = expired(make_deployment)
     deployment.world.stop_all()
@@ -76,7 +75,7 @@ def test_members_that_are_down_are_started(make_deployment: Found) -> None:
     deployment.assert_converged()
 
 
-def test_killed_at_every_step_it_is_finished(make_deployment: Found) -> None:
+def test_killed_at_every_step_it_is_finished(make_deployment: DeploymentFactory) -> None:
     """With the CA that was made already; where two serve again, the third restarts alone."""
     total = expired(make_deployment).rotate(dry_run=True).changes
     for cut in range(total):
@@ -96,7 +95,7 @@ def test_killed_at_every_step_it_is_finished(make_deployment: Found) -> None:
         deployment.assert_converged()
 
 
-def test_the_unreachable_is_left_out_and_follows(make_deployment: Found) -> None:
+def test_the_unreachable_is_left_out_and_follows(make_deployment: DeploymentFactory) -> None:
     """Two of three are brought back; the third when it is there again."""
     deployment = expired(make_deployment)
     deployment.lose("n3")
@@ -109,7 +108,7 @@ def test_the_unreachable_is_left_out_and_follows(make_deployment: Found) -> None
     deployment.assert_converged()
 
 
-def test_leaves_that_expired_need_no_restart(make_deployment: Found) -> None:
+def test_leaves_that_expired_need_no_restart(make_deployment: DeploymentFactory) -> None:
     """The CA lives: nothing is interrupted, and no name is asked for."""
     deployment = make_deployment(born=days_ago(120), pki="leaf_days: 90, ca_days: 1000")
     before = deployment.starts()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shutil
 from base64 import b64encode
-from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -26,10 +25,8 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.host import Command, Result
 from etcdctl_remote.remote.sudo_log import LOOK
 from etcdctl_remote.secret import Secret
-from tests.simulation.deployment import FORCED, Deployment, ca_state
+from tests.simulation.deployment import FORCED, Deployment, DeploymentFactory, ca_state
 from tests.unit.operations.certificates.application_trust import mutual_trust
-
-Found = Callable[..., Deployment]
 
 
 def lost(deployment: Deployment, *nodes: str) -> None:
@@ -41,7 +38,7 @@ def lost(deployment: Deployment, *nodes: str) -> None:
 
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
-def test_all_is_as_it_was_but_for_the_keys_of_the_cas(make_deployment: Found, pki: str) -> None:
+def test_all_is_as_it_was_but_for_the_keys_of_the_cas(make_deployment: DeploymentFactory, pki: str) -> None:
     """A deploy has nothing to do; what would have to be signed says how there comes to be a CA that can."""
     deployment = make_deployment(pki=pki)
     before = deployment.held
@@ -55,7 +52,7 @@ def test_all_is_as_it_was_but_for_the_keys_of_the_cas(make_deployment: Found, pk
 
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
-def test_new_cas_come_while_the_cluster_serves(make_deployment: Found, pki: str) -> None:
+def test_new_cas_come_while_the_cluster_serves(make_deployment: DeploymentFactory, pki: str) -> None:
     """In the usual three states; from then on this computer signs again."""
     deployment = make_deployment(pki=pki)
     lost(deployment)
@@ -66,7 +63,7 @@ def test_new_cas_come_while_the_cluster_serves(make_deployment: Found, pki: str)
     deployment.assert_never_disrupted()
 
 
-def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(make_deployment: Found) -> None:
+def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(make_deployment: DeploymentFactory) -> None:
     """The other one stays trusted, and stays without its key."""
     deployment = make_deployment()
     lost(deployment)
@@ -80,7 +77,7 @@ def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(make_deployment: 
     deployment.assert_never_disrupted()
 
 
-def test_lost_while_a_ca_was_replaced(make_deployment: Found) -> None:
+def test_lost_while_a_ca_was_replaced(make_deployment: DeploymentFactory) -> None:
     """Members trust two CAs, and the leaves are of the second: both are trusted on, and both replaced."""
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
@@ -92,7 +89,9 @@ def test_lost_while_a_ca_was_replaced(make_deployment: Found) -> None:
     deployment.assert_never_disrupted()
 
 
-def test_applications_that_nobody_knows_of_any_more(make_deployment: Found, tmp_path: Path) -> None:
+def test_applications_that_nobody_knows_of_any_more(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
     """No state that cuts one off comes by itself, however often it is typed; each stop names what they need."""
     deployment, out, now = make_deployment(), tmp_path / "sql", datetime.now(UTC)
     issue(deployment.cluster, IssueOptions(kind="patroni", out=str(out)), now)
@@ -141,7 +140,7 @@ def holding(deployment: Deployment) -> dict[str, dict[str, bytes]]:
     }
 
 
-def test_a_ca_that_one_host_alone_trusts(make_deployment: Found) -> None:
+def test_a_ca_that_one_host_alone_trusts(make_deployment: DeploymentFactory) -> None:
     """It is not made everybody's, even if that host shows a certificate of it; who has it is told."""
     deployment = make_deployment()
     files, held = holding(deployment), deployment.held
@@ -176,7 +175,7 @@ class Telling:
 
 
 @pytest.mark.parametrize("fault", ["no folder", "no bundle", "damaged"])
-def test_a_host_without_certificates(make_deployment: Found, fault: str) -> None:
+def test_a_host_without_certificates(make_deployment: DeploymentFactory, fault: str) -> None:
     """The others' come back, and it is named; new CAs need its own, and say how it goes on without."""
     deployment = make_deployment()
     files: dict[str, Files | None] = dict(holding(deployment))
@@ -203,7 +202,7 @@ def test_a_host_without_certificates(make_deployment: Found, fault: str) -> None
         from_hosts._read(session, {"n2": state.hosts["n2"]})
 
 
-def test_names_that_the_lost_key_would_have_to_sign(make_deployment: Found) -> None:
+def test_names_that_the_lost_key_would_have_to_sign(make_deployment: DeploymentFactory) -> None:
     """Whoever has added some is told that they come after the new CAs, and not sent back to where he is."""
     deployment = make_deployment()
     lost(deployment)
@@ -219,7 +218,7 @@ def test_names_that_the_lost_key_would_have_to_sign(make_deployment: Found) -> N
     deployment.assert_converged()
 
 
-def test_what_was_revoked_stays_so(make_deployment: Found) -> None:
+def test_what_was_revoked_stays_so(make_deployment: DeploymentFactory) -> None:
     """The list is on the nodes, and whoever has none is refused by everybody."""
     deployment = make_deployment()
     leaf = deployment.held.leaves[next(iter(deployment.held.leaves))]
@@ -237,7 +236,7 @@ def test_what_was_revoked_stays_so(make_deployment: Found) -> None:
     assert deployment.held.revocations.entries[0].ports == ("client", "peer")
 
 
-def test_the_journal_tells_of_a_cluster(make_deployment: Found) -> None:
+def test_the_journal_tells_of_a_cluster(make_deployment: DeploymentFactory) -> None:
     """Steps on hosts do, until a destroy has ended well: then a new CA is what comes next."""
     deployment = make_deployment()
     assert not deployed(deployment.cluster)

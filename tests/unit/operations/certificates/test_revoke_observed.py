@@ -28,9 +28,9 @@ from tests.unit.operations.certificates.revocations import refuse_clients, skip_
 UNHEARD = "7F935E19AABBCCDDEEFF0011"
 
 
-def planned(found: Deployment, serial: str = UNHEARD) -> Plan:
+def planned(deployment: Deployment, serial: str = UNHEARD) -> Plan:
     return revoke(
-        found.session(), unattended_consent(found.shown, dry_run=True), RevokeOptions(serial=serial)
+        deployment.session(), unattended_consent(deployment.shown, dry_run=True), RevokeOptions(serial=serial)
     )
 
 
@@ -52,31 +52,31 @@ def test_nodes_that_differ_come_first(tmp_path: Path) -> None:
         planned(found)
 
 
-def ship(found: Deployment, *serials: str, port: crl.Port = "client") -> None:
+def ship(deployment: Deployment, *serials: str, port: crl.Port = "client") -> None:
     """Revoke on one port what only the serial is known of, everywhere."""
-    held, now = found.held, datetime.now(UTC)
+    held, now = deployment.held, datetime.now(UTC)
     new = [Revoked(serial, "", now, None, (port,)) for serial in serials]
     signers: dict[crl.Port, Authority] = {"client": held.authorities.client, "peer": held.authorities.peer}
     lists = crl.revoke(held.revocations, new, signers, now)
-    found.store.save(replace(held, revocations=lists, issued=("revoked",)))
-    found.deploy()
+    deployment.store.save(replace(held, revocations=lists, issued=("revoked",)))
+    deployment.deploy()
 
 
-def behind(found: Deployment) -> Path:
+def behind(deployment: Deployment) -> Path:
     """A cluster where `abc` and `def` were revoked, and a store that knows of the first; the newer list."""
-    ship(found, "abc")
-    root, kept = found.store.root, found.store.root.with_name("kept")
+    ship(deployment, "abc")
+    root, kept = deployment.store.root, deployment.store.root.with_name("kept")
     shutil.copytree(root, kept, symlinks=True)
-    ship(found, "def")
+    ship(deployment, "def")
     newer = root.with_name("newer.crl")
-    newer.write_bytes(found.held.revocations.files["ca.crl"])
+    newer.write_bytes(deployment.held.revocations.files["ca.crl"])
     shutil.rmtree(root)
     kept.rename(root)
     return newer
 
 
-def deployed(found: Deployment) -> Plan:
-    return deploy(found.session(), unattended_consent(found.shown, dry_run=True))
+def deployed(deployment: Deployment) -> Plan:
+    return deploy(deployment.session(), unattended_consent(deployment.shown, dry_run=True))
 
 
 @pytest.mark.parametrize(

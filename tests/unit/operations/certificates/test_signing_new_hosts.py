@@ -18,19 +18,19 @@ from tests.simulation.snapshots import SnapshotWorld
 from tests.unit.operations.recovery.restore_plans import BACKUP, plan_restore, survivor_logs
 
 
-def restoring(found: Deployment, folder: Path) -> None:
-    restore.restore(found.session(), unattended_consent(found.shown, confirm="demo"), BACKUP)
+def restoring(deployment: Deployment, folder: Path) -> None:
+    restore.restore(deployment.session(), unattended_consent(deployment.shown, confirm="demo"), BACKUP)
 
 
-def undoing(found: Deployment, folder: Path) -> None:
-    undo.undo(found.session(), unattended_consent(found.shown, confirm="demo"), folder)
+def undoing(deployment: Deployment, folder: Path) -> None:
+    undo.undo(deployment.session(), unattended_consent(deployment.shown, confirm="demo"), folder)
 
 
-def recovering(found: Deployment, folder: Path) -> None:
+def recovering(deployment: Deployment, folder: Path) -> None:
     for name in ("n2", "n3"):
-        found.world.stop(name)
-        found.world.machines[name].log = None
-    recover.recover(found.session(), unattended_consent(found.shown, confirm="demo"), folder)
+        deployment.world.stop(name)
+        deployment.world.machines[name].log = None
+    recover.recover(deployment.session(), unattended_consent(deployment.shown, confirm="demo"), folder)
 
 
 @pytest.mark.parametrize("task", [restoring, undoing, recovering])

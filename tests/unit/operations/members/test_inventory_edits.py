@@ -37,7 +37,7 @@ FOLDED = HEAD + "  n1: 10.0.0.1\n  n2: >-\n    10.0.0.2\n  n3: 10.0.0.3\n"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Held(SimulatedSession):
+class InventorySession(SimulatedSession):
     """A session that holds these certificates."""
 
     generation: Generation
@@ -70,11 +70,13 @@ class Answers:
         raise AssertionError(cost)
 
 
-def opened(want: DesiredState, world: MembershipWorld, *lost: str) -> Held:
+def opened(want: DesiredState, world: MembershipWorld, *lost: str) -> InventorySession:
     hosts: dict[str, Any] = {
         name: FileDeletingHost(name, world) for name in world.machines if name not in lost
     }
-    return Held(want.cluster, Fleet(hosts), None, UserInterface(), world=world, generation=want.generation)
+    return InventorySession(
+        want.cluster, Fleet(hosts), None, UserInterface(), world=world, generation=want.generation
+    )
 
 
 TASKS: list[tuple[str, Callable[..., Plan], tuple[str, ...]]] = [

@@ -33,7 +33,7 @@ PAST = RestoreNote("20261121T050000", ("n1", "n2", "n3"), done=False)
 
 
 @pytest.fixture
-def found(tmp_path: Path) -> Deployment:
+def deployment(tmp_path: Path) -> Deployment:
     """A cluster whose last restore was cut off."""
     cluster = new_deployment(tmp_path)
     for machine in cluster.world.machines.values():
@@ -41,28 +41,30 @@ def found(tmp_path: Path) -> Deployment:
     return cluster
 
 
-def seen(found: Deployment) -> ClusterState:
-    return found.world.observe(dict.fromkeys(found.world.machines, (found.cluster.paths.restore_note,)))
+def seen(deployment: Deployment) -> ClusterState:
+    return deployment.world.observe(
+        dict.fromkeys(deployment.world.machines, (deployment.cluster.paths.restore_note,))
+    )
 
 
-def test_notes(found: Deployment) -> None:
+def test_notes(deployment: Deployment) -> None:
     """An earlier release named no task; whoever says that it is done knows it; what is no note is none."""
-    path, machines = found.cluster.paths.restore_note, found.world.machines
-    assert read_note(found.cluster, seen(found)) == PAST
+    path, machines = deployment.cluster.paths.restore_note, deployment.world.machines
+    assert read_note(deployment.cluster, seen(deployment)) == PAST
     machines["n2"].paths[path] = PathState("file", text=f"{PAST.stamp} recover done\n")
-    past = read_note(found.cluster, seen(found))
+    past = read_note(deployment.cluster, seen(deployment))
     assert past == replace(PAST, done=True, task="recover")
     assert str(past).startswith("the recovery that started on 2026-11-21")
     for text in ("restore done\n", "20269999T999999 restore\n", ""):
         for machine in machines.values():
             machine.paths[path] = PathState("file", text=text)
-        assert read_note(found.cluster, seen(found)) is None
+        assert read_note(deployment.cluster, seen(deployment)) is None
 
 
-def test_who_was_used_for_weeks_was_not_cut_off(found: Deployment) -> None:
+def test_who_was_used_for_weeks_was_not_cut_off(deployment: Deployment) -> None:
     """All members were stopped since, so nobody serves: the logs tell. Else an undo would go back weeks."""
-    found.world.stop_all()
-    now = seen(found)
+    deployment.world.stop_all()
+    now = seen(deployment)
 
     def done(hours: float, term: int = 2) -> bool:
         log = Survivor(
@@ -72,7 +74,7 @@ def test_who_was_used_for_weeks_was_not_cut_off(found: Deployment) -> None:
             PAST.began + timedelta(hours=hours),
             1,
         )
-        return to_continue(found.cluster, now, {"n1": log}, PAST.began + timedelta(days=14)) is None
+        return to_continue(deployment.cluster, now, {"n1": log}, PAST.began + timedelta(days=14)) is None
 
     assert done(24)
     assert not done(0.5), "its members had only just begun to serve"
@@ -114,35 +116,37 @@ def test_tasks_that_end_it_run() -> None:
     refuse_task(noting("", "", ""), "deploy")
 
 
-def swapped(found: Deployment, *names: str) -> None:
+def swapped(deployment: Deployment, *names: str) -> None:
     for name in names:
-        found.world.machines[name].paths[f"/var/lib/etcd/moved-aside.{PAST.stamp}/whole"] = PathState("file")
+        deployment.world.machines[name].paths[f"/var/lib/etcd/moved-aside.{PAST.stamp}/whole"] = PathState(
+            "file"
+        )
 
 
-def test_start_ends_it_and_stops_no_member(found: Deployment) -> None:
+def test_start_ends_it_and_stops_no_member(deployment: Deployment) -> None:
     """A cluster may have served for weeks with such a note: `plan` refuses, and after `start` has nothing to do."""
-    swapped(found, "n1", "n2", "n3")
-    starts = found.starts()
+    swapped(deployment, "n1", "n2", "n3")
+    starts = deployment.starts()
     with pytest.raises(Refused, match="has not finished"):
-        deploy(found.session(), unattended_consent([], dry_run=True))
-    start(found.session(), unattended_consent([]))
-    assert read_note(found.cluster, seen(found)) == replace(PAST, done=True)
-    assert not deploy(found.session(), unattended_consent([], dry_run=True))
-    assert found.starts() == starts
+        deploy(deployment.session(), unattended_consent([], dry_run=True))
+    start(deployment.session(), unattended_consent([]))
+    assert read_note(deployment.cluster, seen(deployment)) == replace(PAST, done=True)
+    assert not deploy(deployment.session(), unattended_consent([], dry_run=True))
+    assert deployment.starts() == starts
 
 
-def test_half_of_it_beside_a_quorum(found: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_half_of_it_beside_a_quorum(deployment: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:
     """After a reboot the majority serves. `status` names `start` alone, which ends it first and names the other host."""
-    swapped(found, "n1", "n2")
-    now = seen(found)
+    swapped(deployment, "n1", "n2")
+    now = seen(deployment)
     other = now.hosts["n3"]
     assert other.marker
     other = replace(other, marker=replace(other.marker, cluster_id=0xBAD), members=None)
     assert other.endpoint
     other = replace(other, endpoint=replace(other.endpoint, cluster_id=0xBAD))
     now = replace(now, hosts={**now.hosts, "n3": other})
-    refuse_half_swapped(found.cluster, now)
-    todo = ended_by(found.session(), now, Plan("start demo", (Stage("Start all members", ()),)))
+    refuse_half_swapped(deployment.cluster, now)
+    todo = ended_by(deployment.session(), now, Plan("start demo", (Stage("Start all members", ()),)))
     assert [stage.title for stage in todo.stages] == [
         "Record that the task has finished",
         "Start all members",
@@ -152,19 +156,19 @@ def test_half_of_it_beside_a_quorum(found: Deployment, monkeypatch: pytest.Monke
     )
     monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
     monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
-    advice = status(fake_session(*map(CannedHost, now.hosts), spec=found.cluster)).advice
+    advice = status(fake_session(*map(CannedHost, now.hosts), spec=deployment.cluster)).advice
     assert "has not finished: run `start` to end it" in advice[0]
     assert not any("replace-node" in line for line in advice)
 
 
-def test_a_start_says_what_it_brings_up(found: Deployment) -> None:
+def test_a_start_says_what_it_brings_up(deployment: Deployment) -> None:
     """The backup, or what was there before: that is never left to be guessed."""
     todo = Plan("start demo", ())
-    nothing = ended_by(found.session(), seen(found), todo)
+    nothing = ended_by(deployment.session(), seen(deployment), todo)
     assert nothing.notes[0].startswith("the data is from before the restore that started on 2026-11-21")
     assert "remove" in str(nothing.stages[0].steps[0])
-    swapped(found, "n1", "n2", "n3")
-    brought = ended_by(found.session(), seen(found), todo)
+    swapped(deployment, "n1", "n2", "n3")
+    brought = ended_by(deployment.session(), seen(deployment), todo)
     assert brought.notes[0].startswith(
         "the data on n1, n2, n3 is from the restore that started on 2026-11-21"
     )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
@@ -12,9 +11,13 @@ from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.rollout import switch_certificates
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.generation import Generation
-from tests.simulation.deployment import FORCED, Deployment, change_pki_file, remove_pki_file
-
-Found = Callable[..., Deployment]
+from tests.simulation.deployment import (
+    FORCED,
+    Deployment,
+    DeploymentFactory,
+    change_pki_file,
+    remove_pki_file,
+)
 
 
 def looked(
@@ -30,7 +33,7 @@ def renewed(deployment: Deployment) -> Generation:
     return deployment.session().prepare(FORCED)
 
 
-def test_certificates_and_all_the_rest_are_the_whole(make_deployment: Found) -> None:
+def test_certificates_and_all_the_rest_are_the_whole(make_deployment: DeploymentFactory) -> None:
     """Nothing is lost and nothing is in both; the binaries' links are not certificates."""
     want, spec, _ = looked(make_deployment())
     certificates, rest = switch_certificates.split_off_pki(want, spec)
@@ -44,7 +47,7 @@ def test_certificates_and_all_the_rest_are_the_whole(make_deployment: Found) -> 
     assert len(certificates.files) == 8
 
 
-def test_as_wanted_there_is_nothing_to_write(make_deployment: Found) -> None:
+def test_as_wanted_there_is_nothing_to_write(make_deployment: DeploymentFactory) -> None:
     """No step, and nothing damaged."""
     want, spec, host = looked(make_deployment())
     assert switch_certificates.write_steps(want, spec, host) == ()
@@ -52,7 +55,7 @@ def test_as_wanted_there_is_nothing_to_write(make_deployment: Found) -> None:
     assert list(switch_certificates.damaged(want, spec, host)) == []
 
 
-def test_a_switch_is_one_step_that_shows_no_key(make_deployment: Found) -> None:
+def test_a_switch_is_one_step_that_shows_no_key(make_deployment: DeploymentFactory) -> None:
     """Files, directory and link together; of keys only that they change."""
     deployment = make_deployment()
     want, spec, host = looked(deployment, generation=renewed(deployment))
@@ -68,7 +71,7 @@ def test_a_switch_is_one_step_that_shows_no_key(make_deployment: Found) -> None:
     )
 
 
-def test_only_what_is_damaged_is_written_again(make_deployment: Found) -> None:
+def test_only_what_is_damaged_is_written_again(make_deployment: DeploymentFactory) -> None:
     """Each file with what is wrong with it, in one line."""
     deployment = make_deployment()
     remove_pki_file(deployment.world, "n1", "peer.key")
@@ -84,7 +87,7 @@ def test_only_what_is_damaged_is_written_again(make_deployment: Found) -> None:
     assert switch_certificates.linked_to(want, spec, host)
 
 
-def test_files_of_which_nothing_is_known_are_not_called_missing(make_deployment: Found) -> None:
+def test_files_of_which_nothing_is_known_are_not_called_missing(make_deployment: DeploymentFactory) -> None:
     """The link names them: they may well be there, and nobody has looked."""
     deployment = make_deployment()
     want, spec, host = looked(deployment)
@@ -96,7 +99,7 @@ def test_files_of_which_nothing_is_known_are_not_called_missing(make_deployment:
 
 
 @pytest.mark.parametrize("bundle", ["ca_bundle", "peer_ca_bundle"])
-def test_another_bundle_is_known_by_its_sum(make_deployment: Found, bundle: str) -> None:
+def test_another_bundle_is_known_by_its_sum(make_deployment: DeploymentFactory, bundle: str) -> None:
     """Either of the two; a file that was not observed, or is gone, says nothing."""
     deployment = make_deployment()
     want, _, host = looked(deployment)
@@ -110,7 +113,7 @@ def test_another_bundle_is_known_by_its_sum(make_deployment: Found, bundle: str)
     assert set(switch_certificates.bundle_paths(want)) <= set(host.paths)
 
 
-def test_the_stages_that_switch_are_known_again(make_deployment: Found) -> None:
+def test_the_stages_that_switch_are_known_again(make_deployment: DeploymentFactory) -> None:
     """By them it is decided whose leaves are tried first."""
     deployment = make_deployment()
     todo = deployment.rotate(FORCED, dry_run=True)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
 from dataclasses import replace
 from datetime import date
 
@@ -18,18 +17,16 @@ from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.status.versions import looked_up
 from tests.simulation.cluster import ClusterWorld
 from tests.simulation.consent import unattended_consent
-from tests.simulation.deployment import Deployment
+from tests.simulation.deployment import Deployment, DeploymentFactory
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, fake_session
 from tests.simulation.machine import Machine
 from tests.simulation.releases import ReleaseWorld, reload_inventory
-
-Found = Callable[..., Deployment]
 
 CLEAN = "to fix all advisories in the built-in list: "
 SITE = Published("https://mirror.example")
 
 
-def test_the_way_out(deploy_release: Found) -> None:
+def test_the_way_out(deploy_release: DeploymentFactory) -> None:
     """What runs, what concerns it, and which command goes over which releases."""
     deployment = deploy_release("3.4.23")
     found = looked_up(deployment.session())
@@ -57,7 +54,7 @@ def test_the_way_out(deploy_release: Found) -> None:
     ],
 )
 def test_an_advisory_of_the_newest_of_a_line_has_a_way_out(
-    deploy_release: Found, running: tuple[str, ...], way: str
+    deploy_release: DeploymentFactory, running: tuple[str, ...], way: str
 ) -> None:
     """Also where only the next line has the fix."""
     deployment = deploy_release(running[0])
@@ -78,7 +75,9 @@ def test_an_advisory_of_the_newest_of_a_line_has_a_way_out(
         ("3.6.12", "3.6.13", "`upgrade --to 3.6.13` (or `downgrade --to 3.6.12`)"),
     ],
 )
-def test_a_paused_upgrade_is_gone_on_with(deploy_release: Found, start: str, target: str, said: str) -> None:
+def test_a_paused_upgrade_is_gone_on_with(
+    deploy_release: DeploymentFactory, start: str, target: str, said: str
+) -> None:
     """Or given up, as `deploy` says; no other line advises to take it back."""
     deployment = deploy_release(start)
     agreed = unattended_consent(deployment.shown, confirm="demo")
@@ -92,7 +91,7 @@ def test_a_paused_upgrade_is_gone_on_with(deploy_release: Found, start: str, tar
         deployment.deploy()
 
 
-def test_a_line_that_is_younger_than_the_program(deploy_release: Found) -> None:
+def test_a_line_that_is_younger_than_the_program(deploy_release: DeploymentFactory) -> None:
     """Nothing is known of its releases, and that is said."""
     deployment = deploy_release("3.7.5")
     assert isinstance(deployment.world, ReleaseWorld)
@@ -103,7 +102,7 @@ def test_a_line_that_is_younger_than_the_program(deploy_release: Found) -> None:
 
 
 @pytest.mark.parametrize("all_of_them", [False, True])
-def test_what_is_no_release_is_shown_as_it_is(deploy_release: Found, all_of_them: bool) -> None:
+def test_what_is_no_release_is_shown_as_it_is(deploy_release: DeploymentFactory, all_of_them: bool) -> None:
     """A release candidate that somebody put there: nothing is known of it, and what to do comes first."""
     deployment, odd = deploy_release("3.6.18"), "3.7.0-rc.1"
     names = ("n1", "n2", "n3") if all_of_them else ("n2",)
@@ -165,7 +164,7 @@ def test_who_is_not_seen_is_in_no_advisory() -> None:
 
 @pytest.mark.parametrize(("runs", "clean"), [("3.7.5", True), ("3.7.6", False), ("3.8.0", False)])
 def test_a_version_newer_than_the_table_is_never_called_clean(
-    deploy_release: Found, runs: str, clean: bool
+    deploy_release: DeploymentFactory, runs: str, clean: bool
 ) -> None:
     """Also if only one member runs it."""
     deployment = deploy_release("3.7.5")
@@ -179,7 +178,7 @@ def test_a_version_newer_than_the_table_is_never_called_clean(
     assert f"list of {date.fromisoformat(str(document['table_date']))}" in text
 
 
-def test_the_answer_of_the_release_site_is_shown(deploy_release: Found) -> None:
+def test_the_answer_of_the_release_site_is_shown(deploy_release: DeploymentFactory) -> None:
     """A site that did not answer is never taken for one without news."""
     found = looked_up(deploy_release("3.7.5").session())
     assert "no newer patch was found at https://mirror.example" in str(versions_table(found, SITE))
