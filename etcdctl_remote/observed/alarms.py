@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from .rows import StatusRow, raised
-from .state import CORRUPT, NOBODY, ClusterState
+from .state import CORRUPT, NO_ID, ClusterState
 
 NOSPACE = "NOSPACE"
 """The alarm of a member whose database has reached its quota."""
@@ -24,7 +24,7 @@ class Alarm:
 
     kind: str
     member: int
-    """Its id, or `NOBODY`."""
+    """Its id, or `NO_ID`."""
     node: str | None
     """None: the member is not in the inventory, or the alarm names no member."""
     who: str
@@ -43,12 +43,12 @@ def standing(now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
         for kind in row.alarms:
             yield Alarm(kind, row.id or 0, row.node, who, _FIX.get(kind, "see `etcdctl -c 'alarm list'`"))
     left = raised(now)
-    for kind in left.pop(NOBODY, ()):
+    for kind in left.pop(NO_ID, ()):
         fix = (
             "the members hold different data, and etcd does not report which one is wrong. Run `alarms.resolve` to "
             "compare them and see what to do"
         )
-        yield Alarm(kind, NOBODY, None, "the cluster", fix if kind == CORRUPT else _FIX[kind])
+        yield Alarm(kind, NO_ID, None, "the cluster", fix if kind == CORRUPT else _FIX[kind])
     for id in sorted(left.keys() - {member.id for member in now.members}) if now.members else ():
         for kind in left[id]:
             fix = (

@@ -168,7 +168,7 @@ answer: `memberID:1234 alarm:NOSPACE`; 3.7 puts one or two spaces between, at ra
 agrees, and before 3.6 always, it names no member: `alarm:CORRUPT` (`corrupt.go`)."""
 CORRUPT = "CORRUPT"
 """The alarm of a member whose data differs from the others'."""
-NOBODY = 0
+NO_ID = 0
 """The member id of an alarm that names no member."""
 
 
@@ -195,8 +195,8 @@ class Endpoint:
 
     @property
     def alarms(self) -> tuple[tuple[int, str], ...]:
-        """Every alarm that is raised in the cluster: by which member, perhaps `NOBODY`, and its kind."""
-        return tuple((int(id or NOBODY), kind) for error in self.errors for id, kind in _ALARM.findall(error))
+        """Every alarm that is raised in the cluster: by which member, perhaps `NO_ID`, and its kind."""
+        return tuple((int(id or NO_ID), kind) for error in self.errors for id, kind in _ALARM.findall(error))
 
     @property
     def complaints(self) -> tuple[str, ...]:

@@ -8,7 +8,7 @@ from typing import Literal
 
 from ..codes import Coded
 from ..observed.auth import denial
-from ..observed.state import CORRUPT, NOBODY, ClusterState, HostState, Member
+from ..observed.state import CORRUPT, NO_ID, ClusterState, HostState, Member
 
 LAG = 5000
 """Entries that a member may be behind. Beyond that, etcd itself refuses writes until it has
@@ -115,14 +115,14 @@ def _undecidable(now: ClusterState) -> Coded | Literal[""]:
     if len(now.cluster_ids) > 1:
         ids = ", ".join(f"{id:x} on {' '.join(on)}" for id, on in now.cluster_ids.items())
         return Coded("several-clusters", f"more than one cluster responds: {ids}")
-    if _corrupt_ids(now) == {NOBODY}:
+    if _corrupt_ids(now) == {NO_ID}:
         said = f"the members hold different data, and the alarm {CORRUPT} does not name the faulty one"
         return Coded("corrupt", f"{said}: see `alarms`")
     return ""
 
 
 def _corrupt_ids(now: ClusterState) -> set[int]:
-    """Return the member ids that CORRUPT alarms name, with `NOBODY` for an alarm that names none.
+    """Return the member ids that CORRUPT alarms name, with `NO_ID` for an alarm that names none.
 
     If one alarm names a member, the unnamed ones are about that member too. etcd before 3.6 keeps raising them
     until it is replaced.

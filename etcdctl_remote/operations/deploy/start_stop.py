@@ -177,8 +177,8 @@ def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str
     listed = any(member.name == host.node and member.started for member in now.members)
     if host.unit.enabled == "masked":
         return MASKED
-    if way := unmounted(host):
-        return way
+    if fix := unmounted(host):
+        return fix
     if what := gone(cluster, host):
         if host.marker is None and listed:
             return f"{what}, but it is in the member list: run `replace-node --name {host.node}`"
@@ -205,16 +205,16 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
         for name, host in sorted(now.hosts.items())
         if host.unit.active not in ("inactive", "failed")
     }
-    strangers = {
+    foreign = {
         name: f"runs an etcd that does not belong to {cluster.name} ({host.unit.fragment})"
         for name, host in up.items()
         if not ours(cluster, host, token)
     }
-    if strangers:
+    if foreign:
         raise Refused(
             "some hosts in the inventory have an etcd that is not this cluster's",
             "remove those nodes from the inventory",
-            strangers,
+            foreign,
         )
     _refuse_without_data(cluster, now)
     refuse_obstacles(now, (name for name, host in up.items() if host.well), anyway=BY_HAND)

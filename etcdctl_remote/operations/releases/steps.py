@@ -83,7 +83,7 @@ def certificates(session: Session) -> Generation:
 def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
     """Return each member's version; Refused if a member is unhealthy or its version is unknown."""
     if hosts := {name: why for name in sorted(now.hosts) if (why := conditions.silence(now, name))}:
-        way = (
+        fix = (
             "run " + " and ".join(f"`replace-node --name {name}`" for name in hosts)
             if replaceable(cluster, now)
             else "repeat the command that installed that version. This rolls the member back to the inventory's "
@@ -93,17 +93,17 @@ def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Versi
             Refused(
                 f"not every member of {cluster.name} is healthy",
                 "check `health` and `logs`, and run `start` to start stopped members. If a member does not start with its "
-                f"etcd version, {way}. Then run the task again",
+                f"etcd version, {fix}. Then run the task again",
                 hosts,
                 rerun=True,
             )
         )
     if learners := [name for name, host in now.hosts.items() if host.learns]:
-        ways = " and ".join(f"`add-node --name {name}`" for name in learners)
+        fixes = " and ".join(f"`add-node --name {name}`" for name in learners)
         raise unchanged(
             Refused(
                 f"{', '.join(learners)} {'is still a learner' if len(learners) == 1 else 'are still learners'}",
-                f"finish with {ways}, or cancel with `remove-node --name NODE`; then run the task again",
+                f"finish with {fixes}, or cancel with `remove-node --name NODE`; then run the task again",
             )
         )
     found = installed(cluster, now)

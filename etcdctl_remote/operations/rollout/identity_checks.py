@@ -171,14 +171,14 @@ def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
         id = host.marker.member_id if host.marker else _published(want, now, name)
         if lost and runs_without_data(want.cluster, host):
             seen[name] = runs_without_data_advice(name, gone(want.cluster, host))
-        elif lost and (way := unmounted(host)):
-            seen[name] = f"was a member, but {way}"
+        elif lost and (fix := unmounted(host)):
+            seen[name] = f"was a member, but {fix}"
         elif lost and id is not None:
             what = " and ".join(f"{path} {HOLDS[data]}" for path, data in lost)
-            way = f"replace it with `replace-node --name {name}`"
+            fix = f"replace it with `replace-node --name {name}`"
             if not (now.has_quorum or now.uncertain):
-                way = f"get the quorum back first: {advise_start(want.cluster, now)}"
-            seen[name] = f"was member {id:x}, but {what}. {NEVER_START} {way}"
+                fix = f"get the quorum back first: {advise_start(want.cluster, now)}"
+            seen[name] = f"was member {id:x}, but {what}. {NEVER_START} {fix}"
     return seen
 
 

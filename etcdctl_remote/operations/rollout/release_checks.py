@@ -29,10 +29,10 @@ def other_release(want: DesiredState, now: ClusterState) -> dict[str, str]:
                 "creates a link in its place"
             )
         elif release not in (None, wanted):
-            way = f"set version {release} in the inventory, then run {_task(release, wanted)}"
+            fix = f"set version {release} in the inventory, then run {_task(release, wanted)}"
             if len(known) > 1:
-                way = f"members run {' and '.join(known)}; {together([*map(Version.parse, known)], want.cluster.version)}"
-            seen[name] = f"runs etcd {release}, but the inventory asks for {wanted}: {way}"
+                fix = f"members run {' and '.join(known)}; {together([*map(Version.parse, known)], want.cluster.version)}"
+            seen[name] = f"runs etcd {release}, but the inventory asks for {wanted}: {fix}"
     return seen
 
 

@@ -32,7 +32,7 @@ def health(session: Session) -> Health:
     if not asked:
         none = none_reached(lost)
         raise Unreachable("the health check could not run on any host", none.hint, none.hosts)
-    said = {name: told for name, (_, told) in asked.items() if told}
+    said = {name: status for name, (_, status) in asked.items() if status}
     different = _clusters(said)
     endpoints = tuple(
         _judged(asked[node.name][0], said.get(node.name), different)
@@ -46,20 +46,20 @@ def health(session: Session) -> Health:
 def _clusters(said: Mapping[str, Endpoint]) -> str:
     """Say which member is in which cluster; "" if all are in the same one."""
     members: dict[int, list[str]] = {}
-    for name, told in said.items():
-        members.setdefault(told.cluster_id, []).append(name)
+    for name, status in said.items():
+        members.setdefault(status.cluster_id, []).append(name)
     shown = "; ".join(f"{id:x}: {', '.join(sorted(names))}" for id, names in sorted(members.items()))
     return f"the members are in different clusters ({shown})" if len(members) > 1 else ""
 
 
-def _judged(found: EndpointHealth, told: Endpoint | None, different: str) -> EndpointHealth:
+def _judged(found: EndpointHealth, status: Endpoint | None, different: str) -> EndpointHealth:
     """Mark a member unhealthy despite a good read if it has an alarm, or if the clusters differ.
 
     An alarm blocks writes. etcdctl 3.4 ignores alarms, and no etcdctl compares cluster ids.
     """
-    alarms = dict.fromkeys(kind for _, kind in (told.alarms if told else ()))
+    alarms = dict.fromkeys(kind for _, kind in (status.alarms if status else ()))
     alarm = f"active alarm: {', '.join(alarms)}; see `status`" if alarms else ""
-    wrong = "; ".join(each for each in (alarm, different if told else "") if each)
+    wrong = "; ".join(each for each in (alarm, different if status else "") if each)
     return (
         replace(found, healthy=False, error=Coded("unhealthy", wrong)) if found.healthy and wrong else found
     )

@@ -12,7 +12,7 @@ from functools import partial
 
 from ...errors import Refused
 from ...observed.rows import raised
-from ...observed.state import CORRUPT, NOBODY, ClusterState
+from ...observed.state import CORRUPT, NO_ID, ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.upkeep import RaiseCorruptAlarm
 from ..carry_out import carry_out
@@ -71,10 +71,10 @@ def _refuse(
 
 def plan_named_alarm(session: Session, now: ClusterState, name: str) -> Plan:
     """Plan an alarm for a member if the only alarm names none. Another member gets the request."""
-    id, stands = now.hosts[name].member_id or NOBODY, raised(now)
+    id, stands = now.hosts[name].member_id or NO_ID, raised(now)
     via, _ = membership.voter_to_ask(now, but=[name])
     step = RaiseCorruptAlarm(via, name, id, partial(connect, session, via))
-    needed = NOBODY in stands and CORRUPT not in stands.get(id, ())
+    needed = NO_ID in stands and CORRUPT not in stands.get(id, ())
     stages = (Stage("Report the member with the wrong data to etcd", (step,)),) if needed else ()
     return Plan(f"resolve {CORRUPT} of {session.cluster.name}", stages)
 

@@ -84,7 +84,7 @@ def test_words_of_state() -> None:
 COMMITTED, LATE, LIE = 9000, 100, 1 << 62
 
 
-def telling(*indexes: int | None) -> ClusterState:
+def with_indexes(*indexes: int | None) -> ClusterState:
     """Observe voters that know of so many committed entries; None does not answer."""
     now = observed([Voter() for _ in indexes])
     hosts = {}
@@ -102,24 +102,24 @@ def test_what_is_committed_is_known(size: int) -> None:
         missing = size - quorum(size) - indexes.count(LATE)
         if missing < 0 or COMMITTED not in indexes:
             continue  # fewer than a quorum can know it, or nobody tells
-        assert telling(*indexes).furthest == COMMITTED, indexes
+        assert with_indexes(*indexes).furthest == COMMITTED, indexes
         if size - indexes.count(None) > quorum(size):
             for liar in (number for number, index in enumerate(indexes) if index is not None):
                 lying = (LIE if number == liar else index for number, index in enumerate(indexes))
-                assert telling(*lying).furthest == COMMITTED, (indexes, liar)
+                assert with_indexes(*lying).furthest == COMMITTED, (indexes, liar)
 
 
 def test_the_word_of_one_counts_where_no_second_one_has_to_know() -> None:
     """In clusters of one or two, and where just a quorum answers: who may be late is taken for late."""
     for indexes in ((9000,), (9000, 100), (9000, 100, None), (100, None, 9000, None, 100)):
-        assert telling(*indexes).furthest == 9000
-    assert telling(9000, 100, 100).furthest == 100
+        assert with_indexes(*indexes).furthest == 9000
+    assert with_indexes(9000, 100, 100).furthest == 100
     for index in (100, LIE):
-        now = telling(9000, index)
+        now = with_indexes(9000, index)
         listed = now.members[0], replace(now.members[1], learner=True)
         hosts = {name: replace(host, members=listed) for name, host in now.hosts.items()}
         assert replace(now, hosts=hosts).furthest == 9000, "a learner has no say"
-    now = telling(9000, 100, 100)
+    now = with_indexes(9000, 100, 100)
     lost = replace(now, hosts={name: replace(host, members=None) for name, host in now.hosts.items()})
     assert (lost.members, lost.furthest) == ((), 9000)
     assert ClusterState({}).furthest == 0
@@ -127,5 +127,5 @@ def test_the_word_of_one_counts_where_no_second_one_has_to_know() -> None:
 
 def test_how_far_apart() -> None:
     """Ahead is no better than behind; who does not tell is at the beginning."""
-    now = telling(9000, 9000, 8990, 9020, None)
+    now = with_indexes(9000, 9000, 8990, 9020, None)
     assert [now.apart(name) for name in now.hosts] == [0, 0, 10, 20, 9000]
