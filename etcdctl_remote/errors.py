@@ -78,6 +78,12 @@ class BadInventory(UsageError):
     code = "inventory"
 
 
+class NoTerminal(UsageError):
+    """The task has a question, and nobody to ask."""
+
+    code = "no-terminal"
+
+
 class Unreachable(Problem):
     """A host cannot be reached or logged in to. Exit code 3."""
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TextIO
 
-from ..errors import LeftAtQuestion, UsageError
+from ..errors import LeftAtQuestion, NoTerminal, UsageError
 from ..secret import Secret
 from .clean import one_line
 from .output import Output
@@ -40,7 +40,7 @@ class TerminalAsker:
     def typed(self, cluster: str, cost: str) -> bool:
         """Ask for the cluster's name before a risky plan; --yes is never enough."""
         if not self.present:
-            raise UsageError(
+            raise NoTerminal(
                 "this plan needs your confirmation, and there is no terminal; nothing was changed. "
                 f"The risk: {one_line(cost)}",
                 f"to confirm, give --confirm {cluster} (--yes is not enough)",
@@ -66,7 +66,7 @@ class TerminalAsker:
         if not self.present:
             asked = one_line(question)
             end = " Cannot" if asked.endswith("?") else ": cannot"
-            raise UsageError(f"{asked}{end} ask without a terminal", hint)
+            raise NoTerminal(f"{asked}{end} ask without a terminal", hint)
         self._leave()
 
     def _leave(self) -> None:

@@ -88,6 +88,7 @@ def document(plan: Plan) -> dict[str, object]:
         "changes": plan.changes,
         "notes": list(plan.notes),
         "risks": [risk.value for risk in risks(plan)],
+        "risk_codes": [risk.value.code for risk in risks(plan)],
         "confirm": bool(dangers(plan)),
         "stages": stages,
     }

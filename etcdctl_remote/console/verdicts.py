@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from ..codes import code_of
 from ..operations.status.gate import GateAnswer
 from ..plan.quorum_view import MemberView
 from .tables import Cell, Table
@@ -52,6 +53,7 @@ def verdict_document(asked: GateAnswer) -> dict[str, Any]:
             "voter": member.voter,
             "counts": member.steady,
             "why": member.why,
+            "why_code": code_of(member.why),
             "no_link_to": sorted(member.cut),
         }
         for member in asked.members
@@ -62,6 +64,8 @@ def verdict_document(asked: GateAnswer) -> dict[str, Any]:
         "nodes": list(asked.nodes),
         "answer": answer,
         "refusals": list(asked.verdict.refusals),
+        "refusal_codes": [line.code for line in asked.verdict.refusals],
         "risks": [risk.value for risk in asked.verdict.risks],
+        "risk_codes": [risk.value.code for risk in asked.verdict.risks],
         "members": members,
     }

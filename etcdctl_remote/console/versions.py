@@ -92,4 +92,5 @@ def versions_document(found: Versions, site: Published) -> dict[str, object]:
             for hit in found.hits
         ],
         "way_out": list(found.way),
+        "way_out_codes": [line.code for line in found.way],
     }

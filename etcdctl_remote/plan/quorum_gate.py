@@ -15,6 +15,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from enum import Enum, StrEnum
 
+from ..codes import Coded
 from ..observed.state import CORRUPT, ClusterState, quorum
 from .quorum_view import JUST_BOOTED, LAG, MemberView, QuorumView, quorum_view
 
@@ -39,11 +40,12 @@ ABSENT = TEMPORARY | {Act.STOP}
 class Risk(Enum):
     """What an allowed act may cost. The operator has to accept each risk."""
 
-    SPARE = (
-        "while one member is unavailable, the others must keep running: one more failure stops the cluster"
+    SPARE = Coded(
+        "spare-in-use",
+        "while one member is unavailable, the others must keep running: one more failure stops the cluster",
     )
-    THIN = "no spare member left: one more failure stops the cluster"
-    OUTAGE = "the cluster will be unavailable: too few members remain for a quorum"
+    THIN = Coded("no-spare", "no spare member left: one more failure stops the cluster")
+    OUTAGE = Coded("outage", "the cluster will be unavailable: too few members remain for a quorum")
 
     @property
     def severe(self) -> bool:
@@ -63,7 +65,7 @@ class Intent:
 class Verdict:
     """The gate's answer."""
 
-    refusals: tuple[str, ...] = ()
+    refusals: tuple[Coded, ...] = ()
     risks: tuple[Risk, ...] = ()
     waits: float = 0.0
     """Seconds after which a refusal may end by itself, if nothing else changes."""
@@ -128,7 +130,7 @@ def _against_quorum(act: Act, taken: tuple[MemberView, ...], on: QuorumView) -> 
     if act in TEMPORARY and len(on.voters) <= 2 and all(voter.steady for voter in others):
         return Verdict(risks=(Risk.OUTAGE,))
     said = f"only {count} of {voters} voters would be available, but a quorum needs {need}"
-    return Verdict((_short(taken, others, said),))
+    return Verdict((Coded("too-few-voters", _short(taken, others, said)),))
 
 
 def _costs(act: Act, taken: Collection[MemberView]) -> bool:
@@ -147,62 +149,59 @@ def _short(taken: Collection[MemberView], others: Collection[MemberView], said: 
 def _without_quorum(act: Act, on: QuorumView) -> Verdict:
     """Without a quorum, a stop or restart interrupts no client. All other acts are impossible."""
     if act not in (Act.RESTART, Act.STOP):
-        return Verdict(
-            (
-                "the cluster has no quorum (no member answers a linearizable read): run `start`, or see `status`",
-            )
-        )
+        said = "the cluster has no quorum (no member answers a linearizable read)"
+        return Verdict((Coded("no-quorum", f"{said}: run `start`, or see `status`"),))
     if not on.uncertain:
         return Verdict()
-    who = ", ".join(on.uncertain)
-    return Verdict(
-        (f"etcd is running on {who} but does not report whether it has a quorum: see `health` and `logs`",)
-    )
+    said = f"etcd is running on {', '.join(on.uncertain)} but does not report whether it has a quorum"
+    return Verdict((Coded("quorum-unknown", f"{said}: see `health` and `logs`"),))
 
 
-def _unfit(act: Act, name: str, on: QuorumView) -> Iterator[str]:
+def _unfit(act: Act, name: str, on: QuorumView) -> Iterator[Coded]:
     """Yield the reasons against an act that do not depend on the number of voters."""
     target = on.find(name)
     if target is None:
         if act is not Act.STOP:
-            yield f"{name} is not a member of the cluster: see `members`"
+            yield Coded("not-a-member", f"{name} is not a member of the cluster: see `members`")
         return
     others = [member for member in on.members if member is not target]
     if corrupt := [member.name for member in others if member.corrupt]:
-        yield f"{', '.join(corrupt)} raised the alarm {CORRUPT}: see `status` first"
+        yield Coded("corrupt", f"{', '.join(corrupt)} raised the alarm {CORRUPT}: see `status` first")
     if target.corrupt and act not in (Act.REMOVE, Act.MOVE_LEADER):
-        yield f"{target.name} raised the alarm {CORRUPT}: run `replace-node --name {target.name}`, and do nothing else to it"
+        way = f"run `replace-node --name {name}`, and do nothing else to it"
+        yield Coded("corrupt", f"{name} raised the alarm {CORRUPT}: {way}")
     if act is Act.REMOVE and target.voter and len(on.voters) == 1:
-        yield f"{target.name} is the only voter: to remove the whole cluster, use `destroy`"
+        yield Coded("only-voter", f"{name} is the only voter: to remove the whole cluster, use `destroy`")
     if act is not Act.REMOVE and target.leaving:
-        yield f"{target.leaving}: wait until that has finished"
+        yield Coded("host-busy", f"{target.leaving}: wait until that has finished")
     if act in ABSENT:
         yield from _absent_voters(others)
     if act is Act.PROMOTE:
         yield from _unpromotable(target)
     if act is Act.MOVE_LEADER and not any(other.voter and other.steady for other in others):
-        yield "no other voter is healthy enough to become the leader"
+        yield Coded("no-other-leader", "no other voter is healthy enough to become the leader")
 
 
-def _absent_voters(others: Collection[MemberView]) -> Iterator[str]:
+def _absent_voters(others: Collection[MemberView]) -> Iterator[Coded]:
     """Refuse because of voters that count for the quorum but cannot respond: a rollout would lose the quorum."""
     for member in others:
+        name, remove = member.name, f"run `remove-node --name {member.name}`"
         if member.voter and not member.started:
-            yield f"{member.name} is a voter that never started: run `remove-node --name {member.name}`, or start it"
+            yield Coded("never-started", f"{name} is a voter that never started: {remove}, or start it")
         elif member.voter and not member.known:
-            yield (
-                f"{member.name} is a voter but is not in the inventory: "
-                f"add it there, or run `remove-node --name {member.name}`"
-            )
+            said = f"{name} is a voter but is not in the inventory"
+            yield Coded("not-in-inventory", f"{said}: add it there, or {remove}")
 
 
-def _unpromotable(target: MemberView) -> Iterator[str]:
+def _unpromotable(target: MemberView) -> Iterator[Coded]:
     if target.voter:
-        yield f"{target.name} is already a voter"
+        yield Coded("already-voter", f"{target.name} is already a voter")
     elif not target.started or not target.live:
-        yield f"{target.name} does not respond: start it first with `add-node`, or see `logs --node {target.name}`"
+        way = f"start it first with `add-node`, or see `logs --node {target.name}`"
+        yield Coded("no-response", f"{target.name} does not respond: {way}")
     elif target.lag > LAG:
-        yield f"{target.name} is {target.lag} entries behind the leader: wait until it has caught up"
+        said = f"{target.name} is {target.lag} entries behind the leader"
+        yield Coded("behind", f"{said}: wait until it has caught up")
 
 
 def _afterwards(

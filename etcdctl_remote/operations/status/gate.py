@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from ...codes import coded
 from ...desired.inventory import reader
 from ...errors import UsageError, none_reached, refuse_mistakes
 from ...plan import conditions
@@ -57,7 +58,7 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     _refuse_unknown(session, on, nodes)
     verdict = gate.may([Intent(wanted, node) for node in nodes], now)
     stopped = (conditions.would_start(node)(now) for node in nodes if wanted in (Act.STOP, Act.RESTART))
-    verdict = replace(verdict, refusals=(*verdict.refusals, *filter(None, stopped)))
+    verdict = replace(verdict, refusals=(*verdict.refusals, *coded("needs-repair", filter(None, stopped))))
     return GateAnswer(session.cluster.name, wanted, tuple(nodes), on.members, verdict)
 
 

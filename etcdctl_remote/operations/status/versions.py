@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 
+from ...codes import Coded, coded
 from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.etcd.advisories import Hit
 from ...desired.inventory.model import ClusterSpec, Version
@@ -37,7 +39,7 @@ class Versions:
     newest: tuple[Version, ...]
     """The newest patch of each minor version, oldest first."""
     hits: tuple[Hit, ...]
-    way: tuple[str, ...]
+    way: tuple[Coded, ...]
     """What to do, one line each. Empty if there is nothing to do, or if no version could be seen."""
     unlisted: tuple[Version, ...]
     """The versions in use or in the inventory that are newer than the table. No advisory does not mean clean."""
@@ -77,45 +79,41 @@ def looked_up(session: Session) -> Versions:
         tuple(nodes),
         newest,
         advisories.affecting(concerned),
-        tuple(f"{name} {unreleased_advice(link, release)}" for name, release in odd.items())
+        tuple(Coded("unknown-version", f"{name} {unreleased_advice(link, odd[name])}") for name in odd)
         or _advice(running, now, cluster),
         tuple(sorted(each for each in {*running.values(), cluster.version} if not versions.listed(each))),
         versions.date(),
     )
 
 
-def _advice(running: dict[str, Version], now: ClusterState, cluster: ClusterSpec) -> tuple[str, ...]:
+def _advice(running: dict[str, Version], now: ClusterState, cluster: ClusterSpec) -> tuple[Coded, ...]:
     """Say what to do. Say nothing if no reachable node runs etcd but unreachable ones may."""
     if not running and len(now.hosts) < len(cluster.nodes):
         return ()
-    return *under_way(now), *_fix(running, cluster.version)
+    return *coded("downgrade-unfinished", under_way(now)), *_fix(running, cluster.version)
 
 
-def _fix(running: dict[str, Version], wanted: Version) -> tuple[str, ...]:
+def _fix(running: dict[str, Version], wanted: Version) -> Iterator[Coded]:
     """Say how to get to a version without known vulnerabilities."""
-    lines = []
     found = sorted(set(running.values())) or [wanted]
     if found != [wanted]:
         known = " and ".join(map(str, found))
         way = together(found, wanted) if len(found) > 1 else _to(running, wanted)
-        lines.append(f"the inventory asks for {wanted}, but members run {known}: {way}")
+        yield Coded("other-version", f"the inventory asks for {wanted}, but members run {known}: {way}")
     if found[-1].line not in versions.lines():
-        return (
-            *lines,
-            f"etcdctl-remote does not know the minor version of etcd {found[-1]}; a newer etcdctl-remote may",
-        )
+        said = f"etcdctl-remote does not know the minor version of etcd {found[-1]}"
+        yield Coded("unknown-version", f"{said}; a newer etcdctl-remote may")
+        return
     low = next(version for version in found if version.line == found[-1].line)
     same = versions.newest(low.line)
     alive = low.line in versions.SAFE
     if alive and low < same:
-        lines.append(f"to get the newest patch: {_to(running, same)}")
+        yield Coded("newer-patch", f"to get the newest patch: {_to(running, same)}")
     if not alive or low < Version.parse(versions.SAFE[low.line]):
-        lines.append(
-            f"to fix known security holes: {_to(running, same if alive else versions.newest('3.5'))}"
-        )
+        way = _to(running, same if alive else versions.newest("3.5"))
+        yield Coded("security-holes", f"to fix known security holes: {way}")
     if clean := _clean(found[0], found[-1]):
-        lines.append(f"to fix all advisories in the built-in list: {_to(running, clean)}")
-    return tuple(dict.fromkeys(lines))
+        yield Coded("known-bugs", f"to fix all advisories in the built-in list: {_to(running, clean)}")
 
 
 def _clean(low: Version, high: Version) -> Version | None:

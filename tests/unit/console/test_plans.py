@@ -129,6 +129,7 @@ def test_the_document() -> None:
         "changes": 0,
         "notes": [],
         "risks": [],
+        "risk_codes": [],
         "confirm": False,
         "stages": [],
     }
@@ -151,3 +152,15 @@ def test_a_script_reads_what_a_plan_may_cost_and_what_agreeing_takes() -> None:
 
     assert answer_for(Risk.SPARE) == ([Risk.SPARE.value], False)
     assert answer_for(Risk.SPARE, Risk.OUTAGE) == ([Risk.SPARE.value, Risk.OUTAGE.value], True)
+
+
+def test_each_risk_has_its_code_beside_its_released_sentence() -> None:
+    """Scripts that were written before the codes compare these sentences."""
+    gate = Permit((Intent(Act.RESTART, "n1"),), frozenset(Risk))
+    found = plans.document(Plan("p", (Stage("Restart n1", (Do("n1", "restart etcd"),), gate=gate),)))
+    assert found["risk_codes"] == ["spare-in-use", "no-spare", "outage"]
+    assert found["risks"] == [
+        "while one member is unavailable, the others must keep running: one more failure stops the cluster",
+        "no spare member left: one more failure stops the cluster",
+        "the cluster will be unavailable: too few members remain for a quorum",
+    ]

@@ -47,6 +47,7 @@ def test_an_unreachable_host_is_a_warning(capsys: pytest.CaptureFixture[str]) ->
         "changes": 0,
         "notes": [NOTE],
         "risks": [],
+        "risk_codes": [],
         "confirm": False,
         "stages": [],
     }

@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.console.verdicts import verdict_document
 from etcdctl_remote.errors import UsageError
-from etcdctl_remote.observed.state import HostState, UnitState
+from etcdctl_remote.observed.state import ClusterState, HostState, UnitState
 from etcdctl_remote.operations.rollout import stability
 from etcdctl_remote.operations.status.gate import may
 from etcdctl_remote.remote.fleet import Fleet
@@ -37,6 +38,21 @@ def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     asked = may(session, "restart", ["n1"])
     assert not asked.free
     assert "only 1 of 3 voters would be available" in asked.verdict.refusals[0]
+
+
+def test_json_gives_codes_for_refusals_risks_and_members_that_do_not_count(tmp_path: Path) -> None:
+    """A script need not read the sentences."""
+    want = desired_cluster(tmp_path)
+    healthy = deployed_world(want).observe()
+
+    def answer(now: ClusterState) -> tuple[object, ...]:
+        session = replace(replay_session(want, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
+        found = verdict_document(may(session, "stop", ["n1"]))
+        return found["refusal_codes"], found["risk_codes"], [each["why_code"] for each in found["members"]]
+
+    assert answer(healthy) == ([], ["no-spare"], [None, None, None])
+    degraded = replace(healthy, hosts={**healthy.hosts, "n3": down(healthy.hosts["n3"])})
+    assert answer(degraded) == (["too-few-voters"], [], [None, None, "no-response"])
 
 
 @pytest.mark.parametrize("act", ["stop", "restart"])
