@@ -48,7 +48,7 @@ def _state(status: Status) -> str:
         return f"{status.cluster} is down"
     if status.alarms:
         return f"{status.cluster} is {status.state}: writes are refused"
-    needs = f": see {', '.join(status.ailing)} below" if status.ailing else ""
+    needs = f": see {', '.join(status.unhealthy)} below" if status.unhealthy else ""
     return f"{status.cluster} is {status.state}{needs}"
 
 

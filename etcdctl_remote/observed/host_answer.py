@@ -20,10 +20,10 @@ from ..desired.layout import Layout
 from . import etcdctl
 from .data_directory import log_ids, read_contents
 from .data_location import DataLocation, former, found, places
+from .diagnosis.next_start import read_next_start
 from .disk import disk, inodes, mounts
 from .foreign import foreign
 from .host_activity import read_activity, since
-from .next_start import read_next_start
 from .state import ClearedKey, HostState, Marker, PathState, UnitConfig, UnitState
 
 T = TypeVar("T")

@@ -8,8 +8,8 @@ from typing import Literal
 
 from ..codes import Coded
 from ..desired.inventory.model import ClusterSpec
-from .advice import advise, order
-from .diagnosis import Fault, diagnose, listed
+from .diagnosis.advice import advise, version_key
+from .diagnosis.faults import Fault, diagnose, listed
 from .rows import StatusRow, endpoints, raised, rows
 from .state import CORRUPT, ClusterState, quorum
 
@@ -31,7 +31,7 @@ class Status:
     """How many more voters may be lost; -1 if writes have stopped, None if unknown."""
     members: tuple[StatusRow, ...]
     advice: tuple[Coded, ...] = ()
-    ailing: tuple[str, ...] = ()
+    unhealthy: tuple[str, ...] = ()
     """The members that are unhealthy, or would not start again."""
     alarms: tuple[str, ...] = ()
     """The kinds of the active alarms. Under any of them, etcd refuses writes."""
@@ -43,7 +43,7 @@ class Status:
             return "unknown"
         if self.tolerates < 0 or CORRUPT in self.alarms:
             return "down"
-        return "degraded" if self.alarms or self.ailing else "healthy"
+        return "degraded" if self.alarms or self.unhealthy else "healthy"
 
 
 @dataclass(frozen=True)
@@ -89,12 +89,12 @@ def status(
         tolerates=None if _unseen_quorum(cluster, now) else now.tolerates,
         members=members,
         advice=advise(cluster, now, members, served, pending),
-        ailing=_ailing(cluster, now, members),
+        unhealthy=_unhealthy(cluster, now, members),
         alarms=tuple(sorted({kind for kinds in raised(now).values() for kind in kinds})),
     )
 
 
-def _ailing(cluster: ClusterSpec, now: ClusterState, members: Collection[StatusRow]) -> tuple[str, ...]:
+def _unhealthy(cluster: ClusterSpec, now: ClusterState, members: Collection[StatusRow]) -> tuple[str, ...]:
     """Name the members with a fault. A node that has not joined yet takes nothing from the cluster."""
     faulty = {each.row.node for each in diagnose(cluster, now) if each.fault in (Fault.DATA_GONE, Fault.DOWN)}
     serving = {host.member_id for host in now.hosts.values() if host.well}
@@ -124,4 +124,4 @@ def _leader(now: ClusterState) -> str | None:
 
 def _lowest(now: ClusterState) -> str | None:
     seen = {endpoint.version for endpoint in endpoints(now).values() if endpoint.version}
-    return min(seen, key=order, default=None)
+    return min(seen, key=version_key, default=None)

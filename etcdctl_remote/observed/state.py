@@ -15,9 +15,9 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from ..desired.layout import Layout
-from .failure import Failure
+from .diagnosis.log_reader import Failure
+from .diagnosis.next_start import NextStart
 from .foreign import Foreign
-from .next_start import NextStart
 
 
 @dataclass(frozen=True)

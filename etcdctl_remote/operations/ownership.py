@@ -11,7 +11,7 @@ from dataclasses import replace
 from ..desired.host.identity import Identity, member_id
 from ..desired.inventory.model import ClusterSpec
 from ..observed import state
-from ..observed.data_loss import HOLDS, NOT_OURS, data_paths
+from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS, data_paths
 from ..observed.foreign import STAYS
 from ..observed.state import ClusterState, Data, HostState
 from ..pki.generation import Generation, refuse_other_nodes

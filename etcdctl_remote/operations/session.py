@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from ..desired.inventory.model import ClusterSpec, url
 from ..desired.layout import Layout
 from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, UsageError, answered, bare
-from ..observed.clusters import inventory_cluster_id
+from ..observed.diagnosis.other_clusters import inventory_cluster_id
 from ..observed.matching import case_matched
 from ..observed.observe import Question, observe
 from ..observed.ports import as_running
@@ -268,14 +268,14 @@ class Session:
         self.ui.listen(event)
 
     def examined(self, now: ClusterState) -> ClusterState:
-        """Look deeper at the members that are unhealthy, unless they were stopped in order: see `observed.examine`."""
+        """Look deeper at the members that are unhealthy, unless they were stopped in order: see `examine`."""
         unwell = (host for host in now.hosts.values() if host.installed and not host.well)
         names = [
             host.node for host in unwell if host.unit.active != "inactive" or host.unit.result == "exit-code"
         ]
         if not names:
             return now
-        from ..observed.examine import examine
+        from ..observed.diagnosis.examine import examine
 
         held, hosts = (
             self.readable(),

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from ..observed.auth import denial
-from ..observed.obstacles import obstacles
+from ..observed.diagnosis.obstacles import obstacles
 from ..observed.state import ClusterState, UnitState
 from .quorum_view import LAG
 from .step import Gate, Transient

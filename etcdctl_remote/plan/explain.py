@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed, Problem, TimedOut
-from ..observed.ailments import cause
+from ..observed.diagnosis.member import find_cause
 from ..observed.state import ClusterState
 from .conditions import silence
 
@@ -17,7 +17,7 @@ def explain(cluster: ClusterSpec, now: ClusterState, reason: str) -> Problem:
     for name, host in now.hosts.items():
         if host.serving:
             continue
-        if found := cause(cluster, now, name):
+        if found := find_cause(cluster, now, name):
             hosts[name] = found.seen
             fixes.append(found.fix)
         else:

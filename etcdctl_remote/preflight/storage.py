@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from ..desired.host import sandbox
 from ..desired.layout import Layout
-from ..observed.data_loss import HOLDS, NOT_OURS
+from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS
 from ..observed.findings import Finding, Result
 from ..observed.foreign import STAYS
 from ..observed.state import Data

@@ -7,9 +7,9 @@ from contextlib import suppress
 from copy import copy
 
 from ...errors import HostKeyRefused, LoginFailed, Problem, Unreachable, gather
+from ...observed.diagnosis.vacancies import vacancies
 from ...observed.matching import member_of
 from ...observed.state import ClusterState
-from ...observed.vacancies import vacancies
 from ..rollout import lost_certificates
 from ..session import Session
 

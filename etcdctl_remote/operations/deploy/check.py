@@ -7,8 +7,8 @@ from dataclasses import replace
 from functools import partial
 
 from ...errors import NotOurs, Problem, Unreachable, bare
-from ...observed.ailments import cause, explained
-from ...observed.clusters import copied
+from ...observed.diagnosis.member import describe_cause, find_cause
+from ...observed.diagnosis.other_clusters import describe_clone
 from ...observed.findings import Finding, Result
 from ...plan.journal import operator
 from ...preflight import checks
@@ -47,11 +47,11 @@ def _members(session: Session) -> Iterator[Finding]:
     """Report what `status` finds on the host of an installed member. What a deploy mends is only a warning."""
     cluster, now = session.cluster, session.with_unusable(session.examined(session.observe()))
     for name in now.hosts:
-        if copy := copied(now, name):
+        if copy := describe_clone(now, name):
             yield Finding(name, "member", Result.FAIL, f"this host {copy}")
-        elif found := cause(cluster, now, name):
+        elif found := find_cause(cluster, now, name):
             result = Result.WARN if found.by_deploy else Result.FAIL
-            yield Finding(name, "member", result, f"{name} {explained(cluster, now, name)}")
+            yield Finding(name, "member", result, f"{name} {describe_cause(cluster, now, name)}")
 
 
 def _line(host: str, problem: Problem) -> str:

@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.data_location import is_link
-from ...observed.data_loss import data_paths, gone, runs_without_data
+from ...observed.diagnosis.data_loss import data_paths, describe_missing, runs_without_data
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
 from ...plan import conditions
@@ -132,5 +132,7 @@ def _staying(cluster: ClusterSpec, host: HostState) -> list[str]:
         if data not in (Data.ABSENT, *OURS)
     ]
     if runs_without_data(cluster, host):
-        notes.append(f"{host.node} is running, but {gone(cluster, host)}: all its data is lost when it stops")
+        notes.append(
+            f"{host.node} is running, but {describe_missing(cluster, host)}: all its data is lost when it stops"
+        )
     return notes

@@ -14,8 +14,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 
 from ...errors import Failed, Refused
-from ...observed.data_loss import gone
-from ...observed.obstacles import lacking
+from ...observed.diagnosis.data_loss import describe_missing
+from ...observed.diagnosis.obstacles import missing_files
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Gate, Plan
@@ -104,10 +104,10 @@ def _refuse_too_few(want: DesiredState, now: ClusterState) -> None:
 
 
 def _unfit(want: DesiredState, host: HostState) -> str:
-    if host.data is not Data.MEMBER or gone(want.cluster, host):
-        return f"{gone(want.cluster, host) or 'its data cannot be read'}, so it would not start again: see `status`"
+    if (missing := describe_missing(want.cluster, host)) or host.data is not Data.MEMBER:
+        return f"{missing or 'its data cannot be read'}, so it would not start again: see `status`"
     if host.missing:
-        return str(lacking(host))
+        return str(missing_files(host))
     return "" if host.unit.running else "etcd is not running: run `start`"
 
 

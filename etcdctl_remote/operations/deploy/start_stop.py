@@ -5,24 +5,11 @@ from __future__ import annotations
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...installed import page
-from ...observed.ailments import cause, explained, unsteady
-from ...observed.clusters import another, copied
-from ...observed.data_loss import (
-    GUIDE,
-    HOLDS,
-    INSTEAD,
-    advise_recovery,
-    advise_start,
-    gone,
-    majority_readdressed,
-    moved,
-    never_deployed,
-    peer_of,
-    quorum_has_data,
-    runs_without_data,
-)
+from ...observed.diagnosis import data_loss
+from ...observed.diagnosis.member import describe_cause, find_cause, unhealthy_notes
+from ...observed.diagnosis.obstacles import MASKED, damaged_database, missing_files
+from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
 from ...observed.disk import unmounted
-from ...observed.obstacles import MASKED, damaged_database, lacking
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
@@ -88,10 +75,10 @@ def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Gene
 
 def _majority_hint(cluster: ClusterSpec, now: ClusterState) -> str:
     """Say what to do if too few members can start."""
-    if quorum_has_data(cluster, now):
+    if data_loss.quorum_has_data(cluster, now):
         return "follow the advice for each host above"
     return (
-        f"if the missing data is not on a disk that you can mount, {advise_recovery(cluster, now)}. See "
+        f"if the missing data is not on a disk that you can mount, {data_loss.advise_recovery(cluster, now)}. See "
         f'{page("docs/troubleshooting.md")}, "Most members lost their data"'
     )
 
@@ -107,7 +94,11 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     unsafe = {
         name: why
         for name, host in now.hosts.items()
-        if (why := copied(now, name) or _unsafe(cluster, now, host, token) or another(now, host))
+        if (
+            why := describe_clone(now, name)
+            or _unsafe(cluster, now, host, token)
+            or describe_other_data(now, host)
+        )
     }
     able = {name: host for name, host in now.hosts.items() if name not in unsafe}
     unseen = dict(now.unreachable)
@@ -115,17 +106,17 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     voting = {
         name
         for name in unsafe
-        if runs_without_data(cluster, now.hosts[name]) and ours(cluster, now.hosts[name], token)
+        if data_loss.runs_without_data(cluster, now.hosts[name]) and ours(cluster, now.hosts[name], token)
     }
     if not able and not voting:
-        fresh = len(never_deployed(now)) == len(now.hosts)
+        fresh = len(data_loss.never_deployed(now)) == len(now.hosts)
         hint = "run `deploy`" if fresh else "follow the advice for each host above"
         raise Refused(f"no node of {cluster.name} has a member to start", hint, left_out)
     count, size = len(able) + len(voting), now.size(len(cluster.nodes))
     if not now.has_quorum and count < quorum(size):
         raise Refused(
             f"only {count} of {size} members of {cluster.name} could run, which is not a quorum",
-            f"make {' and '.join(unseen)} reachable. If a host is lost permanently, {INSTEAD}, then run `recover`"
+            f"make {' and '.join(unseen)} reachable. If a host is lost permanently, {data_loss.INSTEAD}, then run `recover`"
             if unseen
             else _majority_hint(cluster, now),
             left_out,
@@ -139,8 +130,8 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
         deadline=DEADLINE,
     )
     missing = sorted(left_out.keys() - voting)
-    failing = [f"{name} {why}" for name in down if (why := explained(cluster, now, name))]
-    unwell = [] if down else [why for name, why in unsteady(cluster, now).items() if name in able]
+    failing = [f"{name} {why}" for name in down if (why := describe_cause(cluster, now, name))]
+    unwell = [] if down else [why for name, why in unhealthy_notes(cluster, now).items() if name in able]
     notes = [_left_out(name, why, now, runs=name in voting) for name, why in sorted(left_out.items())]
     return Plan(
         f"start {cluster.name}",
@@ -153,13 +144,16 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
 
 def _refuse_moved(cluster: ClusterSpec, now: ClusterState) -> None:
     """Refuse if members run without a quorum at addresses that are no longer in the inventory."""
-    if majority_readdressed(cluster, now) and all(
-        now.hosts[name].unit.active in UP for name in moved(cluster, now)
+    if data_loss.majority_readdressed(cluster, now) and all(
+        now.hosts[name].unit.active in UP for name in data_loss.moved(cluster, now)
     ):
         raise Refused(
             f"the members of {cluster.name} still use their old addresses and have no quorum; nothing was changed",
-            advise_start(cluster, now),
-            {name: f"its unit has the peer URL {peer_of(now.hosts[name])}" for name in moved(cluster, now)},
+            data_loss.advise_start(cluster, now),
+            {
+                name: f"its unit has the peer URL {data_loss.peer_of(now.hosts[name])}"
+                for name in data_loss.moved(cluster, now)
+            },
         )
 
 
@@ -179,18 +173,18 @@ def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str
         return MASKED
     if fix := unmounted(host):
         return fix
-    if what := gone(cluster, host):
+    if what := data_loss.describe_missing(cluster, host):
         if host.marker is None and listed:
             return f"{what}, but it is in the member list: run `replace-node --name {host.node}`"
         if host.marker is None:
             return f"etcd {'was never ready' if host.installed else 'is not installed'} there, and {what}: run `deploy`"
-        return f"{what}: a member without its data must be replaced, never started ({GUIDE})"
+        return f"{what}: a member without its data must be replaced, never started ({data_loss.GUIDE})"
     if host.data is not Data.MEMBER:
-        return f"its data directory {HOLDS[host.data]}: check the directory, then run `start` again"
+        return f"its data directory {data_loss.HOLDS[host.data]}: check the directory, then run `start` again"
     if damaged_database(host) and not host.serving:
-        return str(cause(cluster, now, host.node))
+        return str(find_cause(cluster, now, host.node))
     if host.missing and not host.unit.running:
-        return f"it would not start: {lacking(host)}"
+        return f"it would not start: {missing_files(host)}"
     if host.installed is None:
         return "the host has data, but this cluster's etcd is not installed: `deploy` installs it, or shows what to do"
     return "" if ours(cluster, host, token) else f"the etcd installed there does not belong to {cluster.name}"
@@ -228,7 +222,9 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
 def _refuse_without_data(cluster: ClusterSpec, now: ClusterState) -> None:
     """Refuse to stop a member whose data was removed while it ran: it would not start again."""
     found = {
-        name: gone(cluster, host) for name, host in now.hosts.items() if runs_without_data(cluster, host)
+        name: data_loss.describe_missing(cluster, host)
+        for name, host in now.hosts.items()
+        if data_loss.runs_without_data(cluster, host)
     }
     if not found:
         return

@@ -16,9 +16,9 @@ from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
+from ...observed.diagnosis.vacancies import vacancies
 from ...observed.matching import member_of
 from ...observed.state import ClusterState, HostState
-from ...observed.vacancies import vacancies
 from ...plan.step import Plan, Stage
 from ...preflight.packages import with_package_warnings
 from ..backups.schedule import unscheduled

@@ -21,7 +21,7 @@ from ... import scripts, untrusted
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
-from ...observed.data_loss import majority_readdressed, moved
+from ...observed.diagnosis.data_loss import majority_readdressed, moved
 from ...observed.matching import at, member_of
 from ...observed.ports import as_running, rebinding
 from ...observed.state import ClusterState, Data

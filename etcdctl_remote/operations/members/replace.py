@@ -21,8 +21,8 @@ from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.data_location import is_link, other_data_dir
-from ...observed.data_loss import advise_start
-from ...observed.diagnosis import has_data_only
+from ...observed.diagnosis.data_loss import advise_start
+from ...observed.diagnosis.faults import has_data_only
 from ...observed.state import ClusterState, Data
 from ...plan.permit import Permit, permit, planned, without_recent_boots
 from ...plan.quorum_gate import Act, judge

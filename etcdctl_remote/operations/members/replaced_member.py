@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
 from ...errors import UsageError
-from ...observed.data_loss import data_paths
+from ...observed.diagnosis.data_loss import data_paths
 from ...observed.matching import member_of
 from ...observed.state import ClusterState, Data, HostState, Member, UnitState
 from ...pki.reading import was_node

@@ -16,7 +16,7 @@ from pathlib import Path
 from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Problem, Unreachable
-from ...observed.data_loss import INSTEAD
+from ...observed.diagnosis.data_loss import INSTEAD
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.permit import over

@@ -23,7 +23,7 @@ from pathlib import Path
 from ...backups.spool import refuse_full
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...observed.data_loss import INSTEAD, advise_start, damaged, majority_readdressed, with_data
+from ...observed.diagnosis import data_loss
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Plan, Stage
@@ -73,7 +73,9 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     todo = plan(job, logs, best, cost)
 
     def run(session: Session) -> None:
-        with hint_next_best(cluster, {name: logs[name] for name in with_data(now) if name in logs}, best):
+        with hint_next_best(
+            cluster, {name: logs[name] for name in data_loss.with_data(now) if name in logs}, best
+        ):
             execute_and_verify(session, todo, job, best)
 
     carry_out(session, consent, todo, now, run, canary=False)
@@ -83,7 +85,7 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
 def best_undamaged(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]) -> Survivor:
     """Choose among the members that can start. The plan says if a damaged one has a longer log."""
     refuse_mixed(cluster, logs)
-    sound = replace(now, hosts={name: now.hosts[name] for name in with_data(now)})
+    sound = replace(now, hosts={name: now.hosts[name] for name in data_loss.with_data(now)})
     return choose(cluster, sound, {name: log for name, log in logs.items() if name in sound.hosts}, "")
 
 
@@ -150,14 +152,16 @@ def _what_is_left(session: Session, now: ClusterState) -> Plan:
     """Show the logs in a dry run that cannot reach every host."""
     logs = read_logs(session, now)
     notes = [f"{name}: {_has(host, logs.get(name))}" for name, host in now.hosts.items()]
-    notes += [f"{name} is unreachable; if it is lost for good, {INSTEAD}" for name in now.unreachable]
+    notes += [
+        f"{name} is unreachable; if it is lost for good, {data_loss.INSTEAD}" for name in now.unreachable
+    ]
     title = f"recover {session.cluster.name}"
     return Plan(title, notes=tuple(notes), left_out=tuple(now.unreachable), incomplete=True)
 
 
 def _has(host: HostState, log: Survivor | None) -> str:
     if log:
-        return f"{log}{', but its data is damaged' * bool(damaged(host))}"
+        return f"{log}{', but its data is damaged' * bool(data_loss.describe_damage(host))}"
     return "its log could not be read" if host.data is Data.MEMBER else f"no data ({host.data})"
 
 
@@ -180,13 +184,13 @@ def refuse_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
 def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None:
     """Refuse if no data is left, or if a majority has its data and the operator named no `node`."""
     name, size = cluster.name, now.size(len(cluster.nodes))
-    alive = with_data(now)
+    alive = data_loss.with_data(now)
     if len(alive) >= quorum(size) and not node:
         raise Refused(
             f"{len(alive)} of {size} members of {name} still have their data, which is enough for a quorum: there is "
             "nothing to recover; nothing was changed",
-            advise_start(cluster, now)
-            if majority_readdressed(cluster, now)
+            data_loss.advise_start(cluster, now)
+            if data_loss.majority_readdressed(cluster, now)
             else "run `start`. If the members do not start (`logs` shows why), `recover --node N` rebuilds the cluster "
             "from the data of node N",
         )
@@ -208,7 +212,7 @@ def loss_note(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Surviv
         many = f"log entries: {more}" if more > 0 else f"log entries of the later term {last.rank[0]}"
         fix = (
             "its data is damaged"
-            if damaged(now.hosts[last.node])
+            if data_loss.describe_damage(now.hosts[last.node])
             else f"to keep them, run `recover --node {last.node}`"
         )
         return f"writes {after} will be lost, although they are still on {having} ({many}); {fix}"

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from ...errors import Refused, unchanged
-from ...observed.data_loss import silent
+from ...observed.diagnosis.data_loss import silent
 from ...observed.findings import Finding
 from ...observed.state import ClusterState
 from ...pki.generation import Generation

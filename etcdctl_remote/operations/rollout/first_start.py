@@ -11,7 +11,7 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
-from ...observed.data_loss import data_paths
+from ...observed.diagnosis.data_loss import data_paths
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.permit import over
 from ...plan.step import Gate, Stage

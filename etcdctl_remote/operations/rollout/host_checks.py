@@ -10,7 +10,7 @@ from ...desired.host.render import ASSERTS
 from ...desired.inventory.words import SYSTEM
 from ...desired.layout import Layout
 from ...observed.data_location import is_link
-from ...observed.obstacles import MASKED, missing_account
+from ...observed.diagnosis.obstacles import MASKED, missing_account
 from ...observed.state import ClearedKey, ClusterState, Data, HostState
 from ..ownership import ours, token_of
 from .desired_state import DesiredState

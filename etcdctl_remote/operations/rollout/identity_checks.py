@@ -7,15 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ...observed.clusters import another, others
-from ...observed.data_loss import (
-    HOLDS,
-    NEVER_START,
-    advise_start,
-    gone,
-    runs_without_data,
-    runs_without_data_advice,
-)
+from ...observed.diagnosis import data_loss
+from ...observed.diagnosis.other_clusters import advise_other_clusters, describe_other_data
 from ...observed.disk import unmounted
 from ...observed.foreign import STAYS
 from ...observed.matching import advise_name, member_of
@@ -134,11 +127,11 @@ def _known(want: DesiredState, now: ClusterState, name: str) -> bool:
 
 
 def other_members_data(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    return {name: what for name, host in now.hosts.items() if (what := another(now, host))}
+    return {name: what for name, host in now.hosts.items() if (what := describe_other_data(now, host))}
 
 
 def two_clusters(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    return others(now)
+    return advise_other_clusters(now)
 
 
 def former_member(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
@@ -156,8 +149,8 @@ def former_member(names: Collection[str], want: DesiredState, now: ClusterState)
             )
         elif mine and lost_data(mine, host):
             seen[name] = (
-                f"was member {mine.id:x}, but {gone(want.cluster, host)}. Run `replace-node --name {name}`. If its disk "
-                "is just not mounted, mount it instead"
+                f"was member {mine.id:x}, but {data_loss.describe_missing(want.cluster, host)}. "
+                f"Run `replace-node --name {name}`. If its disk is just not mounted, mount it instead"
             )
     return seen
 
@@ -169,16 +162,18 @@ def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
         lost = [(paths.data, host.data)] if host.data is not Data.MEMBER else []
         lost += [(paths.wal, host.wal)] if paths.wal and host.wal is not Data.MEMBER else []
         id = host.marker.member_id if host.marker else _published(want, now, name)
-        if lost and runs_without_data(want.cluster, host):
-            seen[name] = runs_without_data_advice(name, gone(want.cluster, host))
+        if lost and data_loss.runs_without_data(want.cluster, host):
+            seen[name] = data_loss.runs_without_data_advice(
+                name, data_loss.describe_missing(want.cluster, host)
+            )
         elif lost and (fix := unmounted(host)):
             seen[name] = f"was a member, but {fix}"
         elif lost and id is not None:
-            what = " and ".join(f"{path} {HOLDS[data]}" for path, data in lost)
+            what = " and ".join(f"{path} {data_loss.HOLDS[data]}" for path, data in lost)
             fix = f"replace it with `replace-node --name {name}`"
             if not (now.has_quorum or now.uncertain):
-                fix = f"get the quorum back first: {advise_start(want.cluster, now)}"
-            seen[name] = f"was member {id:x}, but {what}. {NEVER_START} {fix}"
+                fix = f"get the quorum back first: {data_loss.advise_start(want.cluster, now)}"
+            seen[name] = f"was member {id:x}, but {what}. {data_loss.NEVER_START} {fix}"
     return seen
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed, Refused
-from ...observed import data_loss
+from ...observed.diagnosis import data_loss
 from ...observed.matching import at, member_of
 from ...observed.state import ClusterState, Data, HostState, Member, quorum
 from ...plan.permit import risks

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
-from ...observed.data_loss import joining
+from ...observed.diagnosis.data_loss import task_to_join
 from ...observed.matching import advise_name, advise_peer_url, at, member_of, other_port, peer_url
 from ...observed.state import ClusterState, Data, HostState, Member
 from . import pending_change
@@ -145,7 +145,7 @@ def _unstarted(want: DesiredState, now: ClusterState, name: str, member: Member)
 def _task(now: ClusterState, name: str) -> str:
     """Name the task for a node that is not listed: `replace-node` if it has been a member."""
     listed = any(member.name == name for member in now.members)
-    return "replace-node" if listed else joining(now.hosts[name])
+    return "replace-node" if listed else task_to_join(now.hosts[name])
 
 
 def _displaced(want: DesiredState, now: ClusterState) -> dict[str, Member]:

@@ -10,7 +10,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...installed import page
 from ...observed.data_location import directory, other_data_dir
-from ...observed.obstacles import lacking
+from ...observed.diagnosis.obstacles import missing_files
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.step import Plan
 from .desired_state import DesiredState
@@ -70,7 +70,7 @@ def _misplaced(cluster: ClusterSpec, now: ClusterState, name: str) -> str | None
     if Data.MEMBER not in (host.data, host.wal):
         return None
     if host.wrong_dir and host.wrong_dir.by:
-        return str(lacking(host))
+        return str(missing_files(host))
     return _elsewhere(cluster, now, host) or moved(cluster, host)
 
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ...desired.host.spec import HostSpec
-from ...observed.ailments import cause, explained, unsteady
+from ...observed.diagnosis.member import describe_cause, find_cause, unhealthy_notes
 from ...observed.state import ClusterState
 from ...pki import rotation
 from ...pki.generation import Generation
@@ -51,11 +51,11 @@ def with_silent(want: DesiredState, todo: Plan, now: ClusterState) -> Plan:
         for step in stage.steps
         if stage.until or now.hosts[step.host].missing
     }
-    left = {name: why for name, why in unsteady(want.cluster, now).items() if name not in touched}
+    left = {name: why for name, why in unhealthy_notes(want.cluster, now).items() if name not in touched}
     blocked = (
-        f"{name} {explained(want.cluster, now, name)}"
+        f"{name} {describe_cause(want.cluster, now, name)}"
         for name in now.hosts
-        if name not in left and (found := cause(want.cluster, now, name)) and not found.by_deploy
+        if name not in left and (found := find_cause(want.cluster, now, name)) and not found.by_deploy
     )
     return replace(todo, notes=(*todo.notes, *left.values(), *blocked), incomplete=bool(left) and not todo)
 

@@ -21,9 +21,9 @@ from functools import partial
 
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import NodeSpec, PkiSpec
-from ...observed.advice import under_way
 from ...observed.data_location import other_data_dir
-from ...observed.data_loss import majority_readdressed
+from ...observed.diagnosis.advice import downgrade_notes
+from ...observed.diagnosis.data_loss import majority_readdressed
 from ...observed.etcdctl import argv
 from ...observed.state import ClusterState, Data, HostState, Member
 from ...plan import conditions
@@ -59,7 +59,7 @@ def plan(want: DesiredState, now: ClusterState) -> Plan:
     todo = without(
         rolling(want, now) if now.has_quorum else repair_without_quorum(want, now), deferred(want, now)
     )
-    return replace(todo, notes=(*todo.notes, *under_way(now)))
+    return replace(todo, notes=(*todo.notes, *downgrade_notes(now)))
 
 
 def bootstrap(want: DesiredState, now: ClusterState) -> Plan:

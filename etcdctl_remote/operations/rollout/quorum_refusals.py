@@ -6,8 +6,8 @@ from collections.abc import Collection
 
 from ...errors import Refused
 from ...observed import auth
-from ...observed.ailments import explained
-from ...observed.data_loss import advise_recovery, advise_start, majority_readdressed, with_data
+from ...observed.diagnosis.data_loss import advise_recovery, advise_start, majority_readdressed, with_data
+from ...observed.diagnosis.member import describe_cause
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from .desired_state import DesiredState
@@ -34,7 +34,7 @@ def stop_by_hand(want: DesiredState, now: ClusterState, names: Collection[str]) 
 
 
 def _why_unhealthy(want: DesiredState, now: ClusterState, name: str) -> str:
-    return explained(want.cluster, now, name) or conditions.silence(now, name)
+    return describe_cause(want.cluster, now, name) or conditions.silence(now, name)
 
 
 def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from ...desired.etcd import versions
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
-from ...observed.advice import together
+from ...observed.diagnosis.advice import advise_one_version
 from ...observed.state import ClusterState, Data, HostState
 from ...plan import version_conditions
 from .desired_state import DesiredState
@@ -31,7 +31,8 @@ def other_release(want: DesiredState, now: ClusterState) -> dict[str, str]:
         elif release not in (None, wanted):
             fix = f"set version {release} in the inventory, then run {_task(release, wanted)}"
             if len(known) > 1:
-                fix = f"members run {' and '.join(known)}; {together([*map(Version.parse, known)], want.cluster.version)}"
+                fix = advise_one_version([*map(Version.parse, known)], want.cluster.version)
+                fix = f"members run {' and '.join(known)}; {fix}"
             seen[name] = f"runs etcd {release}, but the inventory asks for {wanted}: {fix}"
     return seen
 

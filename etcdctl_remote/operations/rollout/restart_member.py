@@ -8,7 +8,7 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, unchanged
 from ...observed.certificates import wire
-from ...observed.obstacles import obstacles
+from ...observed.diagnosis.obstacles import obstacles
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind

@@ -7,8 +7,8 @@ from dataclasses import replace
 from functools import partial
 
 from ...errors import Refused, Unreachable, unchanged
-from ...observed.clusters import copied
-from ...observed.data_loss import HOLDS, data_paths
+from ...observed.diagnosis.data_loss import HOLDS, data_paths
+from ...observed.diagnosis.other_clusters import describe_clone
 from ...observed.state import ClusterState
 from . import host_checks, lost_certificates
 from .desired_state import DesiredState
@@ -104,7 +104,7 @@ def _refuse(message: str, checks: Iterable[Check], want: DesiredState, now: Clus
         for host, what in check(want, now).items():
             seen.setdefault(host, []).append(what)
     if seen:
-        hosts = {host: copied(now, host) or "; ".join(what) for host, what in sorted(seen.items())}
+        hosts = {host: describe_clone(now, host) or "; ".join(what) for host, what in sorted(seen.items())}
         raise unchanged(Refused(message, "follow the advice for each host", hosts))
 
 

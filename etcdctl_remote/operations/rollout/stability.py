@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 
 from ...errors import TimedOut
-from ...observed.data_loss import silent
+from ...observed.diagnosis.data_loss import silent
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan.step import Gate
 

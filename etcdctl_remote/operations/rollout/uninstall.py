@@ -9,7 +9,7 @@ from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...observed.data_location import is_link
-from ...observed.data_loss import data_paths
+from ...observed.diagnosis.data_loss import data_paths
 from ...observed.state import Data, HostState
 from ...plan.step import Step
 from ...plan.steps.node import ForgetUnit, MoveAside, Remove

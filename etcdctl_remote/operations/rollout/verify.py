@@ -9,8 +9,8 @@ from ...desired.host import schedule
 from ...desired.host.hostspec import LISTS
 from ...desired.layout import Layout
 from ...errors import Failed, Refused
-from ...observed.ailments import silence
-from ...observed.data_loss import silent
+from ...observed.diagnosis.data_loss import silent
+from ...observed.diagnosis.member import describe_unhealthy
 from ...observed.state import ClusterState, HostState
 from ...plan.permit import ROUTINE, within
 from ...plan.quorum_gate import Risk
@@ -71,7 +71,7 @@ def converge(want: DesiredState, session: Session, agreed: Collection[Risk] = ()
 def refuse_silent(session: Session, now: ClusterState) -> None:
     """Fail if a member is running but unhealthy."""
     now = session.examined(now)
-    if found := {name: silence(session.cluster, now, name) for name in silent(now)}:
+    if found := {name: describe_unhealthy(session.cluster, now, name) for name in silent(now)}:
         raise Failed(
             "the deploy ran, but not every member is healthy", "follow the advice for each host", found
         )

@@ -9,7 +9,7 @@ from typing import Literal
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import none_reached
-from ...observed.diagnosis import diagnose, listed
+from ...observed.diagnosis.faults import diagnose, listed
 from ...observed.matching import peer_url
 from ...observed.rows import StatusRow, rows
 from ...observed.state import ClusterState, Member

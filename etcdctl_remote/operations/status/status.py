@@ -9,12 +9,12 @@ from datetime import UTC, datetime
 from ...codes import Coded, coded
 from ...desired.layout import Layout
 from ...errors import NotOurs, none_reached
-from ...observed.ailments import cause
 from ...observed.certificates.fitness import bundle
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.unusable import with_unusable
-from ...observed.clusters import copied
-from ...observed.data_loss import never_deployed, silent
+from ...observed.diagnosis.data_loss import never_deployed, silent
+from ...observed.diagnosis.member import find_cause
+from ...observed.diagnosis.other_clusters import describe_clone
 from ...observed.report import Status
 from ...observed.report import status as report
 from ...observed.state import ClusterState, quorum
@@ -51,8 +51,8 @@ def status(session: Session) -> Status:
     found = report(cluster, now, days, _served(held, now), pending)
     if found.tolerates is not None:
         cut = (name for link in fault_tolerance.broken_links(now) for name in (link.one, link.other))
-        ailing = tuple(dict.fromkeys((*found.ailing, *cut)))
-        found = replace(found, tolerates=fault_tolerance.tolerates(now), ailing=ailing)
+        unhealthy = tuple(dict.fromkeys((*found.unhealthy, *cut)))
+        found = replace(found, tolerates=fault_tolerance.tolerates(now), unhealthy=unhealthy)
     advice = () if restore_state.unfinished(cluster, now) else found.advice
     if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
         # If this cluster has not formed, the usual advice to deploy would replace the other etcd.
@@ -100,7 +100,7 @@ def _blocked(session: Session, held: Generation | None, now: ClusterState) -> It
     running = [
         name
         for name, host in now.hosts.items()
-        if host.unit.running and not cause(session.cluster, now, name)
+        if host.unit.running and not find_cause(session.cluster, now, name)
     ]
     unwell = [name for name in silent(now) if name in running]
     if held and unwell and len(running) >= quorum(now.size(len(session.cluster.nodes))):
@@ -116,7 +116,9 @@ def _first(session: Session, now: ClusterState) -> Iterator[Coded]:
         fix = restore_state.advice(session.cluster, note)
         yield Coded("restore-unfinished", f"{note} has not finished: {fix}")
     wrong = misnamed(session.cluster, now).items()
-    yield from (Coded("wrong-name", f"{name} {what}") for name, what in wrong if not copied(now, name))
+    yield from (
+        Coded("wrong-name", f"{name} {what}") for name, what in wrong if not describe_clone(now, name)
+    )
     yield from (Coded("start-unguarded", f"{name}: {what}") for name, what in unguarded(now).items())
     if now.formed and lost_certificates.gone(session):
         fix = lost_certificates.advise_restore(session.cluster)

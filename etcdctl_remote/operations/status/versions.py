@@ -10,7 +10,7 @@ from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.etcd.advisories import Hit
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Refused, none_reached
-from ...observed.advice import together, under_way
+from ...observed.diagnosis.advice import advise_one_version, downgrade_notes
 from ...observed.state import ClusterState
 from ..rollout.release_checks import release_of, unreleased_advice, version_of
 from ..rollout.safety_checks import refuse_unreachable
@@ -90,7 +90,7 @@ def _advice(running: dict[str, Version], now: ClusterState, cluster: ClusterSpec
     """Say what to do. Say nothing if no reachable node runs etcd but unreachable ones may."""
     if not running and len(now.hosts) < len(cluster.nodes):
         return ()
-    return *coded("downgrade-unfinished", under_way(now)), *_fix(running, cluster.version)
+    return *coded("downgrade-unfinished", downgrade_notes(now)), *_fix(running, cluster.version)
 
 
 def _fix(running: dict[str, Version], wanted: Version) -> Iterator[Coded]:
@@ -98,7 +98,7 @@ def _fix(running: dict[str, Version], wanted: Version) -> Iterator[Coded]:
     found = sorted(set(running.values())) or [wanted]
     if found != [wanted]:
         known = " and ".join(map(str, found))
-        way = together(found, wanted) if len(found) > 1 else _to(running, wanted)
+        way = advise_one_version(found, wanted) if len(found) > 1 else _to(running, wanted)
         yield Coded("other-version", f"the inventory asks for {wanted}, but members run {known}: {way}")
     if found[-1].line not in versions.lines():
         said = f"etcdctl-remote does not know the minor version of etcd {found[-1]}"

@@ -13,8 +13,8 @@ from dataclasses import dataclass, replace
 from ...desired.etcd import advisories
 from ...desired.inventory.model import Version
 from ...errors import Failed, Problem, Refused, gather
-from ...observed.data_loss import gone, runs_without_data, runs_without_data_advice
 from ...observed.database_copies import DatabaseCopies, look
+from ...observed.diagnosis.data_loss import describe_missing, runs_without_data, runs_without_data_advice
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.events import Defragmented, Event, StepDone, broadcast
@@ -65,7 +65,7 @@ def observe_databases(
     """
     cluster = session.cluster
     if removed := {
-        name: runs_without_data_advice(name, gone(cluster, host))
+        name: runs_without_data_advice(name, describe_missing(cluster, host))
         for name, host in sorted(now.hosts.items())
         if name in nodes and runs_without_data(cluster, host)
     }:

@@ -21,10 +21,10 @@ from functools import partial
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.alarms import NOSPACE
+from ...observed.diagnosis.vacancies import vacancies
 from ...observed.quota import NEARLY, filled, full, quota_of
 from ...observed.rows import raised
 from ...observed.state import CORRUPT, ClusterState, Data
-from ...observed.vacancies import vacancies
 from ...plan.permit import Permit, risks
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Plan, Stage

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from ... import scripts
 from ...errors import Failed
-from ...observed.causes import DAMAGED
+from ...observed.diagnosis.log_patterns import DAMAGED
 from ...observed.wal import Tail
 from ...remote.host import Command, Host
 from ..step import Progress

@@ -16,7 +16,7 @@ from ...desired.host.render import systemd
 from ...desired.host.spec import DirSpec, FileSpec
 from ...desired.layout import Layout
 from ...errors import CommandFailed, Refused
-from ...observed.failure import failure
+from ...observed.diagnosis.log_reader import find_failure
 from ...remote import files
 from ...remote.host import Command, Host
 from ..step import Progress
@@ -158,5 +158,5 @@ class TrialStart:
 
 def _fix(node: str, lines: Iterable[str]) -> str:
     """Return the fix if the cause is a known one."""
-    found = failure(node, [json.dumps({"MESSAGE": line}) for line in lines])
+    found = find_failure(node, [json.dumps({"MESSAGE": line}) for line in lines])
     return found.fix if found else ""

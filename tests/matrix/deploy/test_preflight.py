@@ -250,7 +250,7 @@ def test_a_failed_start_is_explained(lab3: labs.Lab, what: str) -> None:
 @pytest.mark.preinstalled
 def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
     """A cluster that loses its network later: the dials that fail are named with their addresses."""
-    from etcdctl_remote.observed.examine import read_failure
+    from etcdctl_remote.observed.diagnosis.examine import read_failure
     from etcdctl_remote.observed.state import HostState
 
     saved_cluster.restore(lab3)

@@ -27,7 +27,7 @@ STATUS = Status(
         StatusRow(None, 0xA4, "unstarted", error="a stranger"),
     ),
     (Coded("behind", "do something"),),
-    ailing=("n3",),
+    unhealthy=("n3",),
 )
 
 SHOWN = """\

@@ -11,9 +11,9 @@ from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed import wal
+from etcdctl_remote.observed.diagnosis.obstacles import missing_files
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import Question, command
-from etcdctl_remote.observed.obstacles import lacking
 from etcdctl_remote.observed.state import Data, HostState, WrongDataDir
 from tests.shells import runs, sh
 from tests.unit.observed.script_host import NODE, SYSTEMCTL
@@ -100,7 +100,9 @@ def test_a_unit_that_names_another_directory(tmp_path: Path, there: str) -> None
     )
     assert seen.wrong_dir == WrongDataDir(f"{tmp_path}/data and {log}" if log else f"{tmp_path}/wrong")
     assert seen.missing[-1] == "the right --data-dir or --wal-dir in etcd.service"
-    assert str(lacking(seen)).endswith(f"but its data is in {tmp_path}/data; run `deploy` to fix the unit")
+    assert str(missing_files(seen)).endswith(
+        f"but its data is in {tmp_path}/data; run `deploy` to fix the unit"
+    )
 
 
 def test_a_drop_in_that_names_another_directory(tmp_path: Path) -> None:
@@ -112,7 +114,7 @@ def test_a_drop_in_that_names_another_directory(tmp_path: Path) -> None:
     assert seen.wrong_dir == WrongDataDir(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
     assert (
         f"`sudo mv {tmp_path}/mine.conf {tmp_path}/mine.conf.off` on n1, then run `deploy`"
-        in lacking(seen).fix
+        in missing_files(seen).fix
     )
 
 

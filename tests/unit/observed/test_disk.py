@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdctl_remote.observed.ailments import silence, unsteady
+from etcdctl_remote.observed.diagnosis.log_reader import find_failure
+from etcdctl_remote.observed.diagnosis.member import describe_unhealthy, unhealthy_notes
 from etcdctl_remote.observed.disk import disk, mounts
-from etcdctl_remote.observed.failure import failure
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, Disk, UnitState
 from etcdctl_remote.plan.explain import explain
@@ -37,9 +37,9 @@ def test_a_member_on_a_full_disk() -> None:
         "n3 keeps crashing: the disk /var/lib/etcd on n3 is full (100 %, 0 B of 400 MiB free)"
     )
     assert "then run `start`" in said[0]
-    assert "/var/lib/etcd on n3 is full" in silence(cluster_spec(), now, "n3")
+    assert "/var/lib/etcd on n3 is full" in describe_unhealthy(cluster_spec(), now, "n3")
     journal = ['{"MESSAGE": "{\\"level\\":\\"fatal\\",\\"msg\\":\\"failed to recover v3 backend\\"}"}']
-    logged = replace(falls, failure=replace(failure("n3", journal), ended=True))
+    logged = replace(falls, failure=replace(find_failure("n3", journal), ended=True))
     problem = explain(cluster_spec(), ClusterState({**healthy_hosts(), "n3": logged}), "not serving")
     assert "is full" in problem.hosts["n3"]
     assert "damaged" not in problem.hosts["n3"]
@@ -49,9 +49,10 @@ def test_a_member_that_comes_and_goes_on_a_full_disk() -> None:
     """Seen while it serves it is not well either: nobody is told that there is nothing to do."""
     host = replace(healthy_hosts()["n3"], installed=HANGING_HOST.installed)
     crashed = replace(host, unit=replace(host.unit, crashes=3), disk=disk(DF))
-    assert set(unsteady(cluster_spec(), ClusterState({**healthy_hosts(), "n3": crashed}))) == {"n3"}
+    assert set(unhealthy_notes(cluster_spec(), ClusterState({**healthy_hosts(), "n3": crashed}))) == {"n3"}
     assert (
-        unsteady(cluster_spec(), ClusterState({**healthy_hosts(), "n3": replace(crashed, disk=None)})) == {}
+        unhealthy_notes(cluster_spec(), ClusterState({**healthy_hosts(), "n3": replace(crashed, disk=None)}))
+        == {}
     )
 
 

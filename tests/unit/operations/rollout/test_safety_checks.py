@@ -10,8 +10,8 @@ import pytest
 
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, Unreachable
-from etcdctl_remote.observed.clusters import inventory_cluster_id
-from etcdctl_remote.observed.data_loss import HOLDS
+from etcdctl_remote.observed.diagnosis.data_loss import HOLDS
+from etcdctl_remote.observed.diagnosis.other_clusters import inventory_cluster_id
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClearedKey, ClusterState, Data, PathState, UnitState
 from etcdctl_remote.operations.rollout.desired_state import DesiredState

@@ -4,26 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from ..codes import Coded, coded
-from ..desired.inventory.model import ClusterSpec, Version
-from . import auth
-from .alarms import NOSPACE, standing
-from .clusters import others
-from .data_loss import (
-    BLANK,
-    advise_start_or_replace,
-    majority_readdressed,
-    moved,
-    never_deployed,
-    quorum_has_data,
-    silent,
-    unasked,
-    unowned_data,
-)
-from .diagnosis import Diagnosis, Fault, diagnose
-from .quota import NEARLY, quota_of
-from .rows import StatusRow, endpoints
-from .state import ClusterState, quorum
+from ...codes import Coded, coded
+from ...desired.inventory.model import ClusterSpec, Version
+from .. import auth
+from ..alarms import NOSPACE, standing
+from ..quota import NEARLY, quota_of
+from ..rows import StatusRow, endpoints
+from ..state import ClusterState, quorum
+from . import data_loss
+from .faults import Diagnosis, Fault, diagnose
+from .other_clusters import advise_other_clusters
 
 LAG = 1000
 """How many raft entries a member must be behind to be reported. A cluster under load is always a few hundred
@@ -47,14 +37,18 @@ def advise(
     `pending` are the nodes of an unfinished removal or replacement. Any other task for them could undo it.
     """
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
-    mute = {row.node for row in expired} & {*silent(now)}
+    mute = {row.node for row in expired} & {*data_loss.silent(now)}
     found = [each for each in diagnose(cluster, now) if each.row.node not in pending]
     return (
         *coded("certificate-expired", _certificates(expired)),
         *_advice_for(found, Fault.COPY),
         *_advice_for(found, Fault.DATA_GONE),
         *coded("several-clusters", _clusters(now)),
-        *(() if now.has_quorum or now.denied or unasked(cluster, now) else _quorum(cluster, now, served)),
+        *(
+            ()
+            if now.has_quorum or now.denied or data_loss.unasked(cluster, now)
+            else _quorum(cluster, now, served)
+        ),
         *coded("not-in-inventory", _unlisted(now, rows)),
         *coded("auth-denied", _denied(cluster, now)),
         *_advice_for([each for each in found if each.row.node not in mute], Fault.DOWN),
@@ -75,12 +69,12 @@ def _upkeep(
 ) -> Iterator[Coded]:
     """Yield the advice that needs a quorum to be followed."""
     yield from coded("alarm", map(str, standing(now, rows)))
-    if away := moved(cluster, now):
+    if away := data_loss.moved(cluster, now):
         said = f"the inventory has new addresses for {', '.join(away)}"
         yield Coded("new-address", f"{said}: run `readdress` to move the members there")
     yield from _advice_for(found, Fault.MEMBERSHIP)
     yield from coded("mixed-versions", _versions(cluster, now))
-    yield from coded("downgrade-unfinished", under_way(now))
+    yield from coded("downgrade-unfinished", downgrade_notes(now))
     if not any(NOSPACE in row.alarms for row in rows):  # the alarm has its own advice
         yield from coded("quota-nearly-full", _room(cluster, now))
     yield from coded("behind", _lag(rows))
@@ -100,33 +94,35 @@ def _clusters(now: ClusterState) -> Iterator[str]:
     if len(now.cluster_ids) > 1:
         found = ", ".join(f"{id:x} on {' '.join(nodes)}" for id, nodes in now.cluster_ids.items())
         yield f"more than one cluster responds: {found}. Only one of them can be the inventory's cluster"
-        yield from (f"{name} {what}" for name, what in others(now).items())
+        yield from (f"{name} {what}" for name, what in advise_other_clusters(now).items())
 
 
 def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[Coded]:
     if served:
         said = f"no host shows that it was ever a member, but certs/{cluster.name} records {served}"
-        yield Coded("hosts-blank", f"{said}. {BLANK}")
-    elif strays := unowned_data(now):
+        yield Coded("hosts-blank", f"{said}. {data_loss.BLANK}")
+    elif strays := data_loss.unowned_data(now):
         yield Coded(
             "unknown-data",
             f"{cluster.paths.data} on {' '.join(strays)} holds the data of an unknown etcd cluster. It may be the last "
             "copy, so leave it untouched. For a new cluster, list other hosts in `nodes`",
         )
-    elif now.hosts and len(never_deployed(now)) == len(now.hosts):
+    elif now.hosts and len(data_loss.never_deployed(now)) == len(now.hosts):
         yield Coded(
-            "not-installed", f"etcd is not installed on {' '.join(never_deployed(now))}: run `deploy`"
+            "not-installed",
+            f"etcd is not installed on {' '.join(data_loss.never_deployed(now))}: run `deploy`",
         )
     elif not now.hosts:
         yield Coded("unreachable", "no host could be checked, so the state of the cluster is unknown")
     elif not endpoints(now):
-        way = advise_start_or_replace(cluster, now)
+        way = data_loss.advise_start_or_replace(cluster, now)
         yield Coded("no-quorum", f"no member responds: {way}. `logs` shows etcd's last messages")
     elif not any(endpoint.leader for endpoint in endpoints(now).values()):
         way = "a majority of the voters must run and reach each other on the peer port"
-        wait = quorum_has_data(cluster, now) and not majority_readdressed(cluster, now)
+        wait = data_loss.quorum_has_data(cluster, now) and not data_loss.majority_readdressed(cluster, now)
         yield Coded(
-            "no-quorum", f"there is no leader: {way if wait else advise_start_or_replace(cluster, now)}"
+            "no-quorum",
+            f"there is no leader: {way if wait else data_loss.advise_start_or_replace(cluster, now)}",
         )
     else:
         said = "no member responds to a linearizable read: writes have stopped until a majority is back"
@@ -158,13 +154,17 @@ def _versions(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
     for node, endpoint in sorted(endpoints(now).items()):
         found.setdefault(endpoint.version, []).append(node)
     if len(found) > 1:
-        seen = ", ".join(f"{version} on {' '.join(found[version])}" for version in sorted(found, key=order))
-        releases = [Version(*order(version)) for version in found if order(version)] or [cluster.version]
-        way = "" if any(under_way(now)) else f": {together(releases, cluster.version)}"
+        seen = ", ".join(
+            f"{version} on {' '.join(found[version])}" for version in sorted(found, key=version_key)
+        )
+        releases = [Version(*version_key(version)) for version in found if version_key(version)] or [
+            cluster.version
+        ]
+        way = "" if any(downgrade_notes(now)) else f": {advise_one_version(releases, cluster.version)}"
         yield f"mixed versions: {seen}. The cluster runs as the lowest version until all members match{way}"
 
 
-def together(known: Collection[Version], wanted: Version) -> str:
+def advise_one_version(known: Collection[Version], wanted: Version) -> str:
     """Name both commands that bring all members to one version: we cannot see which of them was interrupted."""
     low, high = min(known), max(known)
     back = low if low.line == high.line else low.line
@@ -173,11 +173,11 @@ def together(known: Collection[Version], wanted: Version) -> str:
     )
 
 
-def under_way(now: ClusterState) -> Iterator[str]:
+def downgrade_notes(now: ClusterState) -> Iterator[str]:
     """Report a downgrade in progress. An upgrade to 3.7 also starts one to 3.5, to make members write a snapshot."""
     found = endpoints(now).values()
     for back in sorted({endpoint.downgrade for endpoint in found} - {""}):
-        line, newest = back.rpartition(".")[0], max((endpoint.version for endpoint in found), key=order)
+        line, newest = back.rpartition(".")[0], max((endpoint.version for endpoint in found), key=version_key)
         begun = any(endpoint.version.startswith(f"{line}.") for endpoint in found)
         left = ", or was left over by an interrupted upgrade to 3.7" if line == "3.5" and not begun else ""
         yield (
@@ -223,7 +223,7 @@ def _name(row: StatusRow) -> str:
     return row.node or f"member {row.id or 0:x}"
 
 
-def order(version: str) -> tuple[int, ...]:
+def version_key(version: str) -> tuple[int, ...]:
     """Return a key that orders versions as numbers; 3.7.0-rc.1 counts as 3.7.0."""
     try:
         parsed = Version.leading(version)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from urllib.parse import urlsplit
 
-from ..desired.inventory.model import ClusterSpec
-from ..desired.layout import Layout
-from ..installed import page
-from .causes import Topic
-from .disk import unmounted
-from .obstacles import damaged_database, hindrance, just_failed, obstacles
-from .rows import StatusRow
-from .state import ClusterState, Data, HostState, quorum
+from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
+from ...installed import page
+from ..disk import unmounted
+from ..rows import StatusRow
+from ..state import ClusterState, Data, HostState, quorum
+from .log_patterns import Topic
+from .obstacles import current_obstacle, damaged_database, just_failed, obstacles
 
 _PAGE = page("docs/troubleshooting.md")
 NEVER_START = "Never start it without its data. If its disk is just not mounted, mount it. Otherwise"
@@ -51,7 +51,7 @@ def data_paths(cluster: ClusterSpec, host: HostState) -> tuple[tuple[str, Data],
     return ((data, host.data), (wal, host.wal)) if wal else ((data, host.data),)
 
 
-def gone(cluster: ClusterSpec, host: HostState) -> str:
+def describe_missing(cluster: ClusterSpec, host: HostState) -> str:
     """Name the directories that are proven to hold no member; empty if none is.
 
     A directory that cannot be read proves nothing.
@@ -68,18 +68,23 @@ def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:
     A member that was never ready is still starting, and has no data yet.
     """
     was_ready = host.endpoint is not None or host.serving or host.marker is not None
-    return host.unit.running and was_ready and host.installed is not None and bool(gone(cluster, host))
+    return (
+        host.unit.running
+        and was_ready
+        and host.installed is not None
+        and bool(describe_missing(cluster, host))
+    )
 
 
 def runs_without_data_advice(name: str, what: str) -> str:
-    """Give the advice for a member that runs without its data. `what` comes from `gone`."""
+    """Give the advice for a member that runs without its data. `what` comes from `describe_missing`."""
     return (
         f"is running, but {what}. Do not restart it: it will not come back. Run `backup`, then replace it now, "
         f"while the cluster still works: `replace-node --name {name}`"
     )
 
 
-def lost(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
+def describe_loss(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
     """Describe the lost data of a host that was a member, according to its marker or the member list."""
     host = now.hosts.get(row.node or "")
     if host is None or row.role == "not a member":
@@ -87,10 +92,10 @@ def lost(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
     marked = host.marker is not None and (row.role != "unstarted" or row.id == host.marker.member_id)
     listed = any(member.id == row.id and member.started for member in now.members)
     proven = runs_without_data(cluster, host) if host.unit.running else marked or listed
-    return gone(cluster, host) if proven else ""
+    return describe_missing(cluster, host) if proven else ""
 
 
-def joining(host: HostState | None) -> str:
+def task_to_join(host: HostState | None) -> str:
     """Name the task that adds a node to the cluster. A former member must drop its old state first."""
     return "replace-node" if host and (host.data is Data.MEMBER or host.marker) else "add-node"
 
@@ -135,7 +140,7 @@ def unasked(cluster: ClusterSpec, now: ClusterState) -> bool:
     return lacking >= quorum(now.size(len(cluster.nodes)))
 
 
-def damaged(host: HostState) -> str:
+def describe_damage(host: HostState) -> str:
     """Describe the damage of a member that is down and cannot start with its data; empty if none is proven."""
     if host.serving or host.data is not Data.MEMBER:
         return ""
@@ -148,7 +153,9 @@ def damaged(host: HostState) -> str:
 
 def with_data(now: ClusterState) -> tuple[str, ...]:
     """Name the hosts whose member can start with its data, as far as is known."""
-    return tuple(name for name, host in now.hosts.items() if host.data is Data.MEMBER and not damaged(host))
+    return tuple(
+        name for name, host in now.hosts.items() if host.data is Data.MEMBER and not describe_damage(host)
+    )
 
 
 def advise_replacement(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
@@ -168,7 +175,7 @@ def _alive(cluster: ClusterSpec, now: ClusterState) -> list[HostState]:
     return [
         host
         for name, host in now.hosts.items()
-        if runs_without_data(cluster, host) or (name in sound and not gone(cluster, host))
+        if runs_without_data(cluster, host) or (name in sound and not describe_missing(cluster, host))
     ]
 
 
@@ -217,7 +224,7 @@ def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
             )
         return f"run {again} to move the members to their addresses in the inventory"
     able, size = _alive(cluster, now), now.size(len(cluster.nodes))
-    alive, kept = len(able), {host.node: why for host in able if (why := hindrance(host))}
+    alive, kept = len(able), {host.node: why for host in able if (why := current_obstacle(host))}
     if alive - len(kept) < quorum(size) <= alive:
         return (
             f"fix what keeps {', '.join(sorted(kept))} from running. For {min(kept)}: {kept[min(kept)].fix}"
@@ -237,7 +244,9 @@ def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
 
 def _put_back(cluster: ClusterSpec, now: ClusterState, lacking: list[str]) -> str:
     """Name the task that writes missing files. `deploy` refuses while a member has lost its data."""
-    lost = " ".join(name for name, host in now.hosts.items() if host.marker and gone(cluster, host))
+    lost = " ".join(
+        name for name, host in now.hosts.items() if host.marker and describe_missing(cluster, host)
+    )
     if now.has_quorum or not lost:
         return "run `deploy`"
     if not quorum_has_data(cluster, now):

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ..desired.inventory.model import ClusterSpec
-from .matching import name_argument
-from .rows import StatusRow, rows
-from .state import ClusterState, Data
+from ...desired.inventory.model import ClusterSpec
+from ..matching import name_argument
+from ..rows import StatusRow, rows
+from ..state import ClusterState, Data
 
 
 @dataclass(frozen=True)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections import Counter
 
-from ..desired.layout import Layout
-from .state import ClusterState, Data, HostState, quorum
+from ...desired.layout import Layout
+from ..state import ClusterState, Data, HostState, quorum
 
 
 def inventory_cluster_id(now: ClusterState, nodes: int) -> int | None:
@@ -25,7 +25,7 @@ def inventory_cluster_id(now: ClusterState, nodes: int) -> int | None:
     return found.pop() if len(found) == 1 else None
 
 
-def others(now: ClusterState) -> dict[str, str]:
+def advise_other_clusters(now: ClusterState) -> dict[str, str]:
     """Give advice for each host of another cluster; for all hosts if the inventory's cluster is unknown."""
     if len(now.cluster_ids) < 2:
         return {}
@@ -53,7 +53,7 @@ def others(now: ClusterState) -> dict[str, str]:
     }
 
 
-def copied(now: ClusterState, name: str) -> str:
+def describe_clone(now: ClusterState, name: str) -> str:
     """Say that a host is a clone of another member's host, and how to blank it; empty if it is none.
 
     Only if the original is healthy and has its data: otherwise the copy may be all that is left.
@@ -80,7 +80,7 @@ def copied(now: ClusterState, name: str) -> str:
     )
 
 
-def another(now: ClusterState, host: HostState) -> str:
+def describe_other_data(now: ClusterState, host: HostState) -> str:
     """Warn if a stopped host has the data of another member or cluster: starting it would make two of them."""
     serving = {each.cluster_id for each in now.hosts.values() if each.serving}
     if host.unit.running or host.installed is None or host.data is not Data.MEMBER or host.written_by is None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdctl_remote.observed.diagnosis import Fault, diagnose
+from etcdctl_remote.observed.diagnosis.faults import Fault, diagnose
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.operations.status.members import _rows
 from tests.simulation.builders import desired_cluster

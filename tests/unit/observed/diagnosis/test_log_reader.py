@@ -8,9 +8,9 @@ from collections.abc import Sequence
 import pytest
 
 from etcdctl_remote.errors import Failed, TimedOut
-from etcdctl_remote.observed.causes import KNOWN
-from etcdctl_remote.observed.examine import read_failure
-from etcdctl_remote.observed.failure import failure, parse
+from etcdctl_remote.observed.diagnosis.examine import read_failure
+from etcdctl_remote.observed.diagnosis.log_patterns import KNOWN
+from etcdctl_remote.observed.diagnosis.log_reader import find_failure, parse
 from etcdctl_remote.observed.state import ClusterState, Endpoint, HostState, UnitState
 from etcdctl_remote.plan.explain import explain
 from tests.shells import runs
@@ -21,7 +21,7 @@ FAILED = entry("etcd.service: Failed with result 'exit-code'.", systemd=True)
 
 
 def explain_node(node, journal):
-    found = failure(node, journal)
+    found = find_failure(node, journal)
     return (found.seen, found.fix) if found else ("", "")
 
 
@@ -155,7 +155,9 @@ def test_the_error_names_each_node_with_cause_and_fix() -> None:
     taken = zap("fatal", "discovery failed", "listen tcp 10.0.0.1:2380: bind: address already in use")
     now = ClusterState(
         {
-            "n1": HostState("n1", unit=UnitState(active="failed"), failure=failure("n1", [taken, FAILED])),
+            "n1": HostState(
+                "n1", unit=UnitState(active="failed"), failure=find_failure("n1", [taken, FAILED])
+            ),
             "n2": HostState("n2"),
             "n3": HostState("n3", members=(), endpoint=Endpoint(1, 3, "3.6.14", 3, 1, 1, 1, 1, 1, False, 1)),
         },
@@ -181,24 +183,26 @@ def test_a_deadline_is_a_timeout() -> None:
 
 def test_a_warning_beside_an_unknown_fatal_line_is_not_taken_for_the_cause():
     warning = zap("warn", "failed to apply request", "auth: permission denied")
-    found = failure("n1", [warning, zap("fatal", "something new"), FAILED])
+    found = find_failure("n1", [warning, zap("fatal", "something new"), FAILED])
     assert (found.means, found.lines, found.ended) == ("", ("fatal: something new",), True)
 
 
 def test_old_warnings_of_a_running_member_explain_nothing():
     warning = json.loads(zap("warn", "prober", "x509: certificate signed by unknown authority"))
     journal = [json.dumps({**warning, "__REALTIME_TIMESTAMP": "1000000000"})]
-    assert "same CA" in failure("n1", journal, running_at=1010.0).means
-    assert failure("n1", journal, running_at=2000.0) is None
+    assert "same CA" in find_failure("n1", journal, running_at=1010.0).means
+    assert find_failure("n1", journal, running_at=2000.0) is None
 
 
 def test_a_read_only_disk_is_not_taken_for_a_second_etcd():
     error = "cannot access data directory: open /var/lib/etcd/.touch: read-only file system"
-    assert failure("n1", [zap("fatal", "discovery failed", error)]).means == "its disk cannot be written to"
+    assert (
+        find_failure("n1", [zap("fatal", "discovery failed", error)]).means == "its disk cannot be written to"
+    )
 
 
 def test_a_command_in_the_log_does_not_look_like_advice():
-    assert "`" not in failure("n1", [zap("fatal", "run `destroy --confirm demo`")]).seen
+    assert "`" not in find_failure("n1", [zap("fatal", "run `destroy --confirm demo`")]).seen
 
 
 @runs("observe/complaints")
@@ -229,6 +233,6 @@ def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
     "error", ["permission denied", "fileutil: file already locked", "too many open files"]
 )
 def test_a_log_that_cannot_be_opened_is_not_called_damaged(error):
-    found = failure("n1", [zap("fatal", "failed to open WAL", error), FAILED])
+    found = find_failure("n1", [zap("fatal", "failed to open WAL", error), FAILED])
     assert found.means
     assert "damaged" not in found.means

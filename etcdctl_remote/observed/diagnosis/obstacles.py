@@ -10,14 +10,14 @@ import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ..desired.etcd import settings
-from ..desired.layout import Layout
-from ..quantities import size
-from .causes import Topic
-from .disk import FEWEST_INODES, SEGMENT, full
-from .failure import RECENT
+from ...desired.etcd import settings
+from ...desired.layout import Layout
+from ...quantities import size
+from ..disk import FEWEST_INODES, SEGMENT, full
+from ..state import Data, HostState
+from .log_patterns import Topic
+from .log_reader import RECENT
 from .next_start import Limit
-from .state import Data, HostState
 
 LEAST = {"MemoryMax": (32 << 20, "memory"), "LimitNOFILE": (151, "open files"), "TasksMax": (5, "threads")}
 """Below these, etcd does not run. An empty one takes 30 to 60 MiB, and reserves 150 file descriptors."""
@@ -49,7 +49,7 @@ def obstacles(host: HostState) -> tuple[Obstacle, ...]:
     return tuple(filter(None, found))
 
 
-def hindrance(host: HostState) -> Obstacle | None:
+def current_obstacle(host: HostState) -> Obstacle | None:
     """Say what keeps an unhealthy member from running: by what is seen now, or else by its journal."""
     if host.unit.frozen:
         by, how = _THAW[host.unit.frozen]
@@ -57,7 +57,7 @@ def hindrance(host: HostState) -> Obstacle | None:
     if found := obstacles(host):
         return found[0]
     if host.missing:
-        return lacking(host)
+        return missing_files(host)
     failure, limit = host.failure, host.next_start.limits.get("MemoryMax")
     if not (failure and failure.ended and failure.fix) or failure.kind is Topic.PEERS:
         return None
@@ -206,14 +206,14 @@ def _disable(host: HostState, drop_in: str) -> str:
 def _files(host: HostState) -> Iterator[Obstacle]:
     """etcd needs neither etcdctl nor its certificate."""
     if any(not path.rpartition("/")[2].startswith("etcdctl") for path in host.missing):
-        yield lacking(host)
+        yield missing_files(host)
     if files := host.next_start.unusable:
         yield Obstacle(
             f"etcd cannot load {' and '.join(files)}", "run `deploy` to write it again", by_deploy=True
         )
 
 
-def lacking(host: HostState) -> Obstacle:
+def missing_files(host: HostState) -> Obstacle:
     """Describe the missing binaries and certificates of an installed etcd, or its wrong data directory."""
     wrong_dir, config = host.wrong_dir, host.installed
     if wrong_dir and config:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdctl_remote.observed.ailments import silence
+from etcdctl_remote.observed.diagnosis.member import describe_unhealthy
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, UnitState
 from tests.unit.observed.host_states import HANGING_HOST, cluster_spec, healthy_hosts, stopped_host
@@ -16,7 +16,7 @@ PUT_BACK = "/usr/local/bin/etcd, /usr/local/bin/etcdctl and 1 more are missing"
 def test_without_its_programs_a_member_must_not_be_restarted() -> None:
     """It serves on, only we cannot ask it; `deploy` puts them back."""
     now = ClusterState({**healthy_hosts(), "n3": replace(HANGING_HOST, missing=GONE)})
-    message = silence(cluster_spec(), now, "n3")
+    message = describe_unhealthy(cluster_spec(), now, "n3")
     assert message == (
         f"is running but would not start again: {PUT_BACK}. Do not restart it; "
         "run `deploy` to put back what is missing"
@@ -25,7 +25,7 @@ def test_without_its_programs_a_member_must_not_be_restarted() -> None:
     alone = ClusterState(
         {**{name: stopped_host(name) for name in ("n1", "n2")}, "n3": replace(HANGING_HOST, missing=GONE)}
     )
-    assert f"n3 {silence(cluster_spec(), alone, 'n3')}" in status(cluster_spec(), alone, {}).advice
+    assert f"n3 {describe_unhealthy(cluster_spec(), alone, 'n3')}" in status(cluster_spec(), alone, {}).advice
 
 
 def test_a_member_that_is_down_without_its_programs_is_deploys() -> None:
@@ -39,7 +39,7 @@ def test_a_member_that_is_down_without_its_programs_is_deploys() -> None:
 def test_a_member_that_still_starts_is_not_begun_anew() -> None:
     """Loading a large database takes minutes; a restart would begin again."""
     loading = replace(HANGING_HOST, unit=UnitState("activating", "start", pid=7), endpoint_error="")
-    message = silence(cluster_spec(), ClusterState({**healthy_hosts(), "n3": loading}), "n3")
+    message = describe_unhealthy(cluster_spec(), ClusterState({**healthy_hosts(), "n3": loading}), "n3")
     assert "was started but is not ready" in message
     assert "Do not restart it" in message
     assert "systemctl restart" not in message
@@ -48,5 +48,5 @@ def test_a_member_that_still_starts_is_not_begun_anew() -> None:
 def test_a_member_that_falls_as_it_starts_is_not_said_to_load() -> None:
     """systemd counts how often it had to start it again."""
     falls = replace(HANGING_HOST, unit=UnitState("activating", "start", pid=7, crashes=9), endpoint_error="")
-    message = silence(cluster_spec(), ClusterState({**healthy_hosts(), "n3": falls}), "n3")
+    message = describe_unhealthy(cluster_spec(), ClusterState({**healthy_hosts(), "n3": falls}), "n3")
     assert message == "keeps exiting and restarting (9 times so far): `logs --node n3` shows why"

@@ -6,15 +6,16 @@ import enum
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from ..codes import Coded
-from ..desired.host.identity import member_id
-from ..desired.inventory.model import ClusterSpec
-from . import data_loss, matching
-from .ailments import explained, silence
-from .clusters import another, copied
-from .disk import few_inodes, unmounted
-from .rows import StatusRow, rows
-from .state import ClusterState, Data, HostState, Member
+from ...codes import Coded
+from ...desired.host.identity import member_id
+from ...desired.inventory.model import ClusterSpec
+from .. import matching
+from ..disk import few_inodes, unmounted
+from ..rows import StatusRow, rows
+from ..state import ClusterState, Data, HostState, Member
+from . import data_loss
+from .member import describe_cause, describe_unhealthy
+from .other_clusters import describe_clone, describe_other_data
 from .vacancies import vacancies
 
 
@@ -64,7 +65,7 @@ def diagnose(cluster: ClusterSpec, now: ClusterState) -> tuple[Diagnosis, ...]:
         Diagnosis(row, fault, advice)
         for fault, check in checks.items()
         for row, advice in check(cluster, now, seen)
-        if fault is Fault.COPY or not copied(now, row.node or "")
+        if fault is Fault.COPY or not describe_clone(now, row.node or "")
     )
 
 
@@ -90,7 +91,7 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
     found = [
         (row, now.hosts[row.node], what)
         for row in seen
-        if row.node and (what := data_loss.lost(cluster, now, row))
+        if row.node and (what := data_loss.describe_loss(cluster, now, row))
     ]
     for row, host, what in found:
         if host.unit.running:
@@ -117,11 +118,11 @@ def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRo
         if row.node is None:
             way = f"Add it to the inventory, or run `remove-node --name {name}`"
             yield row, Coded("not-in-inventory", f"member {row.id or 0:x}: {row.error}. {way}")
-        elif row.role == "unstarted" and not data_loss.lost(cluster, now, row):
+        elif row.role == "unstarted" and not data_loss.describe_loss(cluster, now, row):
             way = _first_start(cluster, now, row)
             yield row, Coded("never-started", f"{name} is in the member list but never started: {way}")
         elif row.role == "not a member":
-            way = f"run `{data_loss.joining(now.hosts.get(name))} --name {name}` to add it"
+            way = f"run `{data_loss.task_to_join(now.hosts.get(name))} --name {name}` to add it"
             yield row, Coded("not-a-member", f"{name} is in the inventory but not in the member list: {way}")
 
 
@@ -171,21 +172,21 @@ def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) ->
                 )
             said = f"the state of {row.node} is unknown: {row.error}"
             yield row, Coded("unreachable", f"{said}; {way}" if way else said)
-        elif row.node and (advice := _ailing(cluster, now, row, now.hosts[row.node])):
+        elif row.node and (advice := _why_down(cluster, now, row, now.hosts[row.node])):
             yield row, advice
 
 
-def _ailing(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostState) -> Coded | None:
+def _why_down(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostState) -> Coded | None:
     """Explain why a member on a reachable host is unhealthy or would not start again; None if it is fine."""
     name, way = host.node, data_loss.advise_start(cluster, now)
-    if data_loss.lost(cluster, now, row):
+    if data_loss.describe_loss(cluster, now, row):
         return None
-    if found := another(now, host):
+    if found := describe_other_data(now, host):
         return Coded("wrong-data", f"{name} {found}")
-    if found := explained(cluster, now, name):
+    if found := describe_cause(cluster, now, name):
         return Coded("needs-repair" if host.well or host.denied else "unhealthy", f"{name} {found}")
     if name in data_loss.silent(now) and (now.has_quorum or (row.down and way == data_loss.CHECK)):
-        return Coded("unhealthy", f"{name} {silence(cluster, now, name)}")
+        return Coded("unhealthy", f"{name} {describe_unhealthy(cluster, now, name)}")
     if not row.down or name in data_loss.unowned_data(now):
         return None
     if has_data_only(host):
@@ -210,7 +211,7 @@ def _risks(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -
 
 def _copies(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
-        if copy := copied(now, row.node or ""):
+        if copy := describe_clone(now, row.node or ""):
             yield row, Coded("cloned-host", f"{row.node} {copy}")
 
 

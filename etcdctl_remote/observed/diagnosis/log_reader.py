@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from .. import untrusted
-from .causes import KNOWN, Cause, Topic
+from ... import untrusted
+from .log_patterns import KNOWN, Cause, Topic
 
 SHOWN = 2
 """Decisive lines shown for each node."""
@@ -68,7 +68,7 @@ class Line:
         return ": ".join(str(part) for part in parts if part)
 
 
-def failure(node: str, journal: Iterable[str], running_at: float = 0.0) -> Failure | None:
+def find_failure(node: str, journal: Iterable[str], running_at: float = 0.0) -> Failure | None:
     """Explain the last start in a journal of JSON entries; None if it says nothing.
 
     `running_at` is the host's time, if its etcd is well into a start. Then earlier starts explain nothing.

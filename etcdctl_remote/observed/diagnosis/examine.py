@@ -6,16 +6,16 @@ import json
 from contextlib import suppress
 from dataclasses import replace
 
-from .. import scripts
-from ..desired.inventory.model import ClusterSpec
-from ..errors import Problem
-from ..pki.generation import Generation
-from ..pki.profiles import Kind
-from ..remote.host import Command, Host
-from . import etcdctl
-from .certificates import wire
-from .failure import Failure, failure
-from .state import YOUNG, ClusterState, HostState, Member
+from ... import scripts
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Problem
+from ...pki.generation import Generation
+from ...pki.profiles import Kind
+from ...remote.host import Command, Host
+from .. import etcdctl
+from ..certificates import wire
+from ..state import YOUNG, ClusterState, HostState, Member
+from .log_reader import Failure, find_failure
 
 LINES = 400
 """How far back the journal is read: etcd logs about 60 lines until it is ready, and a panic adds 60."""
@@ -36,7 +36,7 @@ def read_failure(seen: HostState, host: Host) -> Failure | None:
     )
     settled = seen.unit.running and (seen.unit.active == "active" or (seen.unit.age or 0) >= YOUNG)
     with suppress(Problem):
-        return failure(
+        return find_failure(
             host.name, host.run(read, check=False).text.splitlines(), seen.clock if settled else 0.0
         )
     return None

@@ -6,7 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.clusters import another, inventory_cluster_id, others
+from etcdctl_remote.observed.diagnosis.other_clusters import (
+    advise_other_clusters,
+    describe_other_data,
+    inventory_cluster_id,
+)
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Marker
 from tests.unit.observed.host_states import cluster_spec, healthy_hosts, stopped_host
@@ -65,7 +69,7 @@ def test_which_is_the_inventorys(now: ClusterState, own: int | None) -> None:
 def test_status_says_what_to_do_with_the_other() -> None:
     """Only who is in it has something to do, and is told to the end."""
     now = replace(apart("n3"), own=OWN)
-    assert set(others(now)) == {"n3"}
+    assert set(advise_other_clusters(now)) == {"n3"}
     advice = status(cluster_spec(), now, {}).advice[1]
     assert advice.startswith("n3 is a member of cluster bad, but the inventory's cluster is")
     assert "`sudo systemctl stop etcd` on n3, then `replace-node --name n3`" in advice
@@ -76,10 +80,11 @@ def test_stopped_it_is_not_started_again() -> None:
     now = apart()
     host = stopped_host("n3", written_by=(OTHER, 3))
     now = ClusterState({**now.hosts, "n3": host})
-    assert "`replace-node --name n3`" in another(now, host)
-    assert not another(now, replace(host, written_by=(OWN or 0, 3)))
+    assert "`replace-node --name n3`" in describe_other_data(now, host)
+    assert not describe_other_data(now, replace(host, written_by=(OWN or 0, 3)))
     alone = ClusterState({"n1": now.hosts["n1"], "n2": stopped_host("n2", written_by=(OTHER, 2)), "n3": host})
-    assert "on n1 only. Check whether the running cluster has your keys: `etcdctl --node n1" in another(
-        alone, host
+    assert (
+        "on n1 only. Check whether the running cluster has your keys: `etcdctl --node n1"
+        in describe_other_data(alone, host)
     )
     assert [line for line in status(cluster_spec(), now, {}).advice if "has data of cluster bad" in line]

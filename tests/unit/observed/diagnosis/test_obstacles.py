@@ -11,11 +11,11 @@ from etcdctl_remote import scripts
 from etcdctl_remote.console.reports import status_document, status_table
 from etcdctl_remote.console.style import plain
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.causes import Topic
-from etcdctl_remote.observed.clusters import copied
-from etcdctl_remote.observed.failure import Failure
-from etcdctl_remote.observed.next_start import NextStart, read_next_start
-from etcdctl_remote.observed.obstacles import obstacles
+from etcdctl_remote.observed.diagnosis.log_patterns import Topic
+from etcdctl_remote.observed.diagnosis.log_reader import Failure
+from etcdctl_remote.observed.diagnosis.next_start import NextStart, read_next_start
+from etcdctl_remote.observed.diagnosis.obstacles import obstacles
+from etcdctl_remote.observed.diagnosis.other_clusters import describe_clone
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import (
     ClusterState,
@@ -227,13 +227,13 @@ def test_under_an_alarm_no_tolerance_is_claimed():
 
 def test_a_copy_is_blanked_only_while_its_original_is_healthy():
     clone = replace(down(1), node="n4")
-    assert copied(seen(clone), "n4").startswith("is a copy of n1")
-    assert copied(seen(clone), "n1") == ""
-    assert copied(seen(clone, down(1, data=Data.EMPTY)), "n4") == ""
-    assert copied(seen(member(2, marker=member(1).marker)), "n2") == ""
-    assert copied(seen(replace(member(1), node="n3")), "n3") == "", "both nodes lead to one machine"
+    assert describe_clone(seen(clone), "n4").startswith("is a copy of n1")
+    assert describe_clone(seen(clone), "n1") == ""
+    assert describe_clone(seen(clone, down(1, data=Data.EMPTY)), "n4") == ""
+    assert describe_clone(seen(member(2, marker=member(1).marker)), "n2") == ""
+    assert describe_clone(seen(replace(member(1), node="n3")), "n3") == "", "both nodes lead to one machine"
     swapped = seen(replace(member(1), node="n2"), replace(member(2), node="n1"))
-    assert copied(swapped, "n2") == ""
+    assert describe_clone(swapped, "n2") == ""
 
 
 def test_no_facts_are_no_obstacle():

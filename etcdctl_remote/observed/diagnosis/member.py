@@ -6,28 +6,28 @@ examined (`Session.examined`), which adds the journals.
 
 from __future__ import annotations
 
-from ..desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec
+from ..disk import full
+from ..ports import rebinding
+from ..state import YOUNG, ClusterState
 from . import data_loss
-from .causes import Topic
-from .disk import full
-from .obstacles import Obstacle, hindrance, lacking, obstacles
-from .ports import rebinding
-from .state import YOUNG, ClusterState
+from .log_patterns import Topic
+from .obstacles import Obstacle, current_obstacle, missing_files, obstacles
 
 FALLS = 2
 """How often etcd may exit during startup and still come up, for example after a briefly full disk."""
 
 
-def cause(cluster: ClusterSpec, now: ClusterState, name: str) -> Obstacle | None:
+def find_cause(cluster: ClusterSpec, now: ClusterState, name: str) -> Obstacle | None:
     """Say what is wrong on a member's own host; None if nothing is seen there."""
     host = now.hosts[name]
     if host.well or "member list" in host.denied:
-        return next(iter(obstacles(host)), lacking(host) if host.missing else None)
-    if damage := data_loss.damaged(host):
+        return next(iter(obstacles(host)), missing_files(host) if host.missing else None)
+    if damage := data_loss.describe_damage(host):
         return Obstacle(
             damage, f"do not repair or delete it by hand: {data_loss.advise_replacement(cluster, now, name)}"
         )
-    if found := hindrance(host):
+    if found := current_obstacle(host):
         return found
     old = rebinding(cluster, now).get(name)
     if old not in (None, "127.0.0.1", "::1") and name not in data_loss.moved(cluster, now):
@@ -39,9 +39,9 @@ def cause(cluster: ClusterSpec, now: ClusterState, name: str) -> Obstacle | None
     return None
 
 
-def explained(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
-    """Describe a member with its `cause`, to follow its name; empty if there is none."""
-    host, found = now.hosts[name], cause(cluster, now, name)
+def describe_cause(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
+    """Describe a member with its `find_cause`, to follow its name; empty if there is none."""
+    host, found = now.hosts[name], find_cause(cluster, now, name)
     if found is None:
         return ""
     if host.unit.frozen:
@@ -55,10 +55,10 @@ def explained(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
     return f"is down{' and cannot start' * bool(obstacles(host))}: {found}"
 
 
-def silence(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
+def describe_unhealthy(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
     """Describe a running but unhealthy member, and what to do. If the others have a quorum, a restart is harmless."""
     host, unit = now.hosts[name], now.hosts[name].unit
-    if found := explained(cluster, now, name):
+    if found := describe_cause(cluster, now, name):
         return found
     if unit.active == "activating" and unit.crashes > FALLS and (unit.age or 0) < YOUNG:
         return f"keeps exiting and restarting ({unit.crashes} times so far): `logs --node {name}` shows why"
@@ -76,9 +76,10 @@ def silence(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
     return f"is running but unhealthy: {why}. See `logs --node {name}`, and fix what `check` finds. {by_hand}"
 
 
-def unsteady(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+def unhealthy_notes(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
     """Describe the members that run but are unhealthy, or are healthy between two crashes on a full disk."""
     crashed = [name for name, host in now.hosts.items() if host.serving and host.unit.crashes and full(host)]
     return {
-        name: f"{name} {silence(cluster, now, name)}" for name in sorted((*data_loss.silent(now), *crashed))
+        name: f"{name} {describe_unhealthy(cluster, now, name)}"
+        for name in sorted((*data_loss.silent(now), *crashed))
     }

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.observed.diagnosis.vacancies import vacancies
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.observed.vacancies import vacancies
 from tests.unit.observed.host_states import (
     BLANK_HOST,
     hosts_without,
