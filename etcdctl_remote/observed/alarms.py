@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from .member_state import CORRUPT, NO_ID
 from .rows import StatusRow, raised
-from .state import CORRUPT, NO_ID, ClusterState
+from .state import ClusterState
 
 NOSPACE = "NOSPACE"
 """The alarm of a member whose database has reached its quota."""

@@ -20,7 +20,8 @@ from .. import untrusted
 from ..remote.host import Host
 from . import etcdctl, gateway
 from .gateway import STATUS, Gateway, encoded
-from .state import Endpoint, HostState, Member
+from .member_state import Endpoint, Member
+from .state import HostState
 
 SECONDS = 0.5
 """The timeout for each answer, and for all of them once the rest of the host has been observed. After it `etcdctl` gets

@@ -12,7 +12,9 @@ from dataclasses import dataclass
 from .. import untrusted
 from ..desired.inventory import words
 from .data_directory import log_ids, read_contents
-from .state import Data, HostState, PathState, WrongDataDir
+from .file_state import PathState
+from .state import Data, HostState
+from .unit_state import WrongDataDir
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,8 @@ import shlex
 from collections.abc import Sequence
 
 from .. import untrusted
-from .state import Disk, HostState, Mount
+from .file_state import Disk, Mount
+from .state import HostState
 
 SEGMENT = 64 << 20
 """Bytes that etcd allocates in advance for the next file of its log. It exits if they are not available."""

@@ -18,7 +18,7 @@ from typing import Any
 from .. import untrusted
 from ..desired.inventory.model import ClusterSpec, NodeSpec, url
 from ..untrusted import SIGNED
-from .state import Endpoint, Member
+from .member_state import Endpoint, Member
 
 HASH = (1 << 32) - 1
 """The largest hash that etcd returns."""

@@ -15,7 +15,7 @@ from ..errors import Problem
 from ..remote.host import Host, Tunnel
 from .certificates.tls import Stream
 from .certificates.wire import CLOSED, DIAL_SECONDS, LIMIT, Incoming, begun
-from .state import DENIAL
+from .member_state import DENIAL
 
 ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, Problem)
 """Everything a request can raise. After a PermissionError, retrying does not help."""

@@ -22,9 +22,11 @@ from .data_directory import log_ids, read_contents
 from .data_location import DataLocation, former, found, places
 from .diagnosis.next_start import read_next_start
 from .disk import disk, inodes, mounts
+from .file_state import Marker, PathState
 from .foreign import foreign
 from .host_activity import read_activity, since
-from .state import ClearedKey, HostState, Marker, PathState, UnitConfig, UnitState
+from .state import HostState
+from .unit_state import ClearedKey, UnitConfig, UnitState
 
 T = TypeVar("T")
 

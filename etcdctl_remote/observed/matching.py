@@ -12,7 +12,8 @@ from urllib.parse import urlsplit
 
 from ..desired.inventory import editing
 from ..desired.inventory.model import ClusterSpec, NodeSpec
-from .state import ClusterState, HostState, Member
+from .member_state import Member
+from .state import ClusterState, HostState
 
 
 def peer_url(cluster: ClusterSpec, node: NodeSpec) -> str:

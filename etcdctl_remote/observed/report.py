@@ -10,8 +10,9 @@ from ..codes import Coded
 from ..desired.inventory.model import ClusterSpec
 from .diagnosis.advice import advise, version_key
 from .diagnosis.faults import Fault, diagnose, listed
+from .member_state import CORRUPT
 from .rows import StatusRow, endpoints, raised, rows
-from .state import CORRUPT, ClusterState, quorum
+from .state import ClusterState, quorum
 
 __all__ = ["EndpointHealth", "Health", "Status", "StatusRow", "status"]
 

@@ -10,7 +10,8 @@ from ..codes import Coded
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from .auth import denial
 from .matching import at, member_of, peer_url
-from .state import ClusterState, Endpoint, HostState, Member
+from .member_state import Endpoint, Member
+from .state import ClusterState, HostState
 
 Role = Literal["leader", "voter", "learner", "unstarted", "not a member", "unreachable", "unknown"]
 """`unknown`: the host answers, but no member list says what it is."""

@@ -1,207 +1,23 @@
 """One observation of every host and of the cluster, as frozen data.
 
+Its parts are in `unit_state`, `member_state` and `file_state`.
 None always means "not seen", never "no": unknown is not healthy, absent is not new.
 Ids are integers here and hex strings wherever a person or a script reads them.
 """
 
 from __future__ import annotations
 
-import hashlib
-import re
-import ssl
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from ..desired.layout import Layout
 from .diagnosis.log_reader import Failure
 from .diagnosis.next_start import NextStart
+from .file_state import Disk, Marker, Mount, PathState
 from .foreign import Foreign
-
-
-@dataclass(frozen=True)
-class PathState:
-    """A path on a host. `sha256` and `text` are filled for regular files we asked about."""
-
-    kind: str
-    """`file`, `directory`, `link` or `other`."""
-    mode: int = 0
-    owner: str = ""
-    group: str = ""
-    sha256: str | None = None
-    text: str | None = None
-    """The content of files that hold no secret, for diffs."""
-    target: str | None = None
-    content: bytes | None = None
-    """Filled only for the revocation lists in use."""
-    others: tuple[str, ...] = ()
-    """For a directory: some of its entries that none of our tasks creates."""
-
-    @property
-    def orphan(self) -> bool:
-        """Whether its owner or group was deleted. A newly created user or group may then get it."""
-        return "UNKNOWN" in (self.owner, self.group)
-
-    def takes_files_of(self, user: str) -> bool:
-        """Whether a user, with a group of the same name, can create files there. A link is assumed to allow it."""
-        shift = 6 if self.owner == user else 3 if self.group == user else 0
-        return self.kind == "link" or (
-            self.kind == "directory" and (self.orphan or self.mode >> shift & 0o3 == 0o3)
-        )
-
-    def holds_files_for(self, user: str) -> bool:
-        """Whether root's files there are safe, and a user with a group of the same name can reach them."""
-        shift = 3 if self.group == user else 0
-        writable = self.mode & (0o002 if self.group == "root" else 0o022)
-        return self.owner == "root" and not writable and bool(self.mode >> shift & 0o1)
-
-
-IDLE = ("inactive", "failed")
-"""systemd's states of a unit that neither runs nor is about to."""
-
-YOUNG = 30.0
-"""A process younger than this many seconds can be in a crash loop. systemd never resets its count of restarts."""
-
-
-@dataclass(frozen=True)
-class UnitState:
-    """etcd.service as systemd sees it."""
-
-    active: str = "inactive"
-    sub: str = "dead"
-    enabled: str = ""
-    fragment: str = ""
-    needs_reload: bool = False
-    result: str = ""
-    pid: int = 0
-    job: int = 0
-    """The job that systemd has queued or is running for the unit; 0 for none."""
-    age: float | None = None
-    """Seconds since the main process was started; None if unknown."""
-    digest: str | None = None
-    """The digest in the *running process's* environment: what etcd really started with."""
-    program: str | None = None
-    """The binary the running process executes, links resolved."""
-    flags: tuple[str, ...] | None = None
-    """The running process's command line, `--name=value` each; None where a drop-in of the operator's gives it."""
-    crashes: int = 0
-    """How often systemd has restarted it after a crash since it was last started explicitly."""
-    load: str = ""
-    """systemd's LoadState: whether it accepts the unit."""
-    frozen: str = ""
-    """What holds the process still: `signal` or `freezer`; empty if nothing does."""
-
-    @property
-    def running(self) -> bool:
-        """Whether an etcd process exists (ready or still starting)."""
-        return self.pid > 0
-
-    @property
-    def preparing(self) -> bool:
-        """Whether systemd is running `ExecStartPre=`. The operator's own commands there may be slow."""
-        return self.sub == "start-pre"
-
-    @property
-    def ending(self) -> bool:
-        """Whether the process is stopping or about to stop. The next process may have other settings."""
-        return self.running and (self.active == "deactivating" or (self.active == "active" and self.job > 0))
-
-
-@dataclass(frozen=True)
-class UnitConfig:
-    """What the installed unit says: etcd's paths, and which cluster it belongs to."""
-
-    data: str
-    wal: str
-    config: str
-    etcdctl: str
-    endpoint: str
-    token: str = ""
-    """`--initial-cluster-token`: random, created once for each cluster."""
-    listed: tuple[str, ...] = ()
-    """`--initial-cluster` as `NAME=URL` entries; empty if unknown. Tasks keep it equal to the member list."""
-
-    @property
-    def paths(self) -> Layout:
-        """Where things lie for this member. The inventory may say otherwise by now."""
-        return Layout(self.etcdctl.removesuffix("/etcdctl"), self.config, self.data, self.wal or None)
-
-    @property
-    def argv(self) -> tuple[str, ...]:
-        """etcdctl against this member as it runs now, up to the sub-command."""
-        return self.paths.argv(self.endpoint, self.etcdctl)
-
-
-@dataclass(frozen=True)
-class Marker:
-    """The file outside the data directory that remembers which member this host became."""
-
-    cluster: str
-    cluster_id: int
-    member_id: int
-    name: str
-
-
-@dataclass(frozen=True)
-class Member:
-    """One line of the member list. A member that never started has no name and no client URLs."""
-
-    id: int
-    name: str
-    peer_urls: tuple[str, ...]
-    client_urls: tuple[str, ...]
-    learner: bool = False
-    odd: bool = False
-    """Whether one of its peer URLs is invalid. That URL is left out of `peer_urls`."""
-
-    @property
-    def started(self) -> bool:
-        """Whether the member ever published itself."""
-        return bool(self.name and self.client_urls)
-
-
-_ALARM = re.compile(r"(?:memberID:([0-9]{1,20})\s+)?alarm:(\w+)")
-"""`endpoint status` has alarms only as Go's text form of AlarmMember, every member's in each
-answer: `memberID:1234 alarm:NOSPACE`; 3.7 puts one or two spaces between, at random
-(`Status` in server/etcdserver/api/v3rpc/maintenance.go). Where members differ and no majority
-agrees, and before 3.6 always, it names no member: `alarm:CORRUPT` (`corrupt.go`)."""
-CORRUPT = "CORRUPT"
-"""The alarm of a member whose data differs from the others'."""
-NO_ID = 0
-"""The member id of an alarm that names no member."""
-
-
-@dataclass(frozen=True)
-class Endpoint:
-    """`endpoint status` of one member: local, answers without a quorum too. Sizes in bytes."""
-
-    cluster_id: int
-    member_id: int
-    version: str
-    leader: int
-    raft_term: int
-    raft_index: int
-    raft_applied: int
-    db_size: int
-    db_in_use: int
-    learner: bool
-    revision: int
-    errors: tuple[str, ...] = ()
-    storage: str = ""
-    """Version of the format of its database; empty before 3.6."""
-    downgrade: str = ""
-    """The target version of a downgrade in progress; empty if there is none, and before 3.6."""
-
-    @property
-    def alarms(self) -> tuple[tuple[int, str], ...]:
-        """Every alarm that is raised in the cluster: by which member, perhaps `NO_ID`, and its kind."""
-        return tuple((int(id or NO_ID), kind) for error in self.errors for id, kind in _ALARM.findall(error))
-
-    @property
-    def complaints(self) -> tuple[str, ...]:
-        """The errors that it reports about itself, except alarms."""
-        return tuple(error for error in self.errors if not _ALARM.search(error))
+from .member_state import DENIAL, Endpoint, Member, Wire
+from .unit_state import ClearedKey, UnitConfig, UnitState, WrongDataDir
 
 
 def clock() -> float:
@@ -229,92 +45,6 @@ class Data(StrEnum):
         return self in (Data.ABSENT, Data.EMPTY)
 
 
-DENIAL = re.compile(r"etcdserver: (user name not found|user name is empty|permission denied)")
-"""What etcd's auth answers when a certificate's common name is not a user, or the user lacks the role."""
-
-
-@dataclass(frozen=True)
-class Served:
-    """What one port of a member shows to a new TLS connection."""
-
-    certificate: bytes = b""
-    """PEM of the leaf; empty if none was seen."""
-    accepted: bool = False
-    """Whether it accepted our certificate and responded."""
-    error: str = ""
-    carried: bytes | None = None
-    """PEM of the chain that it sent after the leaf; None if unknown."""
-    closed: bool = False
-    """Whether it closed the connection without sending anything."""
-
-    @property
-    def refused(self) -> bool:
-        """Whether it responded but rejected us. In TLS 1.2 that happens before we know its certificate."""
-        return not self.accepted and (bool(self.certificate) or "alert" in self.error)
-
-    @property
-    def fingerprint(self) -> str:
-        """SHA-256 of the DER, hex; empty if none was seen."""
-        der = ssl.PEM_cert_to_DER_cert(self.certificate.decode()) if self.certificate else b""
-        return hashlib.sha256(der).hexdigest() if der else ""
-
-
-@dataclass(frozen=True)
-class Wire:
-    """A member seen through new connections."""
-
-    client: Served
-    peer: Served
-    links: frozenset[int] | None = None
-    """Ids of the peers that it is connected to, by its metrics or a new connection (`observed.links`).
-
-    None if unknown."""
-    cluster_version: str = ""
-    """The version the members agreed on: their lowest minor version, once all are known. Empty if unknown."""
-
-
-@dataclass(frozen=True)
-class Disk:
-    """The file system under a member's data, or its log: its bytes, or its inodes."""
-
-    mount: str
-    size: int
-    free: int
-
-
-@dataclass(frozen=True)
-class Mount:
-    """A file system that systemd should mount but has not mounted."""
-
-    unit: str
-    path: str
-
-
-@dataclass(frozen=True)
-class WrongDataDir:
-    """The directories that etcd would start with, although its member's data is elsewhere."""
-
-    sent: str
-    """The directories that it is given."""
-    by: str = ""
-    """The drop-in that gives them; empty where the unit itself was edited."""
-
-    def __str__(self) -> str:
-        """Name it as an entry of `HostState.missing`, next to binaries and certificates."""
-        return f"the right --data-dir or --wal-dir in {self.by or 'etcd.service'}"
-
-
-@dataclass(frozen=True)
-class ClearedKey:
-    """A key without a value in a drop-in: systemd drops what our unit says under it."""
-
-    file: str
-    key: str
-
-    def __str__(self) -> str:
-        return f"{self.file}:{self.key}="
-
-
 @dataclass(frozen=True)
 class HostState:
     """Everything that one round trip to a host returns."""
@@ -329,7 +59,7 @@ class HostState:
     releases: frozenset[str] = frozenset()
     """Versions whose directory is complete."""
     paths: Mapping[str, PathState] = field(default_factory=dict)
-    unit: UnitState = UnitState()
+    unit: UnitState = field(default_factory=UnitState)
     installed: UnitConfig | None = None
     """None: no etcd of ours is installed, and `data` is about the wanted directory."""
     dropins_hash: str = ""
@@ -477,9 +207,7 @@ class ClusterState:
             if host.installed and host.data is Data.MEMBER
         ]
         # A member that could not be asked may have a newer list than those that were.
-        unasked = self.unreachable or any(
-            h.data is Data.MEMBER and h.unit.active in IDLE for h in self.hosts.values()
-        )
+        unasked = self.unreachable or any(h.data is Data.MEMBER and h.unit.idle for h in self.hosts.values())
         voters = sum(not member.learner for member in (self.members if unasked else self.last_members))
         return voters or min(filter(None, sizes), default=nodes)
 

@@ -10,8 +10,8 @@ from dataclasses import replace
 
 from ..desired.host.identity import Identity, member_id
 from ..desired.inventory.model import ClusterSpec
-from ..observed import state
 from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS, data_paths
+from ..observed.file_state import Marker
 from ..observed.foreign import STAYS
 from ..observed.state import ClusterState, Data, HostState
 from ..pki.generation import Generation, refuse_other_nodes
@@ -115,7 +115,7 @@ def recognised(cluster: ClusterSpec, now: ClusterState, held: Generation | None)
         whose, mine = host.written_by
         listed = cluster.peer_url(cluster.node(name)) in peers.get(mine, ()) if peers else True
         if whose in known and listed and mine not in _others(cluster, now, name, held):
-            hosts[name] = replace(host, marker=state.Marker(cluster.name, whose, mine, name))
+            hosts[name] = replace(host, marker=Marker(cluster.name, whose, mine, name))
     return replace(now, hosts=hosts)
 
 

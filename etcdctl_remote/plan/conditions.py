@@ -9,7 +9,8 @@ from collections.abc import Callable, Collection
 
 from ..observed.auth import denial
 from ..observed.diagnosis.obstacles import obstacles
-from ..observed.state import ClusterState, UnitState
+from ..observed.state import ClusterState
+from ..observed.unit_state import UnitState
 from .quorum_view import LAG
 from .step import Gate, Transient
 

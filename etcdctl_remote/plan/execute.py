@@ -13,7 +13,8 @@ from dataclasses import dataclass
 from functools import partial
 
 from ..errors import Overdue, Problem, Refused, TimedOut, Unreachable, in_full
-from ..observed.state import ClusterState, UnitState, clock
+from ..observed.state import ClusterState, clock
+from ..observed.unit_state import UnitState
 from ..remote.fence import Fenced, StartBy
 from ..remote.fleet import Fleet
 from ..remote.host import Host

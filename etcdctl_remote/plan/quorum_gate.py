@@ -16,7 +16,8 @@ from dataclasses import dataclass
 from enum import Enum, StrEnum
 
 from ..codes import Coded
-from ..observed.state import CORRUPT, ClusterState, quorum
+from ..observed.member_state import CORRUPT
+from ..observed.state import ClusterState, quorum
 from .quorum_view import JUST_BOOTED, LAG, MemberView, QuorumView, quorum_view
 
 

@@ -8,7 +8,8 @@ from typing import Literal
 
 from ..codes import Coded
 from ..observed.auth import denial
-from ..observed.state import CORRUPT, NO_ID, ClusterState, HostState, Member
+from ..observed.member_state import CORRUPT, NO_ID, Member
+from ..observed.state import ClusterState, HostState
 
 LAG = 5000
 """Entries that a member may be behind. Beyond that, etcd itself refuses writes until it has

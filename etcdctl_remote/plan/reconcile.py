@@ -8,7 +8,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from ..desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ..desired.layout import Layout
 from ..observed.data_location import directory
-from ..observed.state import HostState, PathState
+from ..observed.file_state import PathState
+from ..observed.state import HostState
 from .step import Step
 from .steps.node import InstallUnit, LoadUnit, WriteFiles, titles
 from .steps.timer import InstallTimer

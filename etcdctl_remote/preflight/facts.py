@@ -11,8 +11,9 @@ from .. import untrusted
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..desired.layout import Layout
 from ..observed.data_directory import log_ids, read_contents
+from ..observed.file_state import PathState
 from ..observed.host_answer import sections
-from ..observed.state import Data, PathState
+from ..observed.state import Data
 from ..remote.host import Host
 from ..remote.sudo_log import Recording, recording
 from .facts_command import FIREWALLS, command

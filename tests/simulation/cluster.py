@@ -19,17 +19,9 @@ from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed, Problem
-from etcdctl_remote.observed.state import (
-    ClusterState,
-    Endpoint,
-    HostState,
-    Member,
-    PathState,
-    Served,
-    Wire,
-    clock,
-    quorum,
-)
+from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.member_state import Endpoint, Member, Served, Wire
+from etcdctl_remote.observed.state import ClusterState, HostState, clock, quorum
 from etcdctl_remote.plan.step import Plan, Stage, Step
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.node import (

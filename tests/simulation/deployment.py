@@ -15,7 +15,8 @@ from etcdctl_remote.acquire import Archive
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import CommandFailed, Problem, Unreachable
-from etcdctl_remote.observed.state import ClusterState, Served
+from etcdctl_remote.observed.member_state import Served
+from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.certificates.replace_ca import CaRequest, replace_ca
 from etcdctl_remote.operations.certificates.roll_back import roll_back
 from etcdctl_remote.operations.certificates.rotate import rotate

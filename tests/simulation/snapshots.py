@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from etcdctl_remote.observed.state import PathState
+from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.node import ASIDE
 from etcdctl_remote.plan.steps.recover import SnapshotFromData

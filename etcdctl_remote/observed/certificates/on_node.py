@@ -20,8 +20,8 @@ from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...remote.host import Command, Host
 from ..host_answer import sections
+from ..member_state import Served, Wire
 from ..observe import END
-from ..state import Served, Wire
 from . import wire
 
 

@@ -20,7 +20,7 @@ from ...pki.authority import Credential
 from ...pki.generation import Generation, Slot
 from ...pki.profiles import Kind
 from ...remote.host import Host, Tunnel
-from ..state import Served, Wire
+from ..member_state import Served, Wire
 from .tls import Stream, offering
 
 LINK_SECONDS = 1.2

@@ -14,7 +14,9 @@ from ...pki.profiles import Kind
 from ...remote.host import Command, Host
 from .. import etcdctl
 from ..certificates import wire
-from ..state import YOUNG, ClusterState, HostState, Member
+from ..member_state import Member
+from ..state import ClusterState, HostState
+from ..unit_state import YOUNG
 from .log_reader import Failure, find_failure
 
 LINES = 400

@@ -11,8 +11,9 @@ from ...desired.host.identity import member_id
 from ...desired.inventory.model import ClusterSpec
 from .. import matching
 from ..disk import few_inodes, unmounted
+from ..member_state import Member
 from ..rows import StatusRow, rows
-from ..state import ClusterState, Data, HostState, Member
+from ..state import ClusterState, Data, HostState
 from . import data_loss
 from .member import describe_cause, describe_unhealthy
 from .other_clusters import describe_clone, describe_other_data

@@ -9,7 +9,8 @@ from __future__ import annotations
 from ...desired.inventory.model import ClusterSpec
 from ..disk import full
 from ..ports import rebinding
-from ..state import YOUNG, ClusterState
+from ..state import ClusterState
+from ..unit_state import YOUNG
 from . import data_loss
 from .log_patterns import Topic
 from .obstacles import Obstacle, current_obstacle, missing_files, obstacles

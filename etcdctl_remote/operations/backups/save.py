@@ -31,7 +31,8 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...errors import Failed, Problem, Refused, UsageError
 from ...observed import auth
-from ...observed.state import DENIAL, ClusterState, HostState
+from ...observed.member_state import DENIAL
+from ...observed.state import ClusterState, HostState
 from ...pki.archive import StoreArchive, pack, tree
 from ...pki.disk import exclusive
 from ...pki.keyring import decrypt, encrypt, identities

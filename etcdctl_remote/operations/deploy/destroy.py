@@ -86,7 +86,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
     take = tuple(
         step for host in mine.values() for step in uninstall_steps(cluster, host, stamp, delete_data)
     )
-    up = [name for name, host in mine.items() if host.unit.active not in ("inactive", "failed")]
+    up = [name for name, host in mine.items() if not host.unit.idle]
     stages = (
         *stop_all_stages(cluster, up, now),
         Stage("Remove what was installed", take, gate=conditions.none_runs(tuple(mine))),

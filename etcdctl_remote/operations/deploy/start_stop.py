@@ -194,11 +194,7 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
     """Stop all members. No order can keep the quorum, because all of them stop."""
     token = held.token if held else None
     refuse_unreachable(now)
-    up = {
-        name: host
-        for name, host in sorted(now.hosts.items())
-        if host.unit.active not in ("inactive", "failed")
-    }
+    up = {name: host for name, host in sorted(now.hosts.items()) if not host.unit.idle}
     foreign = {
         name: f"runs an etcd that does not belong to {cluster.name} ({host.unit.fragment})"
         for name, host in up.items()

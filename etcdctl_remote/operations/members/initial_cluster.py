@@ -11,7 +11,8 @@ from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...observed.matching import peer_url
-from ...observed.state import ClusterState, HostState, Member
+from ...observed.member_state import Member
+from ...observed.state import ClusterState, HostState
 from ...plan.reconcile import unit_step
 from ...plan.step import Stage, Step
 from ..rollout.membership import nodes_by_id

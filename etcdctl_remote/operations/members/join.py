@@ -12,7 +12,8 @@ from dataclasses import dataclass, field, replace
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version, url
 from ...observed.matching import at
-from ...observed.state import ClusterState, Data, HostState, Member, quorum
+from ...observed.member_state import Member
+from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.quorum_view import LAG
 from ...plan.step import Gate, Stage

@@ -16,7 +16,8 @@ from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed
 from ...observed import rows
 from ...observed.matching import peer_url
-from ...observed.state import ClusterState, HostState, Member
+from ...observed.member_state import Member
+from ...observed.state import ClusterState, HostState
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.permit import Permit, permit
@@ -87,7 +88,7 @@ def from_host(leaver: Leaver, now: ClusterState) -> Iterator[Stage]:
 def once_stopped(leaver: Leaver, host: HostState, title: str, steps: Sequence[Step]) -> Iterator[Stage]:
     """Stop the host's etcd, then run these steps there. Both happen only while it is not in the member list."""
     unlisted = _unlisted(leaver.target.member, host.node)
-    if host.unit.active not in ("inactive", "failed"):
+    if not host.unit.idle:
         stop = permit(Intent(Act.STOP, host.node), also=unlisted)
         yield Stage(f"Stop {host.node}", (StopEtcd(host.node),), gate=stop, kind=StageKind.STOP_REMOVED)
     stopped = conditions.every(conditions.none_runs([host.node]), unlisted)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...observed.matching import member_of
-from ...observed.state import ClusterState, Member
+from ...observed.member_state import Member
+from ...observed.state import ClusterState
 from ...plan.permit import planned, without_recent_boots
 from ...plan.quorum_gate import Act, Intent
 from ...plan.quorum_view import JUST_BOOTED, quorum_view

@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...observed.matching import member_of
-from ...observed.state import ClusterState, Member
+from ...observed.member_state import Member
+from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan.permit import planned
 from ...plan.quorum_gate import Act, Intent

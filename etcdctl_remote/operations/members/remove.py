@@ -22,7 +22,8 @@ from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import UsageError
 from ...observed.matching import member_of
-from ...observed.state import ClusterState, Member
+from ...observed.member_state import Member
+from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.reading import was_node
 from ...plan.permit import planned

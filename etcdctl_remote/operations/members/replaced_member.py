@@ -9,7 +9,9 @@ from ...desired.layout import Layout
 from ...errors import UsageError
 from ...observed.diagnosis.data_loss import data_paths
 from ...observed.matching import member_of
-from ...observed.state import ClusterState, Data, HostState, Member, UnitState
+from ...observed.member_state import Member
+from ...observed.state import ClusterState, Data, HostState
+from ...observed.unit_state import UnitState
 from ...pki.reading import was_node
 from ...plan.quorum_view import quorum_view
 from ..ownership import ours

@@ -102,7 +102,7 @@ def prepare(job: Rebuild) -> Stage:
 
 def stop(cluster: ClusterSpec, now: ClusterState) -> Iterator[Stage]:
     """Plan to stop every member that runs."""
-    up = [name for name, host in now.hosts.items() if host.unit.active not in ("inactive", "failed")]
+    up = [name for name, host in now.hosts.items() if not host.unit.idle]
     return stop_all_stages(cluster, up, now, replaced=True)
 
 

@@ -9,7 +9,9 @@ from ...desired.etcd import advisories, versions
 from ...desired.inventory.model import Version
 from ...errors import CommandFailed, Refused
 from ...observed import auth
-from ...observed.state import DENIAL, ClusterState, UnitConfig
+from ...observed.member_state import DENIAL
+from ...observed.state import ClusterState
+from ...observed.unit_state import UnitConfig
 from ...remote.host import Command, Host
 from ..session import Session
 

@@ -18,7 +18,8 @@ from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Failed, Interrupted, Problem
-from ...observed.state import ClusterState, HostState, UnitState
+from ...observed.state import ClusterState, HostState
+from ...observed.unit_state import UnitState
 from ...plan import conditions, version_conditions
 from ...plan.permit import risks, within
 from ...plan.reconcile import files

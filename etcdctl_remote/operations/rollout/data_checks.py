@@ -15,7 +15,9 @@ from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed import etcdctl
-from ...observed.state import ClusterState, Member, UnitConfig
+from ...observed.member_state import Member
+from ...observed.state import ClusterState
+from ...observed.unit_state import UnitConfig
 from ...quantities import size
 from ...remote.host import Command, Host
 from ..session import Session

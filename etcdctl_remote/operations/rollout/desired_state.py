@@ -13,7 +13,9 @@ from ...desired.host.render import FOUNDING
 from ...desired.host.spec import HostSpec, Platform
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
-from ...observed.state import HostState, PathState, UnitState
+from ...observed.file_state import PathState
+from ...observed.state import HostState
+from ...observed.unit_state import UnitState
 from ...pki.generation import Generation
 
 

@@ -21,7 +21,7 @@ from ..ownership import token_of
 
 def idle(host: HostState) -> bool:
     """Whether systemd neither runs etcd nor is about to."""
-    return host.unit.active in ("inactive", "failed") and not host.unit.running
+    return host.unit.idle and not host.unit.running
 
 
 def started_without_log(now: ClusterState) -> tuple[str, ...]:

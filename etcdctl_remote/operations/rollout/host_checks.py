@@ -11,7 +11,8 @@ from ...desired.inventory.words import SYSTEM
 from ...desired.layout import Layout
 from ...observed.data_location import is_link
 from ...observed.diagnosis.obstacles import MASKED, missing_account
-from ...observed.state import ClearedKey, ClusterState, Data, HostState
+from ...observed.state import ClusterState, Data, HostState
+from ...observed.unit_state import ClearedKey
 from ..ownership import ours, token_of
 from .desired_state import DesiredState
 

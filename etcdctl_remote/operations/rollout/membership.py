@@ -9,7 +9,8 @@ from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed, Refused
 from ...observed.diagnosis import data_loss
 from ...observed.matching import at, member_of
-from ...observed.state import ClusterState, Data, HostState, Member, quorum
+from ...observed.member_state import Member
+from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan.permit import risks
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Gate, Plan

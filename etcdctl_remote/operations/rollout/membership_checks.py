@@ -6,7 +6,8 @@ from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
 from ...observed.diagnosis.data_loss import task_to_join
 from ...observed.matching import advise_name, advise_peer_url, at, member_of, other_port, peer_url
-from ...observed.state import ClusterState, Data, HostState, Member
+from ...observed.member_state import Member
+from ...observed.state import ClusterState, Data, HostState
 from . import pending_change
 from .desired_state import DesiredState
 

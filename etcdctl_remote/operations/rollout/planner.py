@@ -25,7 +25,8 @@ from ...observed.data_location import other_data_dir
 from ...observed.diagnosis.advice import downgrade_notes
 from ...observed.diagnosis.data_loss import majority_readdressed
 from ...observed.etcdctl import argv
-from ...observed.state import ClusterState, Data, HostState, Member
+from ...observed.member_state import Member
+from ...observed.state import ClusterState, Data, HostState
 from ...plan import conditions
 from ...plan.permit import over
 from ...plan.reconcile import files

@@ -17,7 +17,8 @@ from ...desired.host.identity import Identity
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, Unreachable
-from ...observed.state import ClusterState, Data, PathState
+from ...observed.file_state import PathState
+from ...observed.state import ClusterState, Data
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import ASIDE, Remove, WriteFiles
 from ...plan.steps.restore import IDENTITY

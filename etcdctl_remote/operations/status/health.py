@@ -12,8 +12,8 @@ from ...desired.inventory.model import NodeSpec, url
 from ...errors import Problem, Unreachable, answered, bare, none_reached
 from ...observed import etcdctl
 from ...observed.etcdctl import argv
+from ...observed.member_state import Endpoint
 from ...observed.report import EndpointHealth, Health
-from ...observed.state import Endpoint
 from ...remote.host import Command, Host
 from ..session import Session
 

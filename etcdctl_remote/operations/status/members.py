@@ -11,8 +11,9 @@ from ...desired.layout import Layout
 from ...errors import none_reached
 from ...observed.diagnosis.faults import diagnose, listed
 from ...observed.matching import peer_url
+from ...observed.member_state import Member
 from ...observed.rows import StatusRow, rows
-from ...observed.state import ClusterState, Member
+from ...observed.state import ClusterState
 from ..rollout import pending_change
 from ..session import Session
 

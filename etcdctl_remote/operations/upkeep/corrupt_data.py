@@ -11,8 +11,9 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 
 from ...errors import Refused
+from ...observed.member_state import CORRUPT, NO_ID
 from ...observed.rows import raised
-from ...observed.state import CORRUPT, NO_ID, ClusterState
+from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.upkeep import RaiseCorruptAlarm
 from ..carry_out import carry_out

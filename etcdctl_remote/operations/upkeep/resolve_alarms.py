@@ -22,9 +22,10 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.alarms import NOSPACE
 from ...observed.diagnosis.vacancies import vacancies
+from ...observed.member_state import CORRUPT
 from ...observed.quota import NEARLY, filled, full, quota_of
 from ...observed.rows import raised
-from ...observed.state import CORRUPT, ClusterState, Data
+from ...observed.state import ClusterState, Data
 from ...plan.permit import Permit, risks
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Plan, Stage

@@ -6,7 +6,8 @@ from dataclasses import dataclass
 
 from ... import scripts, untrusted
 from ...errors import CommandFailed
-from ...observed.state import DENIAL, ClusterState
+from ...observed.member_state import DENIAL
+from ...observed.state import ClusterState
 from ...remote.host import Command, Host
 from ..step import Progress
 

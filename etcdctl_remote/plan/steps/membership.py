@@ -11,7 +11,7 @@ from ...desired.host.identity import Identity
 from ...desired.host.spec import FileSpec
 from ...errors import CommandFailed, Failed, Refused
 from ...observed import etcdctl as answers
-from ...observed.state import Member
+from ...observed.member_state import Member
 from ...remote import files
 from ...remote.host import Command, Host
 from ..step import Progress

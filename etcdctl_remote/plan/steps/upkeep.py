@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from ... import scripts
 from ...errors import CommandFailed, Failed, Refused
 from ...observed import auth, database_copies, etcdctl
-from ...observed.state import CORRUPT, DENIAL
+from ...observed.member_state import CORRUPT, DENIAL
 from ...quantities import seconds, size
 from ...remote.host import Command, Host, Result
 from ..step import Progress

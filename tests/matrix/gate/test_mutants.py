@@ -14,7 +14,7 @@ ROOT = Path(__file__).parents[3]
 KNOWN = Path(__file__).with_name("noticed.sha256")
 """As sha256sum writes and checks it."""
 FILES = (
-    *(f"etcdctl_remote/{name}.py" for name in ("observed/auth", "observed/state")),
+    *(f"etcdctl_remote/observed/{name}.py" for name in ("auth", "state", "member_state", "unit_state")),
     *(f"etcdctl_remote/plan/{name}.py" for name in ("quorum_view", "quorum_gate", "permit")),
     *(f"tests/unit/plan/{name}.py" for name in ("clusters", "gate_model", "gate_checks", "mutants")),
     "tests/matrix/gate/test_mutants.py",

@@ -11,7 +11,7 @@ from syrupy.assertion import SnapshotAssertion
 from etcdctl_remote.console.certificates import CertificatesView, document
 from etcdctl_remote.console.style import ansi, plain
 from etcdctl_remote.observed.certificates.verdicts import CertReport, Flaw, Row, Survey, Validity
-from etcdctl_remote.observed.state import Served, Wire
+from etcdctl_remote.observed.member_state import Served, Wire
 from etcdctl_remote.pki.inspect import Leaf, read_leaf
 from etcdctl_remote.pki.profiles import Kind
 from tests.unit.observed.certificates.certificate_states import (

@@ -13,8 +13,9 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.observed import auth
 from etcdctl_remote.observed.host_answer import parse
+from etcdctl_remote.observed.member_state import Member
 from etcdctl_remote.observed.report import status
-from etcdctl_remote.observed.state import ClusterState, HostState, Member
+from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.pki.profiles import Kind, node_profiles
 
 DATA = Path(__file__).parent / "data"

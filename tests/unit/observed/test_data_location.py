@@ -14,7 +14,8 @@ from etcdctl_remote.observed import wal
 from etcdctl_remote.observed.diagnosis.obstacles import missing_files
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import Question, command
-from etcdctl_remote.observed.state import Data, HostState, WrongDataDir
+from etcdctl_remote.observed.state import Data, HostState
+from etcdctl_remote.observed.unit_state import WrongDataDir
 from tests.shells import runs, sh
 from tests.unit.observed.script_host import NODE, SYSTEMCTL
 

@@ -7,8 +7,10 @@ from dataclasses import replace
 from etcdctl_remote.observed.diagnosis.log_reader import find_failure
 from etcdctl_remote.observed.diagnosis.member import describe_unhealthy, unhealthy_notes
 from etcdctl_remote.observed.disk import disk, mounts
+from etcdctl_remote.observed.file_state import Disk
 from etcdctl_remote.observed.report import status
-from etcdctl_remote.observed.state import ClusterState, Data, Disk, UnitState
+from etcdctl_remote.observed.state import ClusterState, Data
+from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.plan.explain import explain
 from tests.unit.observed.host_states import HANGING_HOST, cluster_spec, healthy_hosts, stopped_host
 

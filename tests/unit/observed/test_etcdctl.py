@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed import etcdctl
-from etcdctl_remote.observed.state import Endpoint, Member
+from etcdctl_remote.observed.member_state import Endpoint, Member
 
 # One member, its quota of 1 MiB used up. 3.7 puts the spaces elsewhere.
 ALARMED = {

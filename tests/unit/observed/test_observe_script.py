@@ -12,9 +12,10 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.observed.file_state import Marker
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import Question, command
-from etcdctl_remote.observed.state import Data, HostState, Marker
+from etcdctl_remote.observed.state import Data, HostState
 from tests.shells import runs, sh
 from tests.unit.memory_folders import in_memory
 from tests.unit.observed.script_host import NODE, SYSTEMCTL

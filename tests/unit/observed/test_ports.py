@@ -8,7 +8,8 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.observed.ports import as_running
-from etcdctl_remote.observed.state import HostState, UnitState
+from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.observed.unit_state import UnitState
 
 CLUSTER = ClusterSpec(
     "demo", Version(3, 6, 14), (NodeSpec("n1", "h", address="10.1.0.1", advertise="new.example"),), Path("i")

@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.observed.quota import LARGEST, filled, full, quota, quota_of, wasted
-from etcdctl_remote.observed.state import UnitState
+from etcdctl_remote.observed.unit_state import UnitState
 from tests.unit.observed.host_states import serving_host
 
 GIB = 1 << 30

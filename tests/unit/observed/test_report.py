@@ -7,15 +7,11 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.host.identity import member_id
+from etcdctl_remote.observed.file_state import Marker
+from etcdctl_remote.observed.member_state import Member
 from etcdctl_remote.observed.report import EndpointHealth, Health, Status, StatusRow, status
-from etcdctl_remote.observed.state import (
-    ClusterState,
-    Data,
-    HostState,
-    Marker,
-    Member,
-    UnitState,
-)
+from etcdctl_remote.observed.state import ClusterState, Data, HostState
+from etcdctl_remote.observed.unit_state import UnitState
 from tests.unit.observed.host_states import (
     HANGING_HOST,
     LIST,

@@ -7,7 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.state import ClusterState, Endpoint, HostState, Marker, Member, UnitState, quorum
+from etcdctl_remote.observed.file_state import Marker
+from etcdctl_remote.observed.member_state import Endpoint, Member
+from etcdctl_remote.observed.state import ClusterState, HostState, quorum
+from etcdctl_remote.observed.unit_state import UnitState
 from tests.unit.plan.clusters import Voter, observed
 
 

@@ -10,7 +10,8 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec, url
 from etcdctl_remote.observed.answers import Answers, MemberConnections
 from etcdctl_remote.observed.observe import Question
-from etcdctl_remote.observed.state import HostState, UnitConfig
+from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.observed.unit_state import UnitConfig
 from etcdctl_remote.operations import session as sessions
 from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.remote.fleet import Fleet

@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.observed.state import ClusterState, HostState, UnitState
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.operations.ownership import recognised
 from etcdctl_remote.pki.generation import Formed
 from tests.simulation.builders import deployed_world, desired_cluster

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from etcdctl_remote.observed.state import ClusterState, Data, Endpoint, HostState, Member, UnitState, quorum
+from etcdctl_remote.observed.member_state import Endpoint, Member
+from etcdctl_remote.observed.state import ClusterState, Data, HostState, quorum
+from etcdctl_remote.observed.unit_state import UnitState
 
 CLUSTER = 0xC1
 

@@ -10,7 +10,8 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdctl_remote.errors import Overdue, Refused, TimedOut, Unreachable
-from etcdctl_remote.observed.state import ClusterState, HostState, UnitState
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.plan.events import (
     Event,
     StepStarted,

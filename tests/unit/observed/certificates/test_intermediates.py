@@ -18,7 +18,7 @@ from etcdctl_remote.observed.certificates.verdicts import (
     Survey,
     Validity,
 )
-from etcdctl_remote.observed.state import Served
+from etcdctl_remote.observed.member_state import Served
 from etcdctl_remote.operations.certificates import metrics
 from etcdctl_remote.pki import chain
 from etcdctl_remote.pki.authority import Authority

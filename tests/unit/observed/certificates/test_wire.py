@@ -14,7 +14,7 @@ import pytest
 from etcdctl_remote.observed.certificates import wire
 from etcdctl_remote.observed.certificates.tls import contexts
 from etcdctl_remote.observed.certificates.wire import active_peers, look, shown
-from etcdctl_remote.observed.state import Served
+from etcdctl_remote.observed.member_state import Served
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind

@@ -16,18 +16,11 @@ from etcdctl_remote.observed.diagnosis.log_reader import Failure
 from etcdctl_remote.observed.diagnosis.next_start import NextStart, read_next_start
 from etcdctl_remote.observed.diagnosis.obstacles import obstacles
 from etcdctl_remote.observed.diagnosis.other_clusters import describe_clone
+from etcdctl_remote.observed.file_state import Disk, Marker
+from etcdctl_remote.observed.member_state import Endpoint, Member
 from etcdctl_remote.observed.report import status
-from etcdctl_remote.observed.state import (
-    ClusterState,
-    Data,
-    Disk,
-    Endpoint,
-    HostState,
-    Marker,
-    Member,
-    UnitConfig,
-    UnitState,
-)
+from etcdctl_remote.observed.state import ClusterState, Data, HostState
+from etcdctl_remote.observed.unit_state import UnitConfig, UnitState
 from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.recovery.recover import best_undamaged, loss_note, refuse_startable
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor

@@ -12,7 +12,8 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.observed.state import ClusterState, HostState, UnitConfig
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.observed.unit_state import UnitConfig
 from etcdctl_remote.operations.consent import Consent
 from etcdctl_remote.operations.deploy.destroy import destroy
 from etcdctl_remote.operations.deploy.start_stop import start, stop

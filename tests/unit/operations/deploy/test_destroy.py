@@ -10,7 +10,8 @@ import pytest
 
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, Unreachable
-from etcdctl_remote.observed.state import Data, PathState
+from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.state import Data
 from etcdctl_remote.operations.deploy.destroy import plan
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState

@@ -13,7 +13,10 @@ import pytest
 from invoke.exceptions import Exit
 
 from etcdctl_remote.errors import Failed, Refused
-from etcdctl_remote.observed.state import ClusterState, Data, HostState, PathState, Served, UnitConfig
+from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.member_state import Served
+from etcdctl_remote.observed.state import ClusterState, Data, HostState
+from etcdctl_remote.observed.unit_state import UnitConfig
 from etcdctl_remote.operations.recovery import other_members, resume, undo_renames
 from etcdctl_remote.operations.recovery import recover as module
 from etcdctl_remote.operations.recovery.rebuild import hint_on_failure, undo_hint

@@ -12,7 +12,8 @@ import pytest
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Refused, UsageError
-from etcdctl_remote.observed.state import ClusterState, Data, PathState
+from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.recovery import backup_checks, undo_renames
 from etcdctl_remote.operations.recovery.backup_checks import refuse_newer, refuse_other_cluster

@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.observed.findings import Finding, Result
-from etcdctl_remote.observed.state import ClusterState, Endpoint, HostState, Member, UnitState
+from etcdctl_remote.observed.member_state import Endpoint, Member
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.operations.rollout.check_links import judge, refuse_partitioned
 from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.preflight.host_facts import certificates

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from etcdctl_remote.observed.state import PathState
+from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.operations.rollout.check_settings import refuse_unstartable, trial_starts
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from tests.simulation.deployment import Deployment

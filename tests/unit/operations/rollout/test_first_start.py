@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.observed.state import ClusterState, Data, UnitState
+from etcdctl_remote.observed.state import ClusterState, Data
+from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import data_stayed, plan
 from etcdctl_remote.plan.step import Plan, Stage

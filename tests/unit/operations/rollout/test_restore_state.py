@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Refused, Unreachable
-from etcdctl_remote.observed.state import ClusterState, PathState
+from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.deploy.start_stop import start

@@ -12,8 +12,10 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.diagnosis.data_loss import HOLDS
 from etcdctl_remote.observed.diagnosis.other_clusters import inventory_cluster_id
+from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.observed.report import status
-from etcdctl_remote.observed.state import ClearedKey, ClusterState, Data, PathState, UnitState
+from etcdctl_remote.observed.state import ClusterState, Data
+from etcdctl_remote.observed.unit_state import ClearedKey, UnitState
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unreachable, refuse_unsafe

@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.observed.state import ClusterState, Data, UnitState
+from etcdctl_remote.observed.state import ClusterState, Data
+from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.operations.rollout import stability
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.status import status

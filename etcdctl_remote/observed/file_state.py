@@ -1,0 +1,69 @@
+"""The files of one host, and the file systems that hold them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class PathState:
+    """A path on a host. `sha256` and `text` are filled for regular files we asked about."""
+
+    kind: str
+    """`file`, `directory`, `link` or `other`."""
+    mode: int = 0
+    owner: str = ""
+    group: str = ""
+    sha256: str | None = None
+    text: str | None = None
+    """The content of files that hold no secret, for diffs."""
+    target: str | None = None
+    content: bytes | None = None
+    """Filled only for the revocation lists in use."""
+    others: tuple[str, ...] = ()
+    """For a directory: some of its entries that none of our tasks creates."""
+
+    @property
+    def orphan(self) -> bool:
+        """Whether its owner or group was deleted. A newly created user or group may then get it."""
+        return "UNKNOWN" in (self.owner, self.group)
+
+    def takes_files_of(self, user: str) -> bool:
+        """Whether a user, with a group of the same name, can create files there. A link is assumed to allow it."""
+        shift = 6 if self.owner == user else 3 if self.group == user else 0
+        return self.kind == "link" or (
+            self.kind == "directory" and (self.orphan or self.mode >> shift & 0o3 == 0o3)
+        )
+
+    def holds_files_for(self, user: str) -> bool:
+        """Whether root's files there are safe, and a user with a group of the same name can reach them."""
+        shift = 3 if self.group == user else 0
+        writable = self.mode & (0o002 if self.group == "root" else 0o022)
+        return self.owner == "root" and not writable and bool(self.mode >> shift & 0o1)
+
+
+@dataclass(frozen=True)
+class Marker:
+    """The file outside the data directory that remembers which member this host became."""
+
+    cluster: str
+    cluster_id: int
+    member_id: int
+    name: str
+
+
+@dataclass(frozen=True)
+class Disk:
+    """The file system under a member's data, or its log: its bytes, or its inodes."""
+
+    mount: str
+    size: int
+    free: int
+
+
+@dataclass(frozen=True)
+class Mount:
+    """A file system that systemd should mount but has not mounted."""
+
+    unit: str
+    path: str
