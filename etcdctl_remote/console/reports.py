@@ -7,7 +7,8 @@ from collections.abc import Iterable
 
 from ..codes import code_of
 from ..observed.findings import Finding, Result, ordered
-from ..observed.report import EndpointHealth, Health, Status, StatusRow
+from ..observed.health import EndpointHealth, StatusRow
+from ..observed.report import HealthReport, Status
 from ..quantities import go_duration, size
 from .tables import Cell, Table
 
@@ -71,7 +72,7 @@ def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
     return (
         row.node or "-",
         _id(row.id) or "-",
-        Cell(row.role, "red" if row.down or row.role == "unreachable" else _ROLES.get(row.role, "")),
+        Cell(row.role, "red" if row.unresponsive or row.role == "unreachable" else _ROLES.get(row.role, "")),
         row.version or "-",
         "-" if row.db_size is None else size(row.db_size),
         "-" if row.db_in_use is None else size(row.db_in_use),
@@ -136,7 +137,7 @@ def _error(error: str) -> dict[str, object]:
     return {"error": error or None, "error_code": code_of(error)}
 
 
-def health_table(health: Health) -> Table:
+def health_table(health: HealthReport) -> Table:
     """Show one line an endpoint, in the words of `etcdctl endpoint health`."""
     return Table((), (), before=tuple(_health_line(endpoint) for endpoint in health.endpoints))
 
@@ -150,7 +151,7 @@ def _health_line(endpoint: EndpointHealth) -> Cell:
     return Cell(f"{endpoint.endpoint} is healthy: successfully committed proposal: took = {took}", "green")
 
 
-def health_document(health: Health) -> dict[str, object]:
+def health_document(health: HealthReport) -> dict[str, object]:
     """Return the JSON shape of `health`."""
     keys = ("node", "endpoint", "healthy", "took_ms")
     endpoints = [{key: getattr(each, key) for key in keys} | _error(each.error) for each in health.endpoints]

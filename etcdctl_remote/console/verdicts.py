@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from ..codes import code_of
+from ..observed.health import MemberView
 from ..operations.status.gate import GateAnswer
-from ..plan.quorum_view import MemberView
 from .tables import Cell, Table
 
 HEADINGS = ("MEMBER", "KIND", "COUNTS FOR QUORUM", "WHY NOT")
@@ -18,7 +18,7 @@ def verdict_table(asked: GateAnswer) -> Table:
         (
             member.name,
             _kind(member),
-            Cell("yes", "green") if member.steady else Cell("no", "yellow"),
+            Cell("yes", "green") if member.counts_for_quorum else Cell("no", "yellow"),
             _why(member),
         )
         for member in asked.members
@@ -51,7 +51,7 @@ def verdict_document(asked: GateAnswer) -> dict[str, Any]:
         {
             "name": member.name,
             "voter": member.voter,
-            "counts": member.steady,
+            "counts": member.counts_for_quorum,
             "why": member.why,
             "why_code": code_of(member.why),
             "no_link_to": sorted(member.cut),

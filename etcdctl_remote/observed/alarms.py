@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from .health import StatusRow
 from .member_state import CORRUPT, NO_ID
-from .rows import StatusRow, raised
+from .rows import raised
 from .state import ClusterState
 
 NOSPACE = "NOSPACE"

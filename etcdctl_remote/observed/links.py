@@ -61,7 +61,7 @@ class LinkTrial:
 def questionable(now: ClusterState) -> Iterator[PeerLink]:
     """List the links between healthy members to try. A missing link is tried once both ends had time to connect."""
     urls = {member.id: member.peer_urls for member in now.members}
-    serving = [host for host in now.hosts.values() if host.serving and host.member_id in urls]
+    serving = [host for host in now.serving.values() if host.member_id in urls]
     for host, other in permutations(serving, 2):
         if host.wire is None or host.wire.links is None or other.member_id is None:
             continue

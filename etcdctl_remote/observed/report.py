@@ -10,11 +10,10 @@ from ..codes import Coded
 from ..desired.inventory.model import ClusterSpec
 from .diagnosis.advice import advise, version_key
 from .diagnosis.faults import Fault, diagnose, listed
+from .health import EndpointHealth, StatusRow
 from .member_state import CORRUPT
-from .rows import StatusRow, endpoints, raised, rows
+from .rows import endpoints, raised, rows
 from .state import ClusterState, quorum
-
-__all__ = ["EndpointHealth", "Health", "Status", "StatusRow", "status"]
 
 State = Literal["healthy", "degraded", "down", "unknown"]
 
@@ -48,20 +47,7 @@ class Status:
 
 
 @dataclass(frozen=True)
-class EndpointHealth:
-    """One linearizable read through one member. `took_ms` is None if no read was made."""
-
-    node: str
-    endpoint: str
-    healthy: bool
-    took_ms: float | None = None
-    error: str = ""
-    asked: bool = True
-    """False if its host was unreachable or lacks etcdctl, so that the member's health is unknown."""
-
-
-@dataclass(frozen=True)
-class Health:
+class HealthReport:
     """The health of every endpoint of the inventory."""
 
     cluster: str
@@ -98,7 +84,7 @@ def status(
 def _unhealthy(cluster: ClusterSpec, now: ClusterState, members: Collection[StatusRow]) -> tuple[str, ...]:
     """Name the members with a fault. A node that has not joined yet takes nothing from the cluster."""
     faulty = {each.row.node for each in diagnose(cluster, now) if each.fault in (Fault.DATA_GONE, Fault.DOWN)}
-    serving = {host.member_id for host in now.hosts.values() if host.well}
+    serving = {host.member_id for host in now.hosts.values() if host.health.ok}
     return tuple(
         row.node or f"member {row.id or 0:x}"
         for row in members

@@ -3,47 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import Literal
 
 from ..codes import Coded
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from .auth import denial
+from .health import Role, StatusRow
 from .matching import at, member_of, peer_url
 from .member_state import Endpoint, Member
 from .state import ClusterState, HostState
-
-Role = Literal["leader", "voter", "learner", "unstarted", "not a member", "unreachable", "unknown"]
-"""`unknown`: the host answers, but no member list says what it is."""
-
-
-@dataclass(frozen=True)
-class StatusRow:
-    """One member, or one node that should be one. Sizes in bytes; None means not seen."""
-
-    node: str | None
-    """None for a member that no node of the inventory runs."""
-    id: int | None
-    role: Role
-    version: str | None = None
-    db_size: int | None = None
-    db_in_use: int | None = None
-    raft_term: int | None = None
-    raft_index: int | None = None
-    applied_lag: int | None = None
-    """Entries between the furthest reported raft index and what this member has applied."""
-    alarms: tuple[str, ...] = ()
-    cert_days: int | None = None
-    """Whole days to the first expiry of the node's certificates."""
-    error: str = ""
-    denied: bool = False
-    """Whether etcd answers, but its own auth denies us the status."""
-
-    @property
-    def down(self) -> bool:
-        """Whether etcd on a reachable host gives no answer, though it should."""
-        silent = self.raft_term is None and not self.denied
-        return silent and self.role in ("leader", "voter", "learner", "unknown")
 
 
 def rows(
@@ -74,7 +41,7 @@ def endpoints(now: ClusterState) -> dict[str, Endpoint]:
     return {node: host.endpoint for node, host in now.hosts.items() if host.endpoint}
 
 
-def why_down(node: str, now: ClusterState) -> Coded:
+def _why_no_status(node: str, now: ClusterState) -> Coded:
     """Explain why a node's member does not respond."""
     host = now.hosts.get(node)
     if host is None:
@@ -109,7 +76,7 @@ def _row(
     if endpoint is None:
         marker = host.marker if host else None
         id = member.id if member else marker.member_id if marker else None
-        error = why_down(node.name, now)
+        error = _why_no_status(node.name, now)
         return StatusRow(
             node.name,
             id,

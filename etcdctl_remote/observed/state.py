@@ -11,11 +11,13 @@ import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
+from functools import cached_property
 
 from .diagnosis.log_reader import Failure
 from .diagnosis.next_start import NextStart
 from .file_state import Disk, Marker, Mount, PathState
 from .foreign import Foreign
+from .health import Health
 from .member_state import DENIAL, Endpoint, Member, Wire
 from .unit_state import ClearedKey, UnitConfig, UnitState, WrongDataDir
 
@@ -127,25 +129,9 @@ class HostState:
             if answer is None and (found := DENIAL.search(error))
         }
 
-    @property
-    def serving(self) -> bool:
-        """Whether a linearizable read through this very member succeeded, and it knows a leader.
-
-        Where etcd's auth denies us the status, the read alone has to prove it.
-        """
-        if self.endpoint is None:
-            return self.members is not None and bool(self.denied)
-        return self.endpoint.leader != 0 and self.members is not None
-
-    @property
-    def well(self) -> bool:
-        """Whether it is healthy for its role. A learner only has to follow a leader: it serves no reads."""
-        return self.serving or self.learns
-
-    @property
-    def learns(self) -> bool:
-        """Whether it reports that it is a learner and has a leader."""
-        return self.endpoint is not None and self.endpoint.learner and self.endpoint.leader != 0
+    @cached_property
+    def health(self) -> Health:
+        return Health(self.unit, self.endpoint, self.members is not None, self.denied)
 
     @property
     def cluster_id(self) -> int | None:
@@ -184,9 +170,22 @@ class ClusterState:
     """Which of several clusters that answer is the inventory's; None if that cannot be told, or one answers."""
 
     @property
+    def serving(self) -> dict[str, HostState]:
+        """The hosts whose member serves reads."""
+        return {name: host for name, host in self.hosts.items() if host.health.serves_reads}
+
+    @property
+    def stalled(self) -> tuple[str, ...]:
+        return tuple(name for name, host in sorted(self.hosts.items()) if host.health.stalled)
+
+    @property
+    def uncertain(self) -> tuple[str, ...]:
+        return tuple(name for name, host in sorted(self.hosts.items()) if host.health.uncertain)
+
+    @property
     def members(self) -> tuple[Member, ...]:
         """The member list that most healthy members report; empty without a quorum."""
-        lists = [host.members for host in self.hosts.values() if host.serving and host.members]
+        lists = [host.members for host in self.serving.values() if host.members]
         return max(lists, key=lists.count, default=())
 
     @property
@@ -214,7 +213,7 @@ class ClusterState:
     @property
     def has_quorum(self) -> bool:
         """Whether at least one member answered a linearizable read."""
-        return any(host.serving for host in self.hosts.values())
+        return bool(self.serving)
 
     @property
     def formed(self) -> bool:
@@ -224,22 +223,6 @@ class ClusterState:
         without a marker means: started, and still waiting for its first quorum.
         """
         return any(host.marker or (host.endpoint and host.endpoint.leader) for host in self.hosts.values())
-
-    @property
-    def uncertain(self) -> tuple[str, ...]:
-        """Nodes that may have a quorum behind them although we cannot see it.
-
-        systemd reports them ready, so they once had one. A member that has lost its quorum reports no leader.
-        Anything else (a refused login, a late answer) is unknown.
-        """
-        return tuple(
-            name
-            for name, host in sorted(self.hosts.items())
-            if host.unit.running
-            and host.unit.active == "active"
-            and not host.serving
-            and not (host.endpoint and host.endpoint.leader == 0)
-        )
 
     @property
     def denied(self) -> tuple[str, ...]:
@@ -293,7 +276,7 @@ class ClusterState:
         """How many more voters may be lost before writes stop; -1 if they have stopped, None if unknown."""
         if not self.has_quorum:
             return None if self.denied else -1
-        serving = {host.member_id for host in self.hosts.values() if host.serving}
+        serving = {host.member_id for host in self.serving.values()}
         alive = sum(member.id in serving for member in self.voters)
         return alive - quorum(len(self.voters))
 

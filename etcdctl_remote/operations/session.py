@@ -269,9 +269,11 @@ class Session:
 
     def examined(self, now: ClusterState) -> ClusterState:
         """Look deeper at the members that are unhealthy, unless they were stopped in order: see `examine`."""
-        unwell = (host for host in now.hosts.values() if host.installed and not host.well)
+        unhealthy = (host for host in now.hosts.values() if host.installed and not host.health.ok)
         names = [
-            host.node for host in unwell if host.unit.active != "inactive" or host.unit.result == "exit-code"
+            host.node
+            for host in unhealthy
+            if host.unit.active != "inactive" or host.unit.result == "exit-code"
         ]
         if not names:
             return now

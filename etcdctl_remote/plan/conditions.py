@@ -9,9 +9,9 @@ from collections.abc import Callable, Collection
 
 from ..observed.auth import denial
 from ..observed.diagnosis.obstacles import obstacles
+from ..observed.health import LAG
 from ..observed.state import ClusterState
 from ..observed.unit_state import UnitState
-from .quorum_view import LAG
 from .step import Gate, Transient
 
 
@@ -19,7 +19,7 @@ def all_serve(nodes: Collection[str]) -> Gate:
     """Every voter of `nodes` answers a linearizable read itself, all in one cluster with a leader."""
 
     def gate(now: ClusterState) -> str | None:
-        waiting = [why_silent(now, node) for node in sorted(nodes)]
+        waiting = [name_unhealthy(now, node) for node in sorted(nodes)]
         silent = [reason for reason in waiting if reason]
         if silent:
             return "; ".join(silent)
@@ -82,7 +82,7 @@ def would_start(node: str) -> Gate:
 
     def gate(now: ClusterState) -> str | None:
         host = now.hosts.get(node)
-        found = obstacles(host) if host and host.well else ()
+        found = obstacles(host) if host and host.health.ok else ()
         return f"{node} would not start again: {found[0]}" if found else None
 
     return gate
@@ -118,7 +118,7 @@ def _unlinked(now: ClusterState, node: str) -> str:
     host = now.hosts.get(node)
     if host is None or host.wire is None or host.wire.links is None:
         return ""
-    others = {name: other.member_id for name, other in now.hosts.items() if other.serving and name != node}
+    others = {name: other.member_id for name, other in now.serving.items() if name != node}
     cut = [name for name, id in sorted(others.items()) if id is not None and id not in host.wire.links]
     return f"it has no link to {', '.join(cut)} (etcd_network_active_peers)" if cut else ""
 
@@ -130,7 +130,7 @@ MIN_UPTIME = 7.0
 
 def up_long_enough(now: ClusterState) -> str | None:
     """No member started so recently that etcd would refuse a removal ("unhealthy cluster")."""
-    ages = {name: host.unit.age for name, host in now.hosts.items() if host.serving}
+    ages = {name: host.unit.age for name, host in now.serving.items()}
     young = {name: age for name, age in ages.items() if age is not None and age < MIN_UPTIME}
     if not young:
         return None
@@ -172,17 +172,17 @@ def _denials(now: ClusterState) -> str:
     return "; ".join(f"{node}: {denial(node, now.hosts[node])}" for node in now.denied)
 
 
-def why_silent(now: ClusterState, node: str) -> str | None:
+def name_unhealthy(now: ClusterState, node: str) -> str | None:
     """Name an unhealthy node and say why it is; None if it is healthy."""
-    return _about(node, silence(now, node))
+    return _about(node, why_unhealthy(now, node))
 
 
-def silence(now: ClusterState, node: str) -> str:
+def why_unhealthy(now: ClusterState, node: str) -> str:
     """Say why a node is unhealthy; empty if it is healthy."""
     host = now.hosts.get(node)
     if host is None:
         return now.unreachable.get(node) or "not observed"
-    if host.well:
+    if host.health.ok:
         return ""
     if not host.unit.running:
         return f"etcd is {host.unit.active} ({host.unit.sub}, {host.unit.result})"

@@ -6,7 +6,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed, Problem, TimedOut
 from ..observed.diagnosis.member import find_cause
 from ..observed.state import ClusterState
-from .conditions import silence
+from .conditions import why_unhealthy
 
 FIX = "fix the error in etcd's log (`logs` shows all of it; settings are in the inventory), then run the task again"
 
@@ -15,13 +15,13 @@ def explain(cluster: ClusterSpec, now: ClusterState, reason: str) -> Problem:
     """Explain an examined observation. Members that only wait for the others give a fix if nobody else does."""
     hosts, fixes, effects = dict(now.unreachable), [], []
     for name, host in now.hosts.items():
-        if host.serving:
+        if host.health.serves_reads:
             continue
         if found := find_cause(cluster, now, name):
             hosts[name] = found.seen
             fixes.append(found.fix)
         else:
-            hosts[name] = host.failure.seen if host.failure else silence(now, name) or "it is healthy"
+            hosts[name] = host.failure.seen if host.failure else why_unhealthy(now, name) or "it is healthy"
             effects += [host.failure.fix] if host.failure and host.failure.fix else []
     failed = any(host.unit.active == "failed" for host in now.hosts.values())
     hint = "; ".join(dict.fromkeys(fixes or effects)) or FIX

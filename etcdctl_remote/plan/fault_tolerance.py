@@ -11,9 +11,10 @@ from dataclasses import dataclass
 from itertools import combinations
 from math import comb
 
+from ..observed.health import MemberView
 from ..observed.state import ClusterState, quorum
 from .quorum_gate import together
-from .quorum_view import MemberView, quorum_view
+from .quorum_view import quorum_view
 
 TRIALS = 10_000
 """Combinations of failures that are tried for each count: enough for fifteen voters. Beyond, the result may be too low."""

@@ -10,9 +10,10 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 
 from ..errors import Refused
+from ..observed.health import MemberView
 from ..observed.state import ClusterState
 from .quorum_gate import ABSENT, Act, Intent, Risk, judge, may
-from .quorum_view import MemberView, QuorumView, quorum_view
+from .quorum_view import QuorumView, quorum_view
 from .step import Gate, Plan, Step, Transient
 from .steps.leadership import MoveLeader
 from .steps.membership import MoveMember, PromoteMember, RemoveMember
@@ -114,7 +115,7 @@ def planned(
 
 def _settled(member: MemberView) -> MemberView:
     """Return a live member without its temporary problems, such as lag or a missing link."""
-    return replace(member, lag=0, cut=frozenset(), unsteady="", leaving="") if member.live else member
+    return replace(member, lag=0, cut=frozenset(), host_trouble="", leaving="") if member.live else member
 
 
 def refuse_closed_gates(plan: Plan) -> None:
@@ -134,7 +135,7 @@ def without_recent_boots(now: ClusterState) -> ClusterState:
 
 def _repaired(on: QuorumView, nodes: Collection[str]) -> tuple[MemberView, ...]:
     return tuple(
-        replace(member, live=True, started=True, lag=0, unsteady="") if member.name in nodes else member
+        replace(member, live=True, started=True, lag=0, host_trouble="") if member.name in nodes else member
         for member in on.members
     )
 

@@ -1,10 +1,8 @@
 """The gate: may this be done to that member, in the cluster's present state? Pure.
 
 It counts every member in the member list: voters, learners, members that never started, dead members
-and members that are not in the inventory. A remaining voter counts only if it is *steady*: it answers
-a linearizable read itself and is not far behind, and its host is not shutting down, is not changing
-packages and did not just boot. Steady voters count only if they can reach each other: see `Wire.links`.
-`quorum_view` works out the state of each member.
+and members that are not in the inventory. The remaining voters must be reliable (`MemberView.counts_for_quorum`) and
+reach each other (`Wire.links`). `quorum_view` works out the state of each member.
 
 There are three answers: yes; yes, if the operator accepts a stated risk; no. Nothing overrides a no.
 """
@@ -16,9 +14,10 @@ from dataclasses import dataclass
 from enum import Enum, StrEnum
 
 from ..codes import Coded
+from ..observed.health import LAG, MemberView
 from ..observed.member_state import CORRUPT
 from ..observed.state import ClusterState, quorum
-from .quorum_view import JUST_BOOTED, LAG, MemberView, QuorumView, quorum_view
+from .quorum_view import JUST_BOOTED, QuorumView, quorum_view
 
 
 class Act(StrEnum):
@@ -119,16 +118,16 @@ def _whole(act: Act, targets: Collection[str], on: QuorumView) -> bool:
 
 
 def _against_quorum(act: Act, taken: tuple[MemberView, ...], on: QuorumView) -> Verdict:
-    """Compare the remaining voters with the quorum. Only steady voters that reach each other count."""
+    """Compare the remaining voters with the quorum. Only reliable voters that reach each other count."""
     others = tuple(voter for voter in on.voters if voter not in taken)
     left, voters = _afterwards(act, taken, others, on)
     need, count = quorum(voters), len(together(left))
     if count > need or (count == need and not _costs(act, taken)):
         return Verdict()
     if count == need:
-        well = act in TEMPORARY and all(voter.steady for voter in others)
-        return Verdict(risks=(Risk.SPARE if well else Risk.THIN,))
-    if act in TEMPORARY and len(on.voters) <= 2 and all(voter.steady for voter in others):
+        whole = act in TEMPORARY and all(voter.counts_for_quorum for voter in others)
+        return Verdict(risks=(Risk.SPARE if whole else Risk.THIN,))
+    if act in TEMPORARY and len(on.voters) <= 2 and all(voter.counts_for_quorum for voter in others):
         return Verdict(risks=(Risk.OUTAGE,))
     said = f"only {count} of {voters} voters would be available, but a quorum needs {need}"
     return Verdict((Coded("too-few-voters", _short(taken, others, said)),))
@@ -142,7 +141,7 @@ def _costs(act: Act, taken: Collection[MemberView]) -> bool:
 def _short(taken: Collection[MemberView], others: Collection[MemberView], said: str) -> str:
     """Word the refusal for too few voters: which of the others do not count, and why."""
     names = ", ".join(sorted(member.name for member in taken))
-    why = [voter.why for voter in others if not voter.steady]
+    why = [voter.why for voter in others if not voter.counts_for_quorum]
     why += [f"{voter.name} has no link to {', '.join(sorted(voter.cut))}" for voter in others if voter.cut]
     return f"without {names}, {said} ({'; '.join(why)})" if why else f"without {names}, {said}"
 
@@ -179,7 +178,7 @@ def _unfit(act: Act, name: str, on: QuorumView) -> Iterator[Coded]:
         yield from _absent_voters(others)
     if act is Act.PROMOTE:
         yield from _unpromotable(target)
-    if act is Act.MOVE_LEADER and not any(other.voter and other.steady for other in others):
+    if act is Act.MOVE_LEADER and not any(other.voter and other.counts_for_quorum for other in others):
         yield Coded("no-other-leader", "no other voter is healthy enough to become the leader")
 
 
@@ -208,16 +207,16 @@ def _unpromotable(target: MemberView) -> Iterator[Coded]:
 def _afterwards(
     act: Act, taken: Collection[MemberView], others: Collection[MemberView], on: QuorumView
 ) -> tuple[tuple[MemberView, ...], int]:
-    """Return the steady voters that remain, and the number of voters in the member list afterwards."""
+    """Return the reliable voters that remain, and the number of voters in the member list afterwards."""
     if act is Act.REMOVE:
-        return _steady(others), len(others)
+        return _counted(others), len(others)
     if act is Act.PROMOTE:
-        return _steady((*others, *taken)), len(others) + len(taken)
-    return _steady(others if act in ABSENT else on.voters), len(on.voters)
+        return _counted((*others, *taken)), len(others) + len(taken)
+    return _counted(others if act in ABSENT else on.voters), len(on.voters)
 
 
-def _steady(members: Collection[MemberView]) -> tuple[MemberView, ...]:
-    return tuple(member for member in members if member.steady)
+def _counted(members: Collection[MemberView]) -> tuple[MemberView, ...]:
+    return tuple(member for member in members if member.counts_for_quorum)
 
 
 def together(members: Collection[MemberView]) -> tuple[MemberView, ...]:

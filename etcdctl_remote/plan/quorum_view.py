@@ -8,58 +8,12 @@ from typing import Literal
 
 from ..codes import Coded
 from ..observed.auth import denial
+from ..observed.health import MemberView
 from ..observed.member_state import CORRUPT, NO_ID, Member
 from ..observed.state import ClusterState, HostState
 
-LAG = 5000
-"""Entries that a member may be behind. Beyond that, etcd itself refuses writes until it has
-applied more (`maxGapBetweenApplyAndCommitIndex` in server/etcdserver/v3_server.go)."""
-
 JUST_BOOTED = 15.0
-"""Seconds after its boot in which a host is not steady: what brought it down may do so again."""
-
-
-@dataclass(frozen=True)
-class MemberView:
-    """What the gate needs to know about one member."""
-
-    name: str
-    """The name of its node; else its own name, if that is unique; else its id in hex."""
-    voter: bool = True
-    started: bool = True
-    known: bool = True
-    """Whether the inventory has it."""
-    live: bool = True
-    """Whether it responds: a voter to a linearizable read, a learner to a status request."""
-    votes: bool = False
-    """Whether it may be voting although it does not respond to us: it runs, or others have links to it."""
-    lag: int = 0
-    """Committed entries that it has not applied yet. Negative if it has applied more than we know of."""
-    cut: frozenset[str] = frozenset()
-    """Live members it has no link with."""
-    corrupt: bool = False
-    unsteady: str = ""
-    """Why its host is not reliable right now; empty if it is."""
-    leaving: str = ""
-    """Why nothing can be done on its host now: it is shutting down, or its packages are being changed."""
-
-    @property
-    def steady(self) -> bool:
-        """Whether it counts as one of the remaining voters."""
-        return self.live and self.lag <= LAG and not self.unsteady and not self.corrupt
-
-    @property
-    def why(self) -> str:
-        """Say why it does not count; empty if it does."""
-        if not self.started:
-            return Coded("never-started", f"{self.name} never started")
-        if not self.known:
-            return Coded("not-in-inventory", f"{self.name} is not in the inventory")
-        if not self.live:
-            return Coded("no-response", f"{self.name} does not respond")
-        if self.lag > LAG:
-            return Coded("behind", f"{self.name} is {self.lag} entries behind")
-        return Coded("corrupt", f"{self.name} has corrupt data") if self.corrupt else self.unsteady
+"""Seconds after its boot in which a host is not reliable: what brought it down may do so again."""
 
 
 @dataclass(frozen=True)
@@ -154,10 +108,10 @@ def _member_view(member: Member, node: str | None, now: ClusterState) -> MemberV
     return replace(
         seen,
         live=_live(member, host),
-        votes=seen.votes or _silent(host),
+        votes=seen.votes or host.health.may_vote,
         lag=_lag(host, now),
         cut=_cut(seen.name, host, now),
-        unsteady=_unsteady(seen.name, host),
+        host_trouble=_host_trouble(seen.name, host),
         leaving=_leaving(seen.name, host),
     )
 
@@ -171,13 +125,8 @@ def _called(member: Member, now: ClusterState) -> str:
 
 def _linked(member: Member, now: ClusterState) -> bool:
     """Whether the metrics of a healthy member show a link to this one."""
-    wires = [host.wire for host in now.hosts.values() if host.serving]
+    wires = [host.wire for host in now.serving.values()]
     return any(member.id in wire.links for wire in wires if wire and wire.links is not None)
-
-
-def _silent(host: HostState) -> bool:
-    """Whether its process may be voting: it runs, and does not report that it has no leader."""
-    return host.unit.running and not (host.endpoint and host.endpoint.leader == 0)
 
 
 def _lag(host: HostState, now: ClusterState) -> int:
@@ -187,7 +136,7 @@ def _lag(host: HostState, now: ClusterState) -> int:
 def _live(member: Member, host: HostState) -> bool:
     if member.learner:
         return host.endpoint is not None and host.endpoint.leader != 0
-    return host.serving
+    return host.health.serves_reads
 
 
 def _cut(name: str, host: HostState, now: ClusterState) -> frozenset[str]:
@@ -196,9 +145,7 @@ def _cut(name: str, host: HostState, now: ClusterState) -> frozenset[str]:
         return frozenset()
     links = host.wire.links
     return frozenset(
-        other
-        for other, seen in now.hosts.items()
-        if other != name and seen.serving and seen.member_id not in links
+        other for other, seen in now.serving.items() if other != name and seen.member_id not in links
     )
 
 
@@ -208,7 +155,7 @@ def _leaving(name: str, host: HostState) -> str:
     return f"packages are being changed on {name} ({host.packaging})" if host.packaging else ""
 
 
-def _unsteady(name: str, host: HostState) -> str:
+def _host_trouble(name: str, host: HostState) -> str:
     if leaving := _leaving(name, host):
         return Coded("host-busy", leaving)
     if host.unit.ending:

@@ -168,7 +168,7 @@ class Deployment:
         """All serve over connections that are made anew, with all that was acknowledged; nothing is left to do."""
         self.world.cut_links()
         now = self.world.observe()
-        assert all(host.serving for host in now.hosts.values())
+        assert all(host.health.serves_reads for host in now.hosts.values())
         assert all(machine.log == self.world.acknowledged for machine in self.world.machines.values())
         assert not planner.plan(DesiredState(self.cluster, self.session().prepare(), {}), now)
         for name, machine in self.world.machines.items():

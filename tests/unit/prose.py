@@ -20,7 +20,7 @@ NAMES = {"title", "hint", "note", "advice", "reason", "why"}
 PRINTABLE = {"step", "stage", "problem", "refusal", "change", "renewal"}
 """What `str()` turns into a text of ours."""
 KEYS = {"title", "step", "message"}
-FUNCTIONS = {"bare", "in_full", "why_silent", "silence", "not_shown", "gate"}
+FUNCTIONS = {"bare", "in_full", "name_unhealthy", "why_unhealthy", "describe_unhealthy", "not_shown", "gate"}
 METHODS = {
     "startswith", "endswith", "find", "rfind", "index", "rindex", "count", "replace", "removeprefix", "removesuffix",
     "split", "rsplit", "splitlines", "partition", "rpartition",

@@ -43,7 +43,7 @@ def test_no_text_is_compared_searched_or_cut() -> None:
         'any("expired on" in line for line in generation.issued)',
         '"it is down" in plan.notes',
         '[line.partition(" ")[0] for line in status.advice]',
-        '(gates.why_silent(now, name) or "").removeprefix(name)',
+        '(gates.name_unhealthy(now, name) or "").removeprefix(name)',
         "[seen[4:] for name, seen in now.unreachable.items()]",
         'def head(error):\n    said = error.message\n    first = said\n    return first.split(":")',
         'try: run()\nexcept Failed as error: "compacted" in str(error)',

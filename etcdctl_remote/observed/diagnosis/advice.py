@@ -8,8 +8,9 @@ from ...codes import Coded, coded
 from ...desired.inventory.model import ClusterSpec, Version
 from .. import auth
 from ..alarms import NOSPACE, standing
+from ..health import StatusRow
 from ..quota import NEARLY, quota_of
-from ..rows import StatusRow, endpoints
+from ..rows import endpoints
 from ..state import ClusterState, quorum
 from . import data_loss
 from .faults import Diagnosis, Fault, diagnose
@@ -37,7 +38,7 @@ def advise(
     `pending` are the nodes of an unfinished removal or replacement. Any other task for them could undo it.
     """
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
-    mute = {row.node for row in expired} & {*data_loss.silent(now)}
+    mute = {row.node for row in expired} & {*now.stalled}
     found = [each for each in diagnose(cluster, now) if each.row.node not in pending]
     return (
         *coded("certificate-expired", _certificates(expired)),

@@ -8,7 +8,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...installed import page
 from ..disk import unmounted
-from ..rows import StatusRow
+from ..health import StatusRow
 from ..state import ClusterState, Data, HostState, quorum
 from .log_patterns import Topic
 from .obstacles import current_obstacle, damaged_database, just_failed, obstacles
@@ -67,7 +67,7 @@ def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:
 
     A member that was never ready is still starting, and has no data yet.
     """
-    was_ready = host.endpoint is not None or host.serving or host.marker is not None
+    was_ready = host.endpoint is not None or host.health.serves_reads or host.marker is not None
     return (
         host.unit.running
         and was_ready
@@ -121,19 +121,6 @@ def unowned_data(now: ClusterState) -> tuple[str, ...]:
     )
 
 
-def silent(now: ClusterState) -> tuple[str, ...]:
-    """Name the members that are running but unhealthy. Those that are stopping or deny us access do not count."""
-    return tuple(
-        name
-        for name, host in sorted(now.hosts.items())
-        if host.unit.running
-        and host.unit.active in ("active", "activating")
-        and not host.serving
-        and "member list" not in host.denied
-        and not (host.endpoint and host.endpoint.learner)
-    )
-
-
 def unasked(cluster: ClusterSpec, now: ClusterState) -> bool:
     """Whether a quorum may exist among members that run, but lack the files with which we would ask them."""
     lacking = sum(bool(now.hosts[name].missing) for name in now.uncertain)
@@ -142,7 +129,7 @@ def unasked(cluster: ClusterSpec, now: ClusterState) -> bool:
 
 def describe_damage(host: HostState) -> str:
     """Describe the damage of a member that is down and cannot start with its data; empty if none is proven."""
-    if host.serving or host.data is not Data.MEMBER:
+    if host.health.serves_reads or host.data is not Data.MEMBER:
         return ""
     if found := damaged_database(host):
         return found.seen
@@ -210,7 +197,7 @@ def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
     """Advise which task brings back the members that are down."""
     if waiting := [way for host in now.hosts.values() if (way := unmounted(host))]:
         return waiting[0]
-    lacking = [path for host in now.hosts.values() if not host.serving for path in host.missing]
+    lacking = [path for host in now.hosts.values() if not host.health.serves_reads for path in host.missing]
     if lacking and not now.unreachable and (way := _put_back(cluster, now, lacking)):
         return way
     if now.has_quorum:
@@ -230,7 +217,7 @@ def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
             f"fix what keeps {', '.join(sorted(kept))} from running. For {min(kept)}: {kept[min(kept)].fix}"
         )
     task = "run `start`" if now.formed or now.unreachable else "run `deploy`"
-    waiting = [name for name, host in now.hosts.items() if host.unit.running and not host.serving]
+    waiting = [name for name, host in now.hosts.items() if host.unit.running and not host.health.serves_reads]
     if alive >= quorum(size) and len(waiting) >= max(size, alive):
         return CHECK
     if alive >= quorum(size) or not (now.formed or now.unreachable):

@@ -11,8 +11,9 @@ from ...desired.host.identity import member_id
 from ...desired.inventory.model import ClusterSpec
 from .. import matching
 from ..disk import few_inodes, unmounted
+from ..health import StatusRow
 from ..member_state import Member
-from ..rows import StatusRow, rows
+from ..rows import rows
 from ..state import ClusterState, Data, HostState
 from . import data_loss
 from .member import describe_cause, describe_unhealthy
@@ -185,10 +186,10 @@ def _why_down(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: Hos
     if found := describe_other_data(now, host):
         return Coded("wrong-data", f"{name} {found}")
     if found := describe_cause(cluster, now, name):
-        return Coded("needs-repair" if host.well or host.denied else "unhealthy", f"{name} {found}")
-    if name in data_loss.silent(now) and (now.has_quorum or (row.down and way == data_loss.CHECK)):
+        return Coded("needs-repair" if host.health.ok or host.denied else "unhealthy", f"{name} {found}")
+    if name in now.stalled and (now.has_quorum or (row.unresponsive and way == data_loss.CHECK)):
         return Coded("unhealthy", f"{name} {describe_unhealthy(cluster, now, name)}")
-    if not row.down or name in data_loss.unowned_data(now):
+    if not row.unresponsive or name in data_loss.unowned_data(now):
         return None
     if has_data_only(host):
         return Coded("not-installed", f"{name} has its data, but etcd is not installed: run `deploy`")
@@ -196,7 +197,7 @@ def _why_down(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: Hos
         first = f"get the quorum back first: {way}" if now.formed else "run `deploy`"
         said = Coded("not-installed", f"etcd is not installed on {name}: {first}")
         return said if len(blank) < len(now.hosts) else None
-    state = "is running but unhealthy" if name in data_loss.silent(now) else "is down"
+    state = "is running but unhealthy" if name in now.stalled else "is down"
     return Coded("unhealthy", f"{name} {state}: {row.error}. See `logs --node {name}`, then {way}")
 
 
@@ -205,7 +206,7 @@ def _risks(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -
         if (host := now.hosts.get(row.node or "")) and host.installed:
             if warning := few_inodes(host):
                 yield row, Coded("few-inodes", warning)
-            if host.well and host.unit.enabled == "disabled":
+            if host.health.ok and host.unit.enabled == "disabled":
                 said = f"{host.node} would not start after a reboot, because etcd.service is disabled"
                 yield row, Coded("unit-disabled", f"{said}: run `deploy`")
 

@@ -22,7 +22,7 @@ FALLS = 2
 def find_cause(cluster: ClusterSpec, now: ClusterState, name: str) -> Obstacle | None:
     """Say what is wrong on a member's own host; None if nothing is seen there."""
     host = now.hosts[name]
-    if host.well or "member list" in host.denied:
+    if host.health.ok or "member list" in host.denied:
         return next(iter(obstacles(host)), missing_files(host) if host.missing else None)
     if damage := data_loss.describe_damage(host):
         return Obstacle(
@@ -79,8 +79,7 @@ def describe_unhealthy(cluster: ClusterSpec, now: ClusterState, name: str) -> st
 
 def unhealthy_notes(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
     """Describe the members that run but are unhealthy, or are healthy between two crashes on a full disk."""
-    crashed = [name for name, host in now.hosts.items() if host.serving and host.unit.crashes and full(host)]
+    crashed = [name for name, host in now.serving.items() if host.unit.crashes and full(host)]
     return {
-        name: f"{name} {describe_unhealthy(cluster, now, name)}"
-        for name in sorted((*data_loss.silent(now), *crashed))
+        name: f"{name} {describe_unhealthy(cluster, now, name)}" for name in sorted((*now.stalled, *crashed))
     }

@@ -106,7 +106,7 @@ def _unit(host: HostState) -> Iterator[Obstacle]:
 
 def _flags(host: HostState) -> Iterator[Obstacle]:
     """Find flags in the unit file that no version has. An upgrade writes the next version's before the restart."""
-    if not (host.well and host.unit.flags):
+    if not (host.health.ok and host.unit.flags):
         return
     known = {flag.partition("=")[0].lstrip("-") for flag in host.unit.flags} | settings.flags().keys()
     if unknown := [f"--{name}" for name in host.next_start.flags if name not in known]:
@@ -117,7 +117,7 @@ def _flags(host: HostState) -> Iterator[Obstacle]:
 def _disk(host: HostState) -> Iterator[Obstacle]:
     if host.installed is None:
         return
-    kept, then = ("", "") if host.serving else ("its data is not lost: ", ", then run `start`")
+    kept, then = ("", "") if host.health.serves_reads else ("its data is not lost: ", ", then run `start`")
     if mount := host.next_start.read_only:
         yield Obstacle(
             f"the disk {mount} is mounted read-only",

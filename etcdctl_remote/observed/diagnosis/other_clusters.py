@@ -19,7 +19,7 @@ def inventory_cluster_id(now: ClusterState, nodes: int) -> int | None:
         return None
     hosts = now.hosts.values()
     true = {host.cluster_id for host in hosts if host.marker and host.marker.cluster_id == host.cluster_id}
-    serving = Counter(host.cluster_id for host in hosts if host.serving)
+    serving = Counter(host.cluster_id for host in now.serving.values())
     used = {id for id, count in serving.items() if count >= quorum(nodes)}
     found = (true & set(now.cluster_ids)) | used
     return found.pop() if len(found) == 1 else None
@@ -37,7 +37,7 @@ def advise_other_clusters(now: ClusterState) -> dict[str, str]:
             for id, names in now.cluster_ids.items()
             for name in names
         }
-    served = any(host.serving for host in now.hosts.values() if host.cluster_id == now.own)
+    served = any(host.cluster_id == now.own for host in now.serving.values())
     way = (
         "`replace-node --name {}` to move its data aside and add it to the cluster"
         if served
@@ -63,8 +63,8 @@ def describe_clone(now: ClusterState, name: str) -> str:
         return ""
     if host.holds not in (None, marker.member_id):  # only the marker was copied: the data is its own
         return ""
-    original = now.hosts.get(marker.name)
-    if not (original and original.marker == marker and original.data is Data.MEMBER and original.serving):
+    original = now.serving.get(marker.name)
+    if not (original and original.marker == marker and original.data is Data.MEMBER):
         return ""
     if host.unit.pid == original.unit.pid:  # two nodes lead to one machine
         return ""
@@ -82,7 +82,7 @@ def describe_clone(now: ClusterState, name: str) -> str:
 
 def describe_other_data(now: ClusterState, host: HostState) -> str:
     """Warn if a stopped host has the data of another member or cluster: starting it would make two of them."""
-    serving = {each.cluster_id for each in now.hosts.values() if each.serving}
+    serving = {each.cluster_id for each in now.serving.values()}
     if host.unit.running or host.installed is None or host.data is not Data.MEMBER or host.written_by is None:
         return ""
     if owner := _owner(now, host, host.written_by[1]):
@@ -92,7 +92,7 @@ def describe_other_data(now: ClusterState, host: HostState) -> str:
         )
     if len(serving) != 1:
         return ""
-    id, serves = host.written_by[0], sorted(name for name, each in now.hosts.items() if each.serving)
+    id, serves = host.written_by[0], sorted(now.serving)
     if id in serving:
         return ""
     seen = f"has data of cluster {id:x}, but cluster {' '.join(f'{each:x}' for each in serving if each)} is running"

@@ -6,8 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec
+from ..health import StatusRow
 from ..matching import name_argument
-from ..rows import StatusRow, rows
+from ..rows import rows
 from ..state import ClusterState, Data
 
 

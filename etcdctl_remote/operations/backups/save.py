@@ -31,13 +31,14 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...errors import Failed, Problem, Refused, UsageError
 from ...observed import auth
+from ...observed.health import LAG
 from ...observed.member_state import DENIAL
 from ...observed.state import ClusterState, HostState
 from ...pki.archive import StoreArchive, pack, tree
 from ...pki.disk import exclusive
 from ...pki.keyring import decrypt, encrypt, identities
 from ...pki.store import Store
-from ...plan.quorum_view import LAG, quorum_view
+from ...plan.quorum_view import quorum_view
 from ...plan.steps import snapshot
 from ...quantities import age
 from ...secret import Secret
@@ -184,8 +185,8 @@ def choose_member(now: ClusterState, node: str = "") -> str:
     }
     able = {
         name: -now.apart(name)
-        for name, host in now.hosts.items()
-        if host.serving and host.installed and host.endpoint and (name in sound or name == node)
+        for name, host in now.serving.items()
+        if host.installed and host.endpoint and (name in sound or name == node)
     }
     if node in able:
         return node

@@ -130,7 +130,7 @@ def plan(cluster: ClusterSpec, seen: ScheduleState, wanted: ScheduleRequest) -> 
     )
     # An unreachable node may have the newest backup, and it may be its turn.
     late = is_late(seen.kept, wish, seen.at) and not seen.now.unreachable.keys() & set(wish.nodes)
-    take = tuple(TakeBackup(name) for name, host in able.items() if host.serving and late)
+    take = tuple(TakeBackup(name) for name, host in able.items() if host.health.serves_reads and late)
     stages = (
         Stage("Install the schedule", install),
         Stage("Take a backup on the node whose turn it is", take),

@@ -94,7 +94,7 @@ def plan(want: DesiredState, now: ClusterState, clock: datetime) -> Plan:
         raise _other_cas(want, behind)
     writes = _writes(want, now)
     seen = [node.name for node in want.cluster.nodes if node.name in now.hosts]
-    serving = [name for name in seen if now.hosts[name].well]
+    serving = [name for name in seen if now.hosts[name].health.ok]
     broken = [name for name in writes if name not in serving]
     awaited = [*serving, *(name for name in broken if not _stopped(now.hosts[name]))]
     _refuse_down(want, now, [name for name in seen if name not in awaited], writes)
@@ -153,7 +153,7 @@ def _refuse_down(want: DesiredState, now: ClusterState, others: list[str], todo:
     Expired certificates anywhere may be the reason, even for a member whose own certificates are new.
     """
     expired = any(renewal.expired for renewal in want.generation.renewals)
-    unhealthy = {name: conditions.silence(now, name) for name in others if now.hosts[name].unit.running}
+    unhealthy = {name: conditions.why_unhealthy(now, name) for name in others if now.hosts[name].unit.running}
     if unhealthy and now.has_quorum and todo and not expired:
         raise Refused(
             f"{', '.join(unhealthy)}: running but unhealthy, although the certificates are correct. "

@@ -131,14 +131,14 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     )
     missing = sorted(left_out.keys() - voting)
     failing = [f"{name} {why}" for name in down if (why := describe_cause(cluster, now, name))]
-    unwell = [] if down else [why for name, why in unhealthy_notes(cluster, now).items() if name in able]
+    unhealthy = [] if down else [why for name, why in unhealthy_notes(cluster, now).items() if name in able]
     notes = [_left_out(name, why, now, runs=name in voting) for name, why in sorted(left_out.items())]
     return Plan(
         f"start {cluster.name}",
         (stage,) if down else (),
-        (*notes, *failing, *unwell),
+        (*notes, *failing, *unhealthy),
         left_out=tuple(missing),
-        incomplete=bool(unwell) or any(name in unsafe or name in now.theirs for name in missing),
+        incomplete=bool(unhealthy) or any(name in unsafe or name in now.theirs for name in missing),
     )
 
 
@@ -181,7 +181,7 @@ def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str
         return f"{what}: a member without its data must be replaced, never started ({data_loss.GUIDE})"
     if host.data is not Data.MEMBER:
         return f"its data directory {data_loss.HOLDS[host.data]}: check the directory, then run `start` again"
-    if damaged_database(host) and not host.serving:
+    if damaged_database(host) and not host.health.serves_reads:
         return str(find_cause(cluster, now, host.node))
     if host.missing and not host.unit.running:
         return f"it would not start: {missing_files(host)}"
@@ -207,7 +207,7 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
             foreign,
         )
     _refuse_without_data(cluster, now)
-    refuse_obstacles(now, (name for name, host in up.items() if host.well), anyway=BY_HAND)
+    refuse_obstacles(now, (name for name, host in up.items() if host.health.ok), anyway=BY_HAND)
     note = (
         f"every client of {cluster.name} stops working: a Kubernetes control plane becomes read-only or "
         "unavailable, and Patroni demotes its primary. No data is lost, and `start` starts the cluster again"

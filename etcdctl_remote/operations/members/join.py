@@ -11,11 +11,11 @@ from dataclasses import dataclass, field, replace
 
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version, url
+from ...observed.health import LAG
 from ...observed.matching import at
 from ...observed.member_state import Member
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
-from ...plan.quorum_view import LAG
 from ...plan.step import Gate, Stage
 from ...plan.steps.membership import JoinAsLearner
 from ...plan.steps.node import StartEtcd
@@ -129,11 +129,7 @@ def _add(joiner: Joiner, now: ClusterState) -> JoinAsLearner:
     """Build the step that adds the node, using its own etcdctl against the healthy voters."""
     cluster = joiner.want.cluster
     nodes = membership.nodes_by_id(cluster, now)
-    serve = [
-        node
-        for member in now.voters
-        if (node := nodes.get(member.id)) and (host := now.hosts.get(node.name)) and host.serving
-    ]
+    serve = [node for member in now.voters if (node := nodes.get(member.id)) and node.name in now.serving]
     endpoints = ",".join(url(node.advertised, cluster.ports.client) for node in serve)
     etcdctl = cluster.paths.argv(endpoints)
     return JoinAsLearner(joiner.node.name, joiner.url, cluster.name, cluster.paths.identity, etcdctl)
@@ -239,11 +235,11 @@ class CatchUp:
     def __call__(self, now: ClusterState) -> str | None:
         host = now.hosts.get(self.node)
         if host is None or not host.unit.running:
-            return conditions.why_silent(now, self.node)
+            return conditions.name_unhealthy(now, self.node)
         if host.endpoint is None:
-            return self._received(now, host.received) or conditions.why_silent(now, self.node)
+            return self._received(now, host.received) or conditions.name_unhealthy(now, self.node)
         furthest, applied = now.furthest, host.endpoint.raft_applied
-        if host.serving or (furthest - applied <= LAG and applied >= NEAR * furthest):
+        if host.health.serves_reads or (furthest - applied <= LAG and applied >= NEAR * furthest):
             return None
         pace = self._pace("entries", now, applied, furthest, lambda rate: f"{rate:.0f}")
         return f"{self.node} has applied {applied} of {furthest} entries{pace}"

@@ -60,7 +60,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
 
 
 def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) -> Member:
-    """Choose the new leader: a healthy voter that is steady, or will be once the gate has waited."""
+    """Choose the new leader: a healthy voter that is counted, or will be once the gate has waited."""
     soon = without_recent_boots(now)
     if to:
         found = member_of(cluster, now, cluster.node(to))
@@ -69,54 +69,49 @@ def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) ->
                 f"{to} is {'a learner' if found else 'not a member'}, so it cannot become the leader; nothing was changed",
                 f"run `promote --name {to}` first" if found else f"run `add-node --name {to}` first",
             )
-        host = now.hosts.get(to)
-        if host is None or not host.serving:
+        if to not in now.serving:
             raise Refused(
                 f"{to} is unhealthy, so it cannot become the leader; nothing was changed",
                 f"see `logs --node {to}`",
             )
-        if reason := _unsteady(found, soon):
+        if reason := _why_not_counted(found, soon):
             raise Refused(
                 f"{reason}, so it should not become the leader; nothing was changed",
                 "fix that, or name another member",
             )
         return found
-    able = {
-        name: -now.apart(name)
-        for name, host in now.hosts.items()
-        if host.serving and host.endpoint and name != leader
-    }
-    followers = [m for m in now.voters if now.node_of(m) in able and _unsteady(m, soon) is None]
+    able = {name: -now.apart(name) for name, host in now.serving.items() if host.endpoint and name != leader}
+    followers = [m for m in now.voters if now.node_of(m) in able and _why_not_counted(m, soon) is None]
     if not followers:
         why = "; ".join(
-            reason for m in now.voters if now.node_of(m) != leader and (reason := _unsteady(m, soon))
+            reason for m in now.voters if now.node_of(m) != leader and (reason := _why_not_counted(m, soon))
         )
         raise Refused(
             f"{leader} is the leader, and no other voter is ready to take over{f': {why}' if why else ''}; "
             "nothing was changed",
             "see `status`",
         )
-    steady = [member for member in followers if _unsteady(member, now) is None]
-    return max(steady or followers, key=lambda member: (able[now.node_of(member) or ""], member.name))
+    counted = [member for member in followers if _why_not_counted(member, now) is None]
+    return max(counted or followers, key=lambda member: (able[now.node_of(member) or ""], member.name))
 
 
 def _well(member: Member) -> Gate:
-    """The member is steady: it responds, is not behind, and its host is not shutting down."""
+    """The member is counted: it responds, is not behind, and its host is not shutting down."""
 
     def gate(now: ClusterState) -> str | None:
-        reason = _unsteady(member, now)
-        if reason and not _unsteady(member, without_recent_boots(now)):
+        reason = _why_not_counted(member, now)
+        if reason and not _why_not_counted(member, without_recent_boots(now)):
             return Transient(reason, JUST_BOOTED)
         return reason
 
     return gate
 
 
-def _unsteady(member: Member, now: ClusterState) -> str | None:
+def _why_not_counted(member: Member, now: ClusterState) -> str | None:
     found = dict(zip((m.id for m in now.members), quorum_view(now).members, strict=True)).get(member.id)
     if found is None:
         return f"member {member.id:x} is not in the member list"
-    return None if found.steady else found.why or f"{found.name} is unhealthy"
+    return None if found.counts_for_quorum else found.why or f"{found.name} is unhealthy"
 
 
 def _leads(name: str) -> Gate:

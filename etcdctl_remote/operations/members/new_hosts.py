@@ -93,7 +93,7 @@ def preflight(session: Session, want: DesiredState, now: ClusterState, turnover:
 
     cluster = replace(want.cluster, nodes=tuple(n for n in want.cluster.nodes if n.name in now.hosts))
     fleet = replace(session.fleet, hosts={n: h for n, h in session.fleet.hosts.items() if n in now.hosts})
-    elsewhere = [name for name, host in now.hosts.items() if host.serving and not in_place(cluster, host)]
+    elsewhere = [name for name, host in now.serving.items() if not in_place(cluster, host)]
     checks.refuse_failing(
         cluster,
         want.generation,

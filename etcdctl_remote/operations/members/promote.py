@@ -68,7 +68,7 @@ def _votes(name: str) -> Gate:
 
     def gate(now: ClusterState) -> str | None:
         host = now.hosts.get(name)
-        return f"{name} still reports that it is a learner" if host and host.learns else None
+        return f"{name} still reports that it is a learner" if host and host.health.learning else None
 
     return gate
 

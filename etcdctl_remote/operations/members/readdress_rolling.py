@@ -73,7 +73,9 @@ def readdress_rolling(session: Session, consent: Consent, folder: Path, name: st
 def _refuse_outdated(session: Session, now: ClusterState, name: str) -> None:
     """Refuse if a member is unhealthy because its host has lost the address that the inventory still gives it."""
     unwell = [
-        node for node in session.cluster.nodes if name in ("", node.name) and not now.hosts[node.name].well
+        node
+        for node in session.cluster.nodes
+        if name in ("", node.name) and not now.hosts[node.name].health.ok
     ]
     if lost := {node.name: node.bind for node in unwell if lacks_address(session, node.name, node.bind)}:
         raise Refused(

@@ -23,10 +23,11 @@ from ...errors import Failed, Refused
 from ...observed.data_location import is_link, other_data_dir
 from ...observed.diagnosis.data_loss import advise_start
 from ...observed.diagnosis.faults import has_data_only
+from ...observed.health import MemberView
 from ...observed.state import ClusterState, Data
 from ...plan.permit import Permit, permit, planned, without_recent_boots
 from ...plan.quorum_gate import Act, judge
-from ...plan.quorum_view import MemberView, quorum_view
+from ...plan.quorum_view import quorum_view
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import ForgetUnit, MoveAside, Remove
 from ...preflight.packages import with_package_warnings
@@ -220,7 +221,7 @@ def _dangers(change: Replacement, now: ClusterState) -> Iterator[str]:
     if (
         change.same_host
         and change.going
-        and host.serving
+        and host.health.serves_reads
         and host.data is Data.MEMBER
         and not other_data_dir(host)
     ):

@@ -102,8 +102,8 @@ def _joining(want: DesiredState, now: ClusterState, node: NodeSpec, member: Memb
 
 def _healthy(now: ClusterState, node: NodeSpec) -> bool:
     """Whether the node is healthy, has its data, and has no CORRUPT alarm."""
-    host, standing = now.hosts.get(node.name), quorum_view(now).find(node.name)
-    return bool(host and host.serving and host.data is Data.MEMBER and standing and not standing.corrupt)
+    host, standing = now.serving.get(node.name), quorum_view(now).find(node.name)
+    return bool(host and host.data is Data.MEMBER and standing and not standing.corrupt)
 
 
 def votes(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> bool:

@@ -61,7 +61,7 @@ def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: P
     """End a run whose restart failed with `problem`. If the new version is the cause, roll the member back first."""
     now = _observe(session, change, back)
     host = now.hosts.get(back.node)
-    if host is None or host.halting or host.serving:
+    if host is None or host.halting or host.health.serves_reads:
         raise problem
     if not _tried(host, back.new, change.spec(back.new, now, back.node)):
         raise problem

@@ -82,7 +82,7 @@ def certificates(session: Session) -> Generation:
 
 def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
     """Return each member's version; Refused if a member is unhealthy or its version is unknown."""
-    if hosts := {name: why for name in sorted(now.hosts) if (why := conditions.silence(now, name))}:
+    if hosts := {name: why for name in sorted(now.hosts) if (why := conditions.why_unhealthy(now, name))}:
         fix = (
             "run " + " and ".join(f"`replace-node --name {name}`" for name in hosts)
             if replaceable(cluster, now)
@@ -98,7 +98,7 @@ def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Versi
                 rerun=True,
             )
         )
-    if learners := [name for name, host in now.hosts.items() if host.learns]:
+    if learners := [name for name, host in now.hosts.items() if host.health.learning]:
         fixes = " and ".join(f"`add-node --name {name}`" for name in learners)
         raise unchanged(
             Refused(
@@ -211,7 +211,7 @@ def snapshot(cluster: ClusterSpec, now: ClusterState, clock: datetime) -> SaveSn
     """Save a snapshot through the leader, or else the member that has applied most; Refused if none can."""
     for node in sorted(now.hosts, key=lambda name: (name != now.leader, now.apart(name))):
         host = now.hosts[node]
-        if host.installed and host.endpoint and host.serving:
+        if host.installed and host.endpoint and host.health.serves_reads:
             path = _snapshots(cluster) / f"{clock:{STAMP}}-etcd-{installed(cluster, now)[node]}.db"
             return SaveSnapshot(node, host.installed.argv, path, size=host.endpoint.db_size)
     raise Refused(

@@ -141,8 +141,7 @@ def _shown_already(want: DesiredState, now: ClusterState, host: Host) -> bool:
 def _connections(want: DesiredState, now: ClusterState, name: str) -> Iterator[tuple[str, int, Kind, str]]:
     """List a node's connections and the certificate of each: its own client port, and the others' peer ports."""
     for other in [node.name for node in want.cluster.nodes]:
-        host = now.hosts.get(other)
-        if host is None or not host.serving:
+        if (host := now.serving.get(other)) is None:
             continue
         there = as_running(want.cluster, host)
         node, ports = there.node(other), there.ports

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from ...errors import Refused, unchanged
-from ...observed.diagnosis.data_loss import silent
 from ...observed.findings import Finding
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
@@ -30,7 +29,7 @@ def refuse_partitioned(session: Session, generation: Generation, now: ClusterSta
 
     `now` must be stable, so that a member that has just restarted is healthy again.
     """
-    names = silent(now)
+    names = now.stalled
     if not names:
         return
     found = checks.cut_off(session.cluster, generation, session.fleet, names)
@@ -46,7 +45,7 @@ def refuse_unreachable_peers(session: Session, now: ClusterState, todo: Plan) ->
     checked the new addresses instead.
     """
     steps = todo.steps
-    serving = [name for name, host in now.hosts.items() if host.serving]
+    serving = list(now.serving)
     restarting = {step.host for step in steps if isinstance(step, RestartEtcd) and step.host in serving}
     if not restarting or len(serving) == 1 or any(isinstance(step, MoveMember) for step in steps):
         return
@@ -102,4 +101,4 @@ def _by_node(found: Iterable[Finding]) -> dict[str, str]:
 
 def _silent(now: ClusterState) -> Mapping[str, int]:
     """Return the process id of each member that is running but unhealthy."""
-    return {name: now.hosts[name].unit.pid for name in silent(now)}
+    return {name: now.hosts[name].unit.pid for name in now.stalled}

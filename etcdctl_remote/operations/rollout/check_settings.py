@@ -179,6 +179,5 @@ def _trusting(want: DesiredState, file: str, content: bytes | Secret) -> bytes |
 def _serving(want: DesiredState, now: ClusterState, but: str) -> Iterator[str]:
     """List the peer URLs of the other healthy members."""
     for node in want.cluster.nodes:
-        host = now.hosts.get(node.name)
-        if host and host.serving and node.name != but:
+        if (host := now.serving.get(node.name)) and node.name != but:
             yield url(node.advertised, ports_of(host, want.cluster.ports).peer)

@@ -52,11 +52,7 @@ def left_out(now: ClusterState) -> str:
 
 def refuse_hash_mismatch(session: Session, now: ClusterState) -> None:
     """Refuse if members hold different data. If it cannot be compared, only warn."""
-    asked = {
-        name: host.installed
-        for name, host in now.hosts.items()
-        if host.serving and host.installed and host.endpoint
-    }
+    asked = {name: host.installed for name, host in now.serving.items() if host.installed and host.endpoint}
     if len(asked) < 2 or left_out(now):
         return
     common = min(host.endpoint.revision for host in now.hosts.values() if host.endpoint)
@@ -82,7 +78,7 @@ def refuse_list_mismatch(cluster: ClusterSpec, now: ClusterState) -> None:
     3.6 reads the list from a place that older patches of 3.5 did not keep up to date. A removed member may be back
     there, and a promoted one may be a learner again (etcd-io/etcd#19557, #20793).
     """
-    lists = {name: _listed(host.members) for name, host in now.hosts.items() if host.serving and host.members}
+    lists = {name: _listed(host.members) for name, host in now.serving.items() if host.members}
     differ = minority(lists)
     if not differ:
         return
@@ -95,11 +91,7 @@ def refuse_list_mismatch(cluster: ClusterSpec, now: ClusterState) -> None:
 
 def held(session: Session, now: ClusterState) -> dict[str, Hash]:
     """Ask every healthy member for its hash, whatever the size. Meant for a cluster that rejects writes anyway."""
-    asked = {
-        name: host.installed
-        for name, host in now.hosts.items()
-        if host.serving and host.installed and host.endpoint
-    }
+    asked = {name: host.installed for name, host in now.serving.items() if host.installed and host.endpoint}
     return {name: hashed(session.fleet.hosts[name], config, AT_NOW, WHOLE) for name, config in asked.items()}
 
 

@@ -32,7 +32,7 @@ def lost_data(member: Member, host: HostState) -> bool:
 
 def silent_voters(now: ClusterState) -> list[str]:
     """Name the voters that do not serve."""
-    serving = {host.member_id for host in now.hosts.values() if host.serving}
+    serving = {host.member_id for host in now.serving.values()}
     return [voter.name or f"{voter.id:x}" for voter in now.voters if voter.id not in serving]
 
 
@@ -70,11 +70,7 @@ def confirmed(
     now: ClusterState, check: Callable[[Sequence[Member]], str | None], but: str = ""
 ) -> str | None:
     """Return why a majority of the voters does not confirm a check, or None. Each makes its own linearizable read."""
-    lists = {
-        name: host.members
-        for name, host in now.hosts.items()
-        if host.serving and host.members and name != but
-    }
+    lists = {name: host.members for name, host in now.serving.items() if host.members and name != but}
     for name, members in sorted(lists.items()):
         if reason := check(members):
             return f"according to {name}, {reason}"
@@ -129,11 +125,7 @@ def not_leading(name: str, member: int | None) -> Gate:
 
 def voter_to_ask(now: ClusterState, but: Collection[str] = ()) -> tuple[str, tuple[str, ...]]:
     """Choose the voter that gets a request, the leader if possible: its node, and etcdctl there."""
-    able = [
-        name
-        for name, host in sorted(now.hosts.items())
-        if host.serving and host.installed and name not in but
-    ]
+    able = [name for name, host in sorted(now.serving.items()) if host.installed and name not in but]
     able.sort(key=lambda name: (bool(now.hosts[name].missing), name != now.leader))
     config = now.hosts[able[0]].installed if able else None
     if config is None:

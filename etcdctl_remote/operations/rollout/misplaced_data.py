@@ -37,7 +37,7 @@ def deferred(want: DesiredState, now: ClusterState) -> dict[str, str]:
     if not want.defer_replacements:
         return {}
     found = {name: what for name, host in now.hosts.items() if (what := _elsewhere(want.cluster, now, host))}
-    down = any(not host.serving for name, host in now.hosts.items() if name not in found)
+    down = any(not host.health.serves_reads for name, host in now.hosts.items() if name not in found)
     return found if down else {}
 
 
@@ -78,7 +78,7 @@ def _elsewhere(cluster: ClusterSpec, now: ClusterState, host: HostState) -> str:
     """Advise replacing a member that has continued in another directory."""
     if Data.MEMBER not in (host.data, host.wal) or (host.wrong_dir and host.wrong_dir.by):
         return ""
-    if host.serving and (place := other_data_dir(host)):
+    if host.health.serves_reads and (place := other_data_dir(host)):
         return _outdated_data(host, place)
     if in_place(cluster, host) or not _some_in_place(cluster, now):
         return ""
@@ -95,7 +95,7 @@ def _outdated_data(host: HostState, place: str) -> str:
 
 def _some_in_place(cluster: ClusterSpec, now: ClusterState) -> bool:
     """Whether a healthy member uses the inventory's directories. Then they are right, and others can be replaced."""
-    return any(host.serving and in_place(cluster, host) for host in now.hosts.values())
+    return any(in_place(cluster, host) for host in now.serving.values())
 
 
 def in_place(cluster: ClusterSpec, host: HostState) -> bool:

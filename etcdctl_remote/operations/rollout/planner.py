@@ -127,7 +127,7 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
     ]
     repaired = [*(node.name for node in (*down, *restart)), *moving(want, now)]
     stages += _one_by_one(want, specs, order((node.name for node in restart), now), now, repaired)
-    serve = [name for name, host in now.hosts.items() if host.serving]
+    serve = list(now.serving)
     stages += [
         switch_certificates.switch(want, want.cluster.node(name), steps, serve)
         for name, steps in switches.items()
@@ -195,7 +195,7 @@ def _without_restart(
 def _certificate_steps(want: DesiredState, spec: HostSpec, now: ClusterState) -> tuple[WriteFiles, ...]:
     """Return the steps that change a healthy member's certificates. They run one member at a time."""
     host = now.hosts[spec.node]
-    return switch_certificates.write_steps(want, spec, host) if host.serving else ()
+    return switch_certificates.write_steps(want, spec, host) if host.health.serves_reads else ()
 
 
 def _without_certificates(want: DesiredState, spec: HostSpec, turn: tuple[WriteFiles, ...]) -> HostSpec:
@@ -287,7 +287,7 @@ def _moving(want: DesiredState, now: ClusterState, member: Member, turns: Sequen
     The request goes to a member that has not restarted yet, or else to the first one, at its new address.
     """
     name, nodes = turns[-1], want.cluster.nodes
-    if any(host.serving for other, host in now.hosts.items() if other not in turns) or len(nodes) == 1:
+    if any(other not in turns for other in now.serving) or len(nodes) == 1:
         via, etcdctl = membership.voter_to_ask(now, but=turns if len(nodes) > 1 else ())
     else:
         via, etcdctl = turns[0], argv(want.cluster, want.cluster.node(turns[0]))
@@ -369,7 +369,7 @@ def _changed(want: DesiredState, name: str, now: ClusterState, later: ClusterSta
     if name not in later.hosts:
         return f"{name}: {later.unreachable.get(name, 'not observed')}"
     before, after = now.hosts[name], later.hosts[name]
-    if after.serving and not before.serving and (place := other_data_dir(after)):
+    if after.health.serves_reads and not before.health.serves_reads and (place := other_data_dir(after)):
         return f"{name}: its unit pointed etcd to {place}, and etcd is now running with the data there"
     began = is_own(before, after, want.generation.token)
     for was, is_ in ((before.data, after.data), (before.wal, after.wal)):

@@ -34,7 +34,7 @@ def stop_by_hand(want: DesiredState, now: ClusterState, names: Collection[str]) 
 
 
 def _why_unhealthy(want: DesiredState, now: ClusterState, name: str) -> str:
-    return describe_cause(want.cluster, now, name) or conditions.silence(now, name)
+    return describe_cause(want.cluster, now, name) or conditions.why_unhealthy(now, name)
 
 
 def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:

@@ -43,7 +43,7 @@ def other_minor(names: Collection[str], want: DesiredState, now: ClusterState) -
     That is the cluster's version, and etcd rejects members below it.
     """
     link = want.cluster.paths.etcd
-    others = [host for name, host in now.hosts.items() if name not in names and host.serving]
+    others = [host for name, host in now.serving.items() if name not in names]
     known = sorted({version for host in others if (version := version_of(link, host))})
     fit = [version for version in known if version.line == known[0].line]
     if not fit or want.cluster.version in fit:

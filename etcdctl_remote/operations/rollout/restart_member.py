@@ -31,7 +31,7 @@ RESTART_DEADLINE = 300.0
 
 def order(nodes: Iterable[str], now: ClusterState) -> list[str]:
     """Sort nodes for a rolling change: unhealthy ones first, because that costs nothing, and the leader last."""
-    return sorted(nodes, key=lambda name: (now.hosts[name].serving, name == now.leader, name))
+    return sorted(nodes, key=lambda name: (name in now.serving, name == now.leader, name))
 
 
 def start_steps(
@@ -60,7 +60,7 @@ def restart_stages(
     healthy by then. Raises Refused if the member has an obstacle that `prepare` does not remove.
     """
     prepare = tuple(prepare)
-    refuse_obstacles(now, [name] if now.hosts[name].well else [], rewritten=bool(prepare))
+    refuse_obstacles(now, [name] if now.hosts[name].health.ok else [], rewritten=bool(prepare))
     restart = Intent(Act.RESTART, name)
     gate = planned(restart, now=now, repaired=repaired, also=stayed)
     move = move_leader_steps(name, now)
@@ -114,13 +114,9 @@ def move_leader_steps(name: str, now: ClusterState, *, stops: bool = True) -> tu
     `stops`: whether that member stops next, or something else has to succeed first.
     The new leader is preferably a voter that the gate counts on, and otherwise any healthy voter.
     """
-    steady = {member.name for member in quorum_view(now).voters if member.steady}
-    able = [
-        voter
-        for voter in now.voters
-        if (node := now.node_of(voter)) not in (None, name) and now.hosts[node].serving
-    ]
-    others = sorted(able, key=lambda voter: now.node_of(voter) not in steady)
+    counted = {member.name for member in quorum_view(now).voters if member.counts_for_quorum}
+    able = [voter for voter in now.voters if (node := now.node_of(voter)) != name and node in now.serving]
+    others = sorted(able, key=lambda voter: now.node_of(voter) not in counted)
     config = now.hosts[name].installed
     if not (others and config and now.hosts[name].endpoint):
         return ()
@@ -129,7 +125,7 @@ def move_leader_steps(name: str, now: ClusterState, *, stops: bool = True) -> tu
 
 def led_by_another(name: str, now: ClusterState, happens: str) -> Iterator[Stage]:
     """Transfer leadership before a member leaves or moves. `happens` completes the stage's title."""
-    if hand := move_leader_steps(name, now, stops=False) if now.hosts[name].serving else ():
+    if hand := move_leader_steps(name, now, stops=False) if name in now.serving else ():
         yield Stage(
             f"Transfer leadership before {name} {happens}",
             hand,

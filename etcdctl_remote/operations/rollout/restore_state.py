@@ -262,7 +262,7 @@ def ended_by(session: Session, now: ClusterState, start: Plan) -> Plan:
         return start
     began = replace(note, undone=0)
     swapped = moved_aside(cluster, note, session.observe)
-    in_use = {host.marker.cluster_id for host in now.hosts.values() if host.serving and host.marker}
+    in_use = {host.marker.cluster_id for host in now.serving.values() if host.marker}
     if swapped and not (marked_back(note, now) or note.undone in in_use):
         end, origin = mark_done(cluster, began), f"the data on {', '.join(swapped)} is from {began}"
     else:

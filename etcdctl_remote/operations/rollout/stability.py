@@ -10,7 +10,6 @@ import time
 from collections.abc import Callable
 
 from ...errors import TimedOut
-from ...observed.diagnosis.data_loss import silent
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan.step import Gate
 
@@ -60,7 +59,7 @@ def _moves(now: ClusterState, nodes: int) -> bool:
     if any(_begins(host) or host.unit.ending for host in now.hosts.values()):
         return True
     running = sum(host.unit.running and not host.missing for host in now.hosts.values())
-    waited = [name for name in silent(now) if not (now.hosts[name].missing or now.hosts[name].unit.frozen)]
+    waited = [name for name in now.stalled if not (now.hosts[name].missing or now.hosts[name].unit.frozen)]
     if now.has_quorum:
         return bool(waited) or any(map(_tries_again, now.hosts.values()))
     doubtful = {name for name in now.uncertain if name in waited and now.hosts[name].marker}

@@ -9,7 +9,6 @@ from ...desired.host import schedule
 from ...desired.host.hostspec import LISTS
 from ...desired.layout import Layout
 from ...errors import Failed, Refused
-from ...observed.diagnosis.data_loss import silent
 from ...observed.diagnosis.member import describe_unhealthy
 from ...observed.state import ClusterState, HostState
 from ...plan.permit import ROUTINE, within
@@ -71,7 +70,7 @@ def converge(want: DesiredState, session: Session, agreed: Collection[Risk] = ()
 def refuse_silent(session: Session, now: ClusterState) -> None:
     """Fail if a member is running but unhealthy."""
     now = session.examined(now)
-    if found := {name: describe_unhealthy(session.cluster, now, name) for name in silent(now)}:
+    if found := {name: describe_unhealthy(session.cluster, now, name) for name in now.stalled}:
         raise Failed(
             "the deploy ran, but not every member is healthy", "follow the advice for each host", found
         )

@@ -9,10 +9,11 @@ from pathlib import Path
 from ...codes import coded
 from ...desired.inventory import reader
 from ...errors import UsageError, none_reached, refuse_mistakes
+from ...observed.health import MemberView
 from ...plan import conditions
 from ...plan import quorum_gate as gate
 from ...plan.quorum_gate import Act, Intent, Verdict
-from ...plan.quorum_view import MemberView, QuorumView, quorum_view
+from ...plan.quorum_view import QuorumView, quorum_view
 from ..rollout.stability import settled
 from ..session import Session
 

@@ -12,8 +12,9 @@ from ...desired.inventory.model import NodeSpec, url
 from ...errors import Problem, Unreachable, answered, bare, none_reached
 from ...observed import etcdctl
 from ...observed.etcdctl import argv
+from ...observed.health import EndpointHealth
 from ...observed.member_state import Endpoint
-from ...observed.report import EndpointHealth, Health
+from ...observed.report import HealthReport
 from ...remote.host import Command, Host
 from ..session import Session
 
@@ -23,7 +24,7 @@ _NOT_INSTALLED = 127
 _STATUS = "\n@@status\n"
 
 
-def health(session: Session) -> Health:
+def health(session: Session) -> HealthReport:
     """Check every member of the inventory; an unreachable node is unhealthy, never left out."""
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
@@ -35,12 +36,12 @@ def health(session: Session) -> Health:
     said = {name: status for name, (_, status) in asked.items() if status}
     different = _clusters(said)
     endpoints = tuple(
-        _judged(asked[node.name][0], said.get(node.name), different)
+        asked[node.name][0].with_status(said.get(node.name), different)
         if node.name in asked
         else _lost(session, node, lost.get(node.name))
         for node in session.cluster.nodes
     )
-    return Health(session.cluster.name, endpoints)
+    return HealthReport(session.cluster.name, endpoints)
 
 
 def _clusters(said: Mapping[str, Endpoint]) -> str:
@@ -50,19 +51,6 @@ def _clusters(said: Mapping[str, Endpoint]) -> str:
         members.setdefault(status.cluster_id, []).append(name)
     shown = "; ".join(f"{id:x}: {', '.join(sorted(names))}" for id, names in sorted(members.items()))
     return f"the members are in different clusters ({shown})" if len(members) > 1 else ""
-
-
-def _judged(found: EndpointHealth, status: Endpoint | None, different: str) -> EndpointHealth:
-    """Mark a member unhealthy despite a good read if it has an alarm, or if the clusters differ.
-
-    An alarm blocks writes. etcdctl 3.4 ignores alarms, and no etcdctl compares cluster ids.
-    """
-    alarms = dict.fromkeys(kind for _, kind in (status.alarms if status else ()))
-    alarm = f"active alarm: {', '.join(alarms)}; see `status`" if alarms else ""
-    wrong = "; ".join(each for each in (alarm, different if status else "") if each)
-    return (
-        replace(found, healthy=False, error=Coded("unhealthy", wrong)) if found.healthy and wrong else found
-    )
 
 
 def _ask(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]:

@@ -10,9 +10,10 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import none_reached
 from ...observed.diagnosis.faults import diagnose, listed
+from ...observed.health import StatusRow
 from ...observed.matching import peer_url
 from ...observed.member_state import Member
-from ...observed.rows import StatusRow, rows
+from ...observed.rows import rows
 from ...observed.state import ClusterState
 from ..rollout import pending_change
 from ..session import Session

@@ -12,7 +12,7 @@ from ...errors import NotOurs, none_reached
 from ...observed.certificates.fitness import bundle
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.unusable import with_unusable
-from ...observed.diagnosis.data_loss import never_deployed, silent
+from ...observed.diagnosis.data_loss import never_deployed
 from ...observed.diagnosis.member import find_cause
 from ...observed.diagnosis.other_clusters import describe_clone
 from ...observed.report import Status
@@ -89,7 +89,7 @@ def _apart(session: Session, now: ClusterState) -> Iterator[str]:
         for name in (cut.one, cut.other)
         if name in now.hosts
     }
-    serving = [name for name, host in now.hosts.items() if host.serving]
+    serving = list(now.serving)
     found = checks.cut_off(session.cluster, held, session.fleet, nodes, serving, leaves=True)
     yield f"{said}: {'open that port' if found else f'see `logs --node {min(nodes)}`'}"
     yield from (f"{finding.node}: {finding.message}" for finding in found)
@@ -102,10 +102,10 @@ def _blocked(session: Session, held: Generation | None, now: ClusterState) -> It
         for name, host in now.hosts.items()
         if host.unit.running and not find_cause(session.cluster, now, name)
     ]
-    unwell = [name for name in silent(now) if name in running]
-    if held and unwell and len(running) >= quorum(now.size(len(session.cluster.nodes))):
+    unhealthy = [name for name in now.stalled if name in running]
+    if held and unhealthy and len(running) >= quorum(now.size(len(session.cluster.nodes))):
         fleet = replace(session.fleet, hosts={name: session.fleet.hosts[name] for name in running})
-        found = checks.cut_off(session.cluster, held, fleet, unwell, leaves=True)
+        found = checks.cut_off(session.cluster, held, fleet, unhealthy, leaves=True)
         # Every finding of a host has all of that host's firewall commands.
         yield from {finding.node: f"{finding.node}: {finding.message}" for finding in found}.values()
 

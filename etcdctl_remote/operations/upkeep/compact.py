@@ -91,7 +91,7 @@ def _revision(session: Session, now: ClusterState, wanted: CompactRequest) -> tu
 
 def reached(now: ClusterState) -> tuple[int, int]:
     """Return the cluster's revision and id. The revision is the median, because one member could report anything."""
-    found = [host.endpoint for host in now.hosts.values() if host.endpoint and host.serving]
+    found = [host.endpoint for host in now.serving.values() if host.endpoint]
     if not found:
         raise Refused("no member reports its revision; nothing was discarded", "see `status`")
     return median_high(endpoint.revision for endpoint in found), found[0].cluster_id
@@ -101,8 +101,8 @@ def stage(now: ClusterState, revision: int) -> Stage:
     """Compact through every voter. The first request starts it everywhere; each returns when its member is done."""
     steps = tuple(
         Compact(name, host.installed.argv, revision)
-        for name, host in sorted(now.hosts.items())
-        if host.serving and host.installed
+        for name, host in sorted(now.serving.items())
+        if host.installed
     )
     return Stage(f"Discard history before revision {revision}", steps)
 
@@ -118,7 +118,7 @@ def lost(revision: int, current: int) -> str:
 
 def _absent(now: ClusterState) -> Iterator[str]:
     """Name the members whose compaction cannot be verified. They catch up when they are back."""
-    away = [*now.unreachable, *(name for name, host in now.hosts.items() if not host.serving)]
+    away = [*now.unreachable, *(name for name, host in now.hosts.items() if not host.health.serves_reads)]
     if away:
         yield f"{', '.join(sorted(away))}: not checked (no response, or a learner), but will compact automatically"
 

@@ -29,7 +29,7 @@ def refuse_different(session: Session, consent: Consent, now: ClusterState) -> s
     silent = {
         membership.gate_name(now, member): member.id
         for member in now.members
-        if not any(host.serving and host.member_id == member.id for host in now.hosts.values())
+        if not any(host.member_id == member.id for host in now.serving.values())
     }
     for name, id in silent.items():
         if CORRUPT in raised(now).get(id, ()):

@@ -111,9 +111,9 @@ def plan(cluster: ClusterSpec, at: DefragState, worth: Thresholds, asked: Collec
 def _silent(now: ClusterState, name: str) -> str:
     """Say why a member cannot be defragmented; empty if it can."""
     host = now.hosts.get(name)
-    if host and host.learns:
+    if host and host.health.learning:
         return "it is a learner, and etcd does not defragment learners"
-    return conditions.silence(now, name)
+    return conditions.why_unhealthy(now, name)
 
 
 def _due(cluster: ClusterSpec, at: DefragState, worth: Thresholds) -> list[str]:
@@ -122,7 +122,7 @@ def _due(cluster: ClusterSpec, at: DefragState, worth: Thresholds) -> list[str]:
     return [
         name
         for name, host in hosts.items()
-        if host.serving and (worth.it(host) or wasted(cluster.node(name), host))
+        if host.health.serves_reads and (worth.it(host) or wasted(cluster.node(name), host))
     ]
 
 

@@ -78,7 +78,7 @@ def observe_databases(
     data_dirs = {
         name: host.installed.data
         for name, host in now.hosts.items()
-        if host.installed and host.well and name in nodes
+        if host.installed and host.health.ok and name in nodes
     }
     found = session.fleet.each(
         lambda host: look(host, data_dirs[host.name]), tuple(data_dirs), doing="checking free space"
@@ -189,7 +189,7 @@ def one_by_one(
     left = list(nodes)
     while left:
         now = observe()
-        if silent := [name for name in left if not (host := now.hosts.get(name)) or not host.serving]:
+        if silent := [name for name in left if name not in now.serving]:
             raise Refused(
                 f"{', '.join(silent)} stopped responding; not defragmented: {', '.join(left)}",
                 "see `status`, then run the task again to continue",

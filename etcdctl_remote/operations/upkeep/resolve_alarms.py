@@ -101,7 +101,7 @@ def judged(cluster: ClusterSpec, now: ClusterState) -> Case:
     full = [
         node.name
         for node in cluster.nodes
-        if (host := now.hosts.get(node.name)) and host.serving and filled(node, host) >= NEARLY
+        if (host := now.serving.get(node.name)) and filled(node, host) >= NEARLY
     ]
     return Case(kinds, tuple(full) if NOSPACE in kinds else ())
 
@@ -141,9 +141,7 @@ def disarm_stage(now: ClusterState, case: Case) -> Iterator[Stage]:
     """Disarm, and check that every voter accepts writes. One that is still too big would raise the alarm again."""
     yield _disarming(now, agreed=CORRUPT in case.kinds and not case.full)
     steps = tuple(
-        ProveWrites(name, host.installed.argv)
-        for name, host in sorted(now.hosts.items())
-        if host.serving and host.installed
+        ProveWrites(name, host.installed.argv) for name, host in sorted(now.serving.items()) if host.installed
     )
     yield Stage("Check that every member accepts writes", steps, until=_silent, deadline=SILENT)
 

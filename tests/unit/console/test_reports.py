@@ -12,7 +12,8 @@ from etcdctl_remote.console import reports
 from etcdctl_remote.console.style import ansi, plain
 from etcdctl_remote.observed.etcdctl import milliseconds
 from etcdctl_remote.observed.findings import Finding, Result, document
-from etcdctl_remote.observed.report import EndpointHealth, Health, Status, StatusRow
+from etcdctl_remote.observed.health import EndpointHealth, StatusRow
+from etcdctl_remote.observed.report import HealthReport, Status
 
 STATUS = Status(
     "demo",
@@ -118,7 +119,7 @@ def test_the_status_document() -> None:
     assert (members[3]["node"], members[2]["version"]) == (None, None)
 
 
-HEALTH = Health(
+HEALTH = HealthReport(
     "demo",
     (
         EndpointHealth("n1", "https://172.27.129.105:2379", True, 2.192932),
@@ -148,13 +149,15 @@ def test_health_speaks_etcdctls_words() -> None:
 @pytest.mark.parametrize("took", ["812.4µs", "2.192932ms", "1.000000001s", "5.0123s"])
 def test_the_time_is_etcdctls_own(took: str) -> None:
     """What etcdctl told in JSON comes out as it went in."""
-    health = Health("demo", (EndpointHealth("n1", "https://a:2379", True, milliseconds(took)),))
+    health = HealthReport("demo", (EndpointHealth("n1", "https://a:2379", True, milliseconds(took)),))
     assert reports.health_table(health).text(plain).endswith(f"took = {took}")
 
 
 def test_a_member_that_could_not_be_asked_failed_nothing() -> None:
     """etcdctl's words are for what etcd was asked."""
-    health = Health("demo", (EndpointHealth("n1", "https://a:2379", False, None, "no sudo", asked=False),))
+    health = HealthReport(
+        "demo", (EndpointHealth("n1", "https://a:2379", False, None, "no sudo", asked=False),)
+    )
     assert reports.health_table(health).text(plain) == (
         "https://a:2379 is unhealthy: could not be checked: no sudo"
     )

@@ -49,7 +49,7 @@ def test_a_denied_status_beside_a_read() -> None:
     found = seen("denied")
     assert found.endpoint is None
     assert found.denied == {"endpoint status": "user name not found"}
-    assert found.serving
+    assert found.health.serves_reads
     assert found.marker
     assert (found.cluster_id, found.member_id) == (found.marker.cluster_id, found.marker.member_id)
 
@@ -57,7 +57,7 @@ def test_a_denied_status_beside_a_read() -> None:
 def test_a_denied_status_without_a_quorum() -> None:
     """Here the user was there, without a role, and the read did not go through."""
     found = seen("denied-no-quorum")
-    assert (found.denied, found.serving) == ({"endpoint status": "permission denied"}, False)
+    assert (found.denied, found.health.serves_reads) == ({"endpoint status": "permission denied"}, False)
     assert auth.denial("n1", found).endswith(
         "etcdctl-n1 (permission denied); a read through this member also failed: context deadline exceeded"
     )
@@ -80,7 +80,7 @@ def test_status_names_the_way_out() -> None:
     report = status(cluster(), denied_everywhere(), {})
     assert (report.tolerates, report.leader, report.version) == (1, None, None)
     for row in report.members:
-        assert (row.role, row.down, row.denied, row.raft_term) == ("voter", False, True, None)
+        assert (row.role, row.unresponsive, row.denied, row.raft_term) == ("voter", False, True, None)
         assert row.error == (
             "etcd's auth is enabled and denies `endpoint status` to the certificate "
             f"etcdctl-{row.node} (user name not found)"
@@ -96,7 +96,7 @@ def test_a_denied_list_is_named_too() -> None:
     """Releases that deny both prove nothing."""
     error = "etcdserver: user name is empty"
     host = replace(seen("denied"), members=None, listed_by=None, members_error=error, endpoint_error=error)
-    assert not host.serving
+    assert not host.health.serves_reads
     message = auth.denial("n1", host)
     assert "denies `endpoint status` and `member list` to the certificate etcdctl-n1" in message
     assert ClusterState({"n1": host}).tolerates is None
@@ -115,4 +115,4 @@ def test_other_errors_are_no_denial() -> None:
     listed = (Member(2, "n1", ("p",), ("c",)),)
     for error in ("context deadline exceeded", "etcdserver: no leader", "dial tcp: connection refused", ""):
         host = HostState("n1", endpoint_error=error, members=listed, listed_by=(1, 2))
-        assert (host.denied, host.serving) == ({}, False)
+        assert (host.denied, host.health.serves_reads) == ({}, False)

@@ -68,7 +68,7 @@ def test_a_deployed_member() -> None:
         CLUSTER_ID, N1, "3.6.14", N1, 2, 8, 8, 20480, 16384, False, 1, storage="3.6.0"
     )
     assert found.members == (member("n1", N1, 11), member("n3", N3, 13), member("n2", N2, 12))
-    assert found.serving
+    assert found.health.serves_reads
     assert (found.endpoint_error, found.members_error) == ("", "")
 
 
@@ -146,7 +146,7 @@ def test_a_member_without_a_quorum() -> None:
     assert (found.endpoint.leader, found.endpoint.errors) == (0, ("etcdserver: no leader",))
     assert found.members is None
     assert found.members_error == "context deadline exceeded"
-    assert not found.serving
+    assert not found.health.serves_reads
     assert found.unit.running
 
 
@@ -157,8 +157,8 @@ def test_a_release_that_lists_from_memory() -> None:
     assert found.endpoint.leader not in (0, found.endpoint.member_id)
     assert '"members":[{"ID"' in ANSWERS["from-memory"]
     assert (found.members, found.members_error) == (None, "context deadline exceeded")
-    assert not found.serving
-    assert recorded_host("old-release").serving
+    assert not found.health.serves_reads
+    assert recorded_host("old-release").health.serves_reads
 
 
 @pytest.mark.parametrize(
@@ -174,16 +174,16 @@ def test_a_list_from_memory_proves_nothing(was: str, is_: str) -> None:
     text = ANSWERS["old-release"]
     assert text.count(was) == 1
     found = parse("n1", text.replace(was, is_))
-    assert (found.members, found.serving) == (None, False)
+    assert (found.members, found.health.serves_reads) == (None, False)
     assert found.members_error
 
 
 def test_an_unknown_version_may_list_from_memory() -> None:
     """With a denied status only the program's path tells the version; any other path tells none."""
-    assert recorded_host("denied").serving
+    assert recorded_host("denied").health.serves_reads
     for program in ("/opt/etcd/v3.4.45/etcd", "/usr/bin/etcd", ""):
         found = parse("n1", ANSWERS["denied"].replace("/opt/etcd/v3.5.30/etcd", program))
-        assert (found.members, found.serving) == (None, False)
+        assert (found.members, found.health.serves_reads) == (None, False)
 
 
 def test_a_stopped_member() -> None:
@@ -211,7 +211,7 @@ def test_nothing_is_unknown_not_absent() -> None:
     found = parse("n1", "")
     assert found.data is Data.UNKNOWN
     assert (found.endpoint, found.members, found.marker) == (None, None, None)
-    assert not found.serving
+    assert not found.health.serves_reads
 
 
 def test_torn_answers_are_never_wrong() -> None:
@@ -266,7 +266,7 @@ def test_an_unreadable_marker_belongs_to_nobody(content: str) -> None:
 def test_hostile_sections(section: str) -> None:
     """Every section may hold anything: what cannot be read is unknown."""
     found = parse("n1", section + "\n")
-    assert not found.serving
+    assert not found.health.serves_reads
     assert found.data is Data.UNKNOWN
     assert (found.clock, found.unit.pid) == (0.0, 0)
     assert found.releases == frozenset()

@@ -8,8 +8,9 @@ import pytest
 
 from etcdctl_remote.desired.host.identity import member_id
 from etcdctl_remote.observed.file_state import Marker
+from etcdctl_remote.observed.health import EndpointHealth, StatusRow
 from etcdctl_remote.observed.member_state import Member
-from etcdctl_remote.observed.report import EndpointHealth, Health, Status, StatusRow, status
+from etcdctl_remote.observed.report import HealthReport, Status, status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.observed.unit_state import UnitState
 from tests.unit.observed.host_states import (
@@ -476,9 +477,9 @@ def test_health_needs_every_endpoint() -> None:
         EndpointHealth("n1", "https://a:2379", True, 1.0),
         EndpointHealth("n2", "https://b:2379", False),
     )
-    assert Health("demo", (well, well)).healthy
-    assert not Health("demo", (well, unhealthy)).healthy
-    assert not Health("demo", ()).healthy
+    assert HealthReport("demo", (well, well)).healthy
+    assert not HealthReport("demo", (well, unhealthy)).healthy
+    assert not HealthReport("demo", ()).healthy
 
 
 def test_a_full_database_gets_only_the_advice_of_its_alarm():

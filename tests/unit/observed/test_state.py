@@ -61,9 +61,9 @@ def test_serving_needs_both_answers() -> None:
     """A status without a quorum is not service, nor is a list without a status."""
     endpoint = Endpoint(1, 2, "3.6.14", 2, 1, 1, 1, 1, 1, False, 1)
     listed = (Member(2, "n1", ("p",), ("c",)),)
-    assert HostState("n1", endpoint=endpoint, members=listed).serving
-    assert not HostState("n1", endpoint=endpoint).serving
-    assert not HostState("n1", members=listed).serving
+    assert HostState("n1", endpoint=endpoint, members=listed).health.serves_reads
+    assert not HostState("n1", endpoint=endpoint).health.serves_reads
+    assert not HostState("n1", members=listed).health.serves_reads
 
 
 def test_node_of_a_member() -> None:

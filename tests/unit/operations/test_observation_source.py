@@ -65,15 +65,15 @@ def test_a_member_that_answers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     """All is known as if `etcdctl` had been asked, and it was not."""
     looked = Looked(tmp_path, monkeypatch)
     assert looked.look() == replace(looked.whole, installed=looked.installed)
-    assert looked.look().serving
+    assert looked.look().health.serves_reads
     assert looked.ui == [False, False]
 
 
 def test_a_member_that_says_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """`etcdctl` is asked, and in the looks after that at once."""
     looked = Looked(tmp_path, monkeypatch, says=False)
-    assert looked.look().serving
-    assert looked.look().serving
+    assert looked.look().health.serves_reads
+    assert looked.look().health.serves_reads
     assert looked.ui == [False, True, True]
 
 
@@ -96,7 +96,7 @@ def test_a_member_that_would_not_start_again(tmp_path: Path, monkeypatch: pytest
 def test_a_member_without_binaries_is_still_asked(tmp_path, monkeypatch):
     looked = Looked(tmp_path, monkeypatch)
     looked.seen = replace(looked.seen, missing=("/usr/local/bin/etcd", "/usr/local/bin/etcdctl"))
-    assert looked.look().serving
+    assert looked.look().health.serves_reads
     assert looked.ui == [False]
 
 
@@ -109,5 +109,5 @@ def test_a_member_that_does_not_run(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     )
     assert looked.look().endpoint is None
     looked.seen = running
-    assert looked.look().serving
+    assert looked.look().health.serves_reads
     assert looked.ui == [False, False]

@@ -82,7 +82,7 @@ def bad_data(gate: Gate) -> None:
         replaced = "n0 raised the alarm CORRUPT: run `replace-node --name n0`, and do nothing else to it"
         assert (replaced in mine.refusals) == (act not in ("remove", "move-leader")), act
     assert gate.judge(gate.Act.REMOVE, ["n0"], on).refusals == ()
-    assert not first.steady
+    assert not first.counts_for_quorum
     assert first.why == "n0 has corrupt data"
 
 
@@ -135,7 +135,7 @@ def edges(gate: Gate) -> None:
     assert (gate.LAG, gate.JUST_BOOTED) == (5000, 15.0)
     for lag, steady in ((5000, True), (5001, False)):
         member = gate.MemberView("n0", lag=lag)
-        assert member.steady is steady
+        assert member.counts_for_quorum is steady
         assert member.why == ("" if steady else "n0 is 5001 entries behind")
         on = gate.QuorumView(
             (gate.MemberView("n1"), gate.MemberView("n0", voter=False, lag=lag)), ("n0", "n1")
@@ -158,13 +158,36 @@ def _with(now: ClusterState, node: str, **what: Any) -> ClusterState:
     return replace(now, hosts={**now.hosts, node: replace(now.hosts[node], **what)})
 
 
+def judges_health(gate: Gate) -> None:
+    """Which meanings of healthy hold for a unit, a status, a read and a denial."""
+    meanings = ("serves_reads", "learning", "ok", "may_vote", "uncertain", "stalled")
+    ready, starting, stopping = (UnitState(each, pid=7) for each in ("active", "activating", "deactivating"))
+    follows = observed([Voter()]).hosts["n1"].endpoint
+    alone, learner = replace(follows, leader=0), replace(follows, learner=True)
+    for answers, holds in (
+        ((ready, follows, True, {}), "serves_reads ok may_vote"),
+        ((ready, None, True, {"endpoint status": "denied"}), "serves_reads ok may_vote"),
+        ((ready, None, False, {"member list": "denied"}), "may_vote uncertain"),
+        ((ready, None, True, {}), "may_vote uncertain stalled"),
+        ((ready, follows, False, {}), "may_vote uncertain stalled"),
+        ((ready, alone, True, {}), "stalled"),
+        ((ready, learner, False, {}), "learning ok may_vote uncertain"),
+        ((ready, replace(learner, leader=0), False, {}), ""),
+        ((starting, None, False, {}), "may_vote stalled"),
+        ((stopping, None, False, {}), "may_vote"),
+        ((UnitState("activating"), None, False, {}), ""),
+    ):
+        health = gate.Health(*answers)
+        assert [name for name in meanings if getattr(health, name)] == holds.split(), answers
+
+
 def sees_members(gate: Gate) -> None:
     """Voters, learners, the dead, the unstarted, those of no inventory, and those out of reach."""
     dead, learner = Voter(alive=False), Voter(learner=True)
     strange = [Voter(started=False, alive=False, host=False), Voter(alive=False, host=False)]
     now = observed([*[Voter()] * 4, dead, *strange, learner])
     seen = _members_by_name(gate, lost(now, "n3"))
-    assert {name for name, member in seen.items() if member.steady} == {"n1", "n2", "n4", "n8"}
+    assert {name for name, member in seen.items() if member.counts_for_quorum} == {"n1", "n2", "n4", "n8"}
     assert {name for name, member in seen.items() if not member.voter} == {"n8"}
     assert {name for name, member in seen.items() if not member.known} == {"6", "n7"}
     assert {name for name, member in seen.items() if not member.started} == {"6"}
@@ -238,7 +261,7 @@ def sees_hosts(gate: Gate) -> None:
     ):
         member = _members_by_name(gate, _with(now, "n1", **what))["n1"]
         assert (member.unhealthy_notes, bool(member.leaving)) == (why, leaving), what
-        assert member.steady is not bool(why)
+        assert member.counts_for_quorum is not bool(why)
         assert member.why == why
 
 
@@ -399,7 +422,7 @@ def doubts(gate: Gate) -> None:
 CHECKS: tuple[Callable[[Gate], None], ...] = (
     edges, says_why, spare_or_thin, counts_links, bad_data, who_is_meant, undecidable, half_a_cluster,
     sees_members, sees_learners, sees_lag, sees_links, sees_hosts, sees_alarms, sees_whose, sees_namesakes,
-    sees_who_may_vote, sees_who_may_judge, waits, doubts, believes_nobody_alone,
+    sees_who_may_vote, sees_who_may_judge, waits, doubts, believes_nobody_alone, judges_health,
 )  # fmt: skip
 
 

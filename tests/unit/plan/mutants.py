@@ -5,16 +5,17 @@ from __future__ import annotations
 import ast
 import sys
 import types
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
 import pytest
 
 import etcdctl_remote.plan.quorum_gate
 
-PACKAGE = etcdctl_remote.plan.__name__
+PACKAGE = etcdctl_remote.__name__
 SOURCES = {
-    name: Path(etcdctl_remote.plan.__path__[0], f"{name}.py") for name in ("quorum_view", "quorum_gate")
+    name: Path(etcdctl_remote.__path__[0], f"{name.replace('.', '/')}.py")
+    for name in ("observed.health", "plan.quorum_view", "plan.quorum_gate")
 }
 CODES = {name: compile(source.read_text("utf-8"), f"<{name}>", "exec") for name, source in SOURCES.items()}
 COMPARED: dict[type[ast.cmpop], type[ast.cmpop]] = {
@@ -28,10 +29,13 @@ COUNTED: dict[type[ast.operator], type[ast.operator]] = {
 }
 
 
-def mutants(path: Path) -> Iterator[tuple[str, types.CodeType]]:
-    """Yield every change, and the code that has it: what is compared, joined, negated, counted, said or left out."""
+def mutants(path: Path, spared: Collection[str] = ()) -> Iterator[tuple[str, types.CodeType]]:
+    """Yield every change, and the code that has it: what is compared, joined, negated, counted, said or left out.
+
+    The classes named in `spared` stay as they are.
+    """
     tree = ast.parse(path.read_text("utf-8"))
-    for place in _places(tree):
+    for place in _places(tree, spared):
         for part in (None,) * _changes(place) + tuple(range(len(_parts(place)))):
             before = {
                 name: value[:] if isinstance(value, list) else value for name, value in vars(place).items()
@@ -46,9 +50,12 @@ def _line(node: ast.AST) -> int:
     return node.target.lineno if isinstance(node, ast.comprehension) else getattr(node, "lineno", 0)
 
 
-def _places(tree: ast.Module) -> list[ast.AST]:
+def _places(tree: ast.Module, spared: Collection[str]) -> list[ast.AST]:
     """Find what can be changed; types and decorators decide nothing when it runs."""
     still = {id(each) for node in ast.walk(tree) for part in _still(node) for each in ast.walk(part)}
+    still |= {
+        id(each) for node in tree.body if getattr(node, "name", "") in spared for each in ast.walk(node)
+    }
     return [node for node in ast.walk(tree) if id(node) not in still and (_changes(node) or _parts(node))]
 
 
@@ -59,6 +66,8 @@ def _still(node: ast.AST) -> list[ast.AST]:
             return [part for part in (*node.decorator_list, node.returns, *given) if part]
         case ast.ClassDef():
             return list(node.decorator_list)
+        case ast.Subscript(ast.Name("Literal")):
+            return [node]
         case ast.AnnAssign():
             return [node.annotation]
         case _:
@@ -71,7 +80,7 @@ def module(codes: Mapping[str, types.CodeType], package: str) -> types.ModuleTyp
     with pytest.MonkeyPatch.context() as patch:
         for name, code in codes.items():
             made = types.ModuleType(f"{package}.{name}")
-            made.__package__ = package
+            made.__package__ = made.__name__.rpartition(".")[0]
             patch.setitem(sys.modules, made.__name__, made)
             exec(code, made.__dict__)  # noqa: S102 (our own module, changed by one word)
             vars(whole).update(vars(made))

@@ -80,7 +80,7 @@ def test_all_serve_is_all(size: int) -> None:
         now = observed(members)
         names = [f"n{number}" for number in range(1, size + 1)]
         reason = conditions.all_serve(names)(now)
-        silent = [name for name in names if name not in now.hosts or not now.hosts[name].serving]
+        silent = [name for name in names if name not in now.hosts or not now.hosts[name].health.serves_reads]
         assert (reason is None) == (not silent)
         assert all(f"{name}: " in (reason or "") for name in silent)
 
@@ -112,14 +112,14 @@ def test_all_serve_in_one_cluster() -> None:
 )
 def test_why_silent(host: HostState, why: str) -> None:
     """What systemd says of a process that is not there; what etcdctl says of one that is."""
-    assert conditions.why_silent(ClusterState({"n1": host}), "n1") == why
+    assert conditions.name_unhealthy(ClusterState({"n1": host}), "n1") == why
 
 
 def test_why_silent_of_the_unseen() -> None:
     """The reason of the connection."""
-    assert conditions.why_silent(ClusterState({}, {"n1": "no route"}), "n1") == "n1: no route"
-    assert conditions.why_silent(ClusterState({}), "n1") == "n1: not observed"
-    assert conditions.why_silent(observed([Voter()]), "n1") is None
+    assert conditions.name_unhealthy(ClusterState({}, {"n1": "no route"}), "n1") == "n1: no route"
+    assert conditions.name_unhealthy(ClusterState({}), "n1") == "n1: not observed"
+    assert conditions.name_unhealthy(observed([Voter()]), "n1") is None
 
 
 # -- caught_up and restarted -----------------------------------------------------------------

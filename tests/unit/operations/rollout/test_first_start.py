@@ -77,7 +77,7 @@ def test_a_founding_member_that_ends_at_each_start_is_cleared_beside_a_quorum(tm
     todo = plan(want, now)
     assert (steps(todo, StopEtcd), steps(todo, SetAside)) == (["n1"], ["n1"])
     run(todo, world)
-    assert all(host.serving and host.marker for host in world.observe().hosts.values())
+    assert all(host.health.serves_reads and host.marker for host in world.observe().hosts.values())
     assert not plan(want, world.observe()).stages
 
 
