@@ -18,7 +18,7 @@ class Layout:
     UNITS = "/etc/systemd/system"
     UNIT = f"{UNITS}/etcd.service"
     RELEASES = "/opt/etcd"
-    CURRENT = "pki/current"  # below `config`
+    CURRENT, MARKER = "pki/current", "member"  # below `config`
     BACKUPS = "/var/backups"
     OWN = "/var/lib/etcdctl-remote"  # root's, for a task's files; every user can write to /var/tmp
     PENDING_CHANGE = f"{OWN}/member-change"
@@ -61,7 +61,7 @@ class Layout:
     @property
     def marker(self) -> str:
         """The link to that file, which says that the member has run here."""
-        return f"{self.config}/member"
+        return f"{self.config}/{self.MARKER}"
 
     @property
     def restore_note(self) -> str:
@@ -86,6 +86,12 @@ class Layout:
         this one and renames (server/storage/wal/wal.go, `Create`).
         """
         return f"{self.wal or f'{self.data}/member'}/wal"
+
+    @property
+    def arguments(self) -> tuple[str, ...]:
+        """The first arguments of a script that includes `lib/layout.sh`."""
+        fixed = (self.CURRENT, self.MARKER, self.UNIT, self.RELEASES, self.OWN)
+        return (self.bin, self.config, self.data, self.wal or "", *fixed)
 
     @classmethod
     def release(cls, version: object) -> str:

@@ -37,23 +37,18 @@ def parse(node: str, output: str) -> HostState:
     Never raises: what is missing or cannot be read is unknown, which is not the same as absent.
     """
     said = sections(output)
-    host = said.get("host", [])
-    data, wal = read_contents(said.get("data", []))
-    written_by, marker = log_ids(said.get("data", [])), _marker("\n".join(said.get("marker", [])))
+    state = basics(node, said)
+    marker = state.marker
     by = next((line[3:] for line in said.get("told", []) if line.startswith("by=")), "")
     marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
     put, wrong_dir = found(places(said), marked, by)
     if put:
-        (data, wal), written_by = put.holds, put.ids
+        state = replace(state, data=put.holds[0], wal=put.holds[1], written_by=put.ids)
     near = read_activity(said.get("around", []))
-    state = HostState(
-        node=node,
-        arch=_arch(host[0]) if host else "",
-        clock=untrusted.seconds(host[1]) or 0.0 if len(host) > 1 else 0.0,
+    state = replace(
+        state,
         user_exists=bool(said.get("user")),
-        releases=_releases(said.get("releases", [])),
         paths=_paths(said),
-        unit=_unit(said),
         installed=_unit_config(said.get("told", []), put),
         dropins_hash=_dropins(said.get("dropins", [])),
         dropins=tuple(sorted({untrusted.clean(line.partition("  ")[2]) for line in said.get("dropins", [])})),
@@ -65,12 +60,8 @@ def parse(node: str, output: str) -> HostState:
         unmounted=mounts(said.get("unmounted", [])),
         former=former(places(said), marked),
         emptied=tuple(_emptied(line) for line in said.get("emptied", [])),
-        data=data,
-        wal=wal,
         foreign=foreign(said.get("foreign", [])),
         received=max(map(_size, said.get("takes", [])), default=0),
-        marker=marker,
-        written_by=written_by,
         booted=near.booted,
         halting=near.halting,
         packaging=near.packaging,
@@ -78,6 +69,23 @@ def parse(node: str, output: str) -> HostState:
         systemd=near.systemd,
     )
     return _answers(state, said)
+
+
+def basics(node: str, said: Mapping[str, list[str]]) -> HostState:
+    """Read the sections of `scripts/lib/basics.sh`, which the checks before a deploy get too."""
+    machine, clock, *_ = *said.get("host", []), "", ""
+    data, wal = read_contents(said.get("data", []))
+    return HostState(
+        node=node,
+        arch=_arch(machine),
+        clock=untrusted.seconds(clock) or 0.0,
+        unit=_unit(said),
+        releases=frozenset(filter(_VERSION.fullmatch, map(Layout.release_of, said.get("releases", [])))),
+        data=data,
+        wal=wal,
+        written_by=log_ids(said.get("data", [])),
+        marker=_marker("\n".join(said.get("marker", []))),
+    )
 
 
 def sections(output: str) -> dict[str, list[str]]:
@@ -102,11 +110,6 @@ def _number(text: str) -> int:
 
 def _size(text: str) -> int:
     return int(text) if re.fullmatch(r"[0-9]{1,18}", text) else 0
-
-
-def _releases(lines: Iterable[str]) -> frozenset[str]:
-    """Name the installed versions. An incomplete directory has another name."""
-    return frozenset(filter(_VERSION.fullmatch, map(Layout.release_of, lines)))
 
 
 _VERSION = re.compile(r"[0-9]{1,4}(\.[0-9]{1,4}){2}")

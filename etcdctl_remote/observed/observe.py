@@ -39,16 +39,8 @@ def command(cluster: ClusterSpec, question: Question, *, packed: bool = False) -
     """Build the one command that observes a host."""
     node = question.node
     endpoint = url(node.address or "127.0.0.1", cluster.ports.client)
-    values = (
-        ("yes" if question.etcdctl else "no") + ",gzip" * packed,
-        cluster.paths.config,
-        cluster.paths.data,
-        cluster.paths.wal or "",
-        cluster.user,
-        cluster.paths.etcdctl,
-        endpoint,
-        f"{ETCDCTL_TIMEOUT:g}s",
-    )
+    ask = ("yes" if question.etcdctl else "no") + ",gzip" * packed
+    values = (*cluster.paths.arguments, ask, cluster.user, endpoint, f"{ETCDCTL_TIMEOUT:g}s")
     return Command(
         scripts.load("observe/host"), (*values, *question.paths), about="observe", writes=False, timeout=30
     )

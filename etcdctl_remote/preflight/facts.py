@@ -10,10 +10,10 @@ from dataclasses import dataclass, field, replace
 from .. import untrusted
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..desired.layout import Layout
-from ..observed.data_directory import log_ids, read_contents
 from ..observed.file_state import PathState
-from ..observed.host_answer import sections
+from ..observed.host_answer import basics, sections
 from ..observed.state import Data
+from ..observed.unit_state import UnitState
 from ..remote.host import Host
 from ..remote.sudo_log import Recording, recording
 from .facts_command import FIREWALLS, command
@@ -96,7 +96,7 @@ class Facts:
     systemd: int | None = None
     missing: tuple[str, ...] = ()
     have: frozenset[str] = frozenset()
-    unit: Mapping[str, str] = field(default_factory=dict)
+    unit: UnitState = field(default_factory=UnitState)
     installed: bool = False
     """Whether the wanted release is unpacked there already."""
     foreign: tuple[str, ...] = ()
@@ -142,29 +142,22 @@ class Facts:
     """Whether the free ports are certain to stay free, because etcd already runs on other ports."""
 
     @property
-    def pid(self) -> int:
-        """Main process of etcd.service, 0 if none."""
-        return untrusted.digits(self.unit.get("MainPID") or "0")
-
-    @property
     def ours(self) -> bool:
         """Whether an etcd that this tool installed runs here."""
-        return self.pid > 0 and bool(self.unit.get("digest"))
+        return self.unit.running and bool(self.unit.digest)
 
     @property
     def awaited(self) -> bool:
         """Whether systemd is running etcd, or may start it at any moment, so that etcd needs its ports."""
         if self.settled:
             return False
-        state = self.unit.get("ActiveState") or "inactive"
-        enabled = (self.unit.get("UnitFileState") or "").startswith("enabled")
-        return enabled or state not in ("inactive", "failed")
+        return self.unit.enabled.startswith("enabled") or self.unit.active not in ("inactive", "failed")
 
     def serves(self, port: int, address: str = "") -> bool:
         """Whether our own etcd listens on this port, of this address if one is given."""
         wanted = as_address(address)
         return self.ours and any(
-            self._owner(found).pid == self.pid
+            self._owner(found).pid == self.unit.pid
             and (wanted is None or found.local.address == wanted or found.local.address.is_unspecified)
             for found in self.on(port)
         )
@@ -181,8 +174,8 @@ class Facts:
 
         One that keeps crashing may have started, or exited, since its unit was read.
         """
-        own = {self.pid} if self.ours else set()
-        if self.marker and self.unit.get("ActiveState") == "activating":
+        own = {self.unit.pid} if self.ours else set()
+        if self.marker and self.unit.active == "activating":
             own |= {0, self.last_pid}
         held = ((found, self._owner(found)) for found in self.on(port))
         return tuple((found, owner) for found, owner in held if owner.pid not in own)
@@ -199,47 +192,46 @@ def ask(cluster: ClusterSpec, node: NodeSpec, host: Host) -> Facts:
 def read(cluster: ClusterSpec, node: str, output: str) -> Facts:
     """Turn the script's sections into `Facts`; ValueError if a section is malformed."""
     try:
-        return _read(cluster, node, _sections(output))
+        return _read(cluster, node, sections(output))
     except (ValueError, LookupError) as error:
         why = untrusted.line(f"{type(error).__name__}: {error}", 200)
         raise ValueError(f"cannot parse the host's response ({why})") from error
 
 
-def _read(cluster: ClusterSpec, node: str, said: Mapping[str, list[str]]) -> Facts:
+def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Facts:
+    state = basics(node, raw)
+    said = {name: [line for line in map(untrusted.clean, raw[name]) if line.strip()] for name in raw}
     lines = said.get
     ids, system, init = lines("id", []), lines("os", []), lines("init", [])
     active = dict(zip(FIREWALLS, lines("firewalls", []), strict=False))
-    data, wal = read_contents(lines("holds", []))
-    enforce, marked = _one(said, "selinux"), _one(said, "marker")
-    unit = dict(line.split("=", 1) for line in lines("unit", []) if "=" in line)
-    untrusted.digits(unit.get("MainPID") or "0")
+    enforce = _one(said, "selinux")
     return Facts(
         node,
-        clock=untrusted.seconds(_one(said, "clock") or "") or 0.0,
+        clock=state.clock,
         uid=untrusted.digits(ids[0]) if ids else None,
         recorded=recording(lines("recorded", [])),
         packages=read_packages(cluster, lines("packaged", [])),
         user_exists=len(ids) > 1,
         last_pid=_number(_one(said, "last") or "") or 0,
         os=system[0] if system else "",
-        machine=system[1] if len(system) > 1 else "",
-        kernel=system[2] if len(system) > 2 else "",
+        machine=_one(said, "host") or "",
+        kernel=system[1] if len(system) > 1 else "",
         init=init[0] if init else "",
         systemd=_number(init[1].split()[1]) if len(init) > 1 and len(init[1].split()) > 1 else None,
         missing=tuple(lines("missing", [])),
         have=frozenset(lines("have", [])),
-        unit=unit,
-        installed=_one(said, "release") == "installed",
+        unit=state.unit,
+        installed=str(cluster.version) in state.releases,
         foreign=tuple(lines("foreign", [])),
         occupied=tuple(_occupied(line) for line in lines("config", [])),
         token=_one(said, "token"),
         sent=tuple(
             DataDirOverride(by, path, what == "member") for by, what, path in _sent(lines("sent", []))
         ),
-        marker=None if marked is None else marked.removeprefix("of").strip(),
-        data=data,
-        wal=wal,
-        written_by=(log_ids(lines("holds", [])) or (None,))[0],
+        marker=state.marker.cluster if state.marker else "" if "marker" in said else None,
+        data=state.data,
+        wal=state.wal,
+        written_by=state.written_by[0] if state.written_by else None,
         strange=tuple(lines("owners", [])),
         listening=parse(lines("listen", [])),
         owners=_owners(lines("sockets", [])),
@@ -255,14 +247,14 @@ def _read(cluster: ClusterSpec, node: str, said: Mapping[str, list[str]]) -> Fac
             (untrusted.digits(number), text)
             for number, text in (_parted(line, ":") for line in lines("hosts", []))
         ),
-        firewalls=frozenset(name for name, state in active.items() if state == "active"),
+        firewalls=frozenset(name for name, how in active.items() if how == "active"),
         proxies=tuple(lines("proxies", [])),
         enforcing=None if enforce is None else enforce == "1",
     )
 
 
 def _sent(lines: list[str]) -> list[list[str]]:
-    """Read `/etc/systemd/system/etcd.service member /srv/etcd`."""
+    """Read `FILE member /srv/etcd`."""
     return [words for line in lines if len(words := line.split(" ", 2)) == 3]
 
 
@@ -275,15 +267,6 @@ def _parted(line: str, by: str) -> tuple[str, str]:
 def _words(said: Mapping[str, list[str]], section: str) -> list[list[str]]:
     """Split the lines of a section into words; empty ones are left out."""
     return [words for line in said.get(section, []) if (words := line.split())]
-
-
-def _sections(output: str) -> dict[str, list[str]]:
-    """Split the output into sections and clean the lines. `holds` stays raw: its long lines are file contents."""
-    found = sections(output).items()
-    return {
-        name: lines if name == "holds" else [line for line in map(untrusted.clean, lines) if line.strip()]
-        for name, lines in found
-    }
 
 
 def _one(said: Mapping[str, list[str]], section: str) -> str | None:

@@ -48,20 +48,14 @@ def written(cluster: ClusterSpec) -> tuple[str, ...]:
 
 def command(cluster: ClusterSpec) -> Command:
     """Build the one command that asks a host for everything."""
-    paths = cluster.paths
     values = (
-        paths.data,
-        paths.wal or "",
-        paths.config,
-        paths.bin,
+        *cluster.paths.arguments,
         cluster.user,
         grep(ports(cluster).values(), LISTEN),
         " ".join(host_names(cluster)),
         f"{NEEDED} ip" if any(node.interface or node.dns_name for node in cluster.nodes) else NEEDED,
         OPTIONAL,
-        Layout.UNIT,
         " ".join(FIREWALLS),
-        Layout.release(cluster.version),
         " ".join(sandbox_paths(cluster)),
         "|".join(sandbox.OPTIONS),
     )

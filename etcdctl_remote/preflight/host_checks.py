@@ -177,7 +177,7 @@ def listeners(host: CheckedHost) -> Iterator[Finding]:
     facts, taken = host.facts, False
     for kind, port in ports(host.cluster).items():
         for found, owner in facts.other_listeners(port):
-            if host.deployed and owner.pid and owner.pid == facts.pid:
+            if host.deployed and owner.pid and owner.pid == facts.unit.pid:
                 continue  # our unit's own process, whose digest a drop-in has erased
             taken = True
             address = found.local.address
@@ -202,9 +202,8 @@ def listeners(host: CheckedHost) -> Iterator[Finding]:
 
 def service(host: CheckedHost) -> Iterator[Finding]:
     """Find an etcd.service that we did not install. Our unit file would override a packaged one."""
-    unit = host.facts.unit
-    fragment = unit.get("FragmentPath", "")
-    if host.facts.pid and not host.facts.ours and not host.deployed:
+    unit, fragment = host.facts.unit, host.facts.unit.fragment
+    if unit.running and not host.facts.ours and not host.deployed:
         text = f"an etcd that etcdctl-remote did not install runs from {fragment}: {STAYS}"
         yield host.says("service", Result.FAIL, text)
     elif Layout.UNIT in host.facts.foreign and not host.deployed:
@@ -219,17 +218,17 @@ def service(host: CheckedHost) -> Iterator[Finding]:
             Result.WARN,
             f"{fragment} already exists; this cluster's unit at {Layout.UNIT} overrides it",
         )
-    elif host.deployed and not host.facts.pid:
+    elif host.deployed and not unit.running:
         yield host.says(
             "service", Result.WARN, "the member is not running: run `start`; `logs` shows why it stopped"
         )
     else:
-        yield host.says("service", Result.PASS, unit.get("ActiveState") or "not installed")
+        yield host.says("service", Result.PASS, unit.active if unit.load else "not installed")
 
 
 def packages(host: CheckedHost) -> Iterator[Finding]:
     """Warn of packages that would act on our etcd. If a package's own etcd is running, `service` reports it."""
-    if not host.facts.pid or host.facts.ours or host.deployed:
+    if not host.facts.unit.running or host.facts.ours or host.deployed:
         for package in host.facts.packages:
             yield host.says("package", Result.WARN, f"{package} → {package.fix}")
 

@@ -60,7 +60,7 @@ def open_listeners(
     }
     if wanted and facts.awaited:
         why = "etcd is installed and not listening now, but may start at any moment"
-        if facts.pid:
+        if facts.unit.running:
             why = "etcd is running but not listening on it: it is still starting, or uses other ports than the inventory"
         if any(facts.serves(port) for port in wanted.values()):
             why = f"etcd is running but not listening at {bind}: `readdress` moves it to the address in the inventory"

@@ -23,7 +23,7 @@ class Command:
     script: Script
     args: tuple[str, ...] = ()
     about: str = ""
-    """What it does, for errors and progress: "write /etc/etcd/etcdctl.env"."""
+    """What it does, for errors and progress: "start etcd.service"."""
     root: bool = True
     writes: bool = True
     """False only for pure reads. A read-only connection refuses every other command."""

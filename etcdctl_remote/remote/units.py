@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from .. import scripts
+from ..desired.layout import Layout
 from .host import Command
 
 UNIT = "etcd.service"
@@ -69,7 +70,7 @@ def lint(program: str, may_be_ignored: Sequence[str] = (), unit: str = UNIT) -> 
     Standard output has the harmless findings: lines that systemd may ignore (prefixed with `WITHOUT`), and its
     remarks about the operator's own drop-ins.
     """
-    args = (program, "\n".join(may_be_ignored), unit)
+    args = (program, "\n".join(may_be_ignored), unit, Layout.TEMPORARY)
     return Command(scripts.load("systemd/lint"), args, about=f"lint {unit}", timeout=30)
 
 

@@ -75,7 +75,7 @@ def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:
     result = host.run(
         Command(
             scripts.load("observe/certificates"),
-            (cluster.paths.config,),
+            cluster.paths.arguments,
             about="read certificates",
             writes=False,
             timeout=30,

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ... import scripts
+from ...desired.layout import Layout
 from ...errors import CommandFailed, Failed, Refused
 from ...remote.host import Command, Host
 from ..step import Progress
@@ -109,7 +110,8 @@ class Places:
     @property
     def words(self) -> tuple[str, ...]:
         """The arguments for the scripts."""
-        return self.data, self.wal, self.config, f"{ASIDE}.{self.kept}", f"{ASIDE}.{self.made}"
+        paths, kept, made = Layout(config=self.config), f"{ASIDE}.{self.kept}", f"{ASIDE}.{self.made}"
+        return self.data, self.wal, paths.marker, kept, made, paths.identity
 
 
 @dataclass(frozen=True)

@@ -20,6 +20,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from ... import scripts
+from ...desired.layout import Layout
 from ...errors import Failed, Refused, unchanged
 from ...quantities import size
 from ...remote.exchange import ErrorTail
@@ -84,9 +85,8 @@ def members(path: Path) -> dict[str, str]:
 
 def fetch(host: Host, etcdctl: tuple[str, ...], into: Path, sent: Callable[[int], None], size: int) -> Sums:
     """Write a member's snapshot to a new file that only its owner can read; Failed unless it is complete."""
-    return received(
-        host, Command(scripts.load("backups/snapshot"), etcdctl, about="save a snapshot"), into, sent, size
-    )
+    command = Command(scripts.load("backups/snapshot"), (Layout.TEMPORARY, *etcdctl), about="save a snapshot")
+    return received(host, command, into, sent, size)
 
 
 def received(

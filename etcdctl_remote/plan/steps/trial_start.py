@@ -106,7 +106,7 @@ class TrialStart:
         return f"check that etcd {self.version} accepts its settings"
 
     def run(self, host: Host, progress: Progress) -> None:
-        trial = Command(scripts.load("install/rehearse"), (Layout.TRIAL, UNIT), timeout=90.0)
+        trial = Command(scripts.load("install/rehearse"), (Layout.TRIAL, UNIT, Layout.UNIT), timeout=90.0)
         command, payload = files.written(self._files(), self._dirs(), (), secrets.token_hex(6), trial)
         try:
             host.run(replace(command, about=str(self)), payload)

@@ -10,6 +10,7 @@
 # locks `held` in its directory as long as its shell lives, and the file gets that name only once it is locked.
 # Process ids would not do: another container may share the place.
 
+. lib/client.sh
 . lib/etcd_log.sh
 . lib/key_count.sh
 
@@ -62,10 +63,7 @@ alone ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
   --cert-file="$pki/server.crt" --key-file="$pki/server.key" --trusted-ca-file="$pki/ca.crt"
 ) >log 2>&1 &
 etcd=$!
-ask() {
-  alone "$programs/etcdctl" --endpoints=unixs://localhost:0 --cacert="$pki/ca.crt" --cert="$pki/etcdctl.crt" \
-    --key="$pki/etcdctl.key" --command-timeout=600s "$@"
-}
+ask() { as_client "$pki" alone "$programs/etcdctl" --endpoints=unixs://localhost:0 --command-timeout=600s "$@"; }
 until [ -S localhost:0 ] && ask --command-timeout=5s get etcdctl-remote --limit=1 >/dev/null 2>said; do
   kill -0 "$etcd" 2>/dev/null || { exit_reason >said; wait "$etcd"; bad; }
   ! rejection >&2 || exit 1

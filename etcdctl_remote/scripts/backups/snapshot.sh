@@ -1,11 +1,11 @@
 #!/bin/sh
 # Print a snapshot of the member.
-# Arguments: etcdctl with its endpoint and certificates.
-# Writes: a directory with a link in /run, removed at the end.
+# Arguments: $1 a template for `mktemp`; then etcdctl with its endpoint and certificates.
+# Writes: that directory with a link, removed at the end.
 
 . lib/piped.sh
 
-place=$(mktemp -d /run/etcdctl-remote.XXXXXX) || exit 1
+place=$(mktemp -d -- "$1") || exit 1; shift
 trap 'rm -rf -- "$place"' EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 1' HUP INT TERM PIPE
 piped "$place" "$@"

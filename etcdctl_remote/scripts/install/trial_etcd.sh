@@ -9,6 +9,8 @@
 # The joining etcd gets an address that is not in the member list. So it reads all its settings, asks a member for
 # the list, and exits.
 
+. lib/client.sh
+
 release=$1 at=$2 name=$3 pki=$4; shift 4
 end() { printf '\n@@%s\n' "$1"; exit 0; }
 while [ "$1" != -- ]; do
@@ -57,7 +59,7 @@ join "$peer" "$@" || {
   case $said in *"could not retrieve cluster information"*) end 82 ;; esac
   end 1
 }
-said=$("$release/etcdctl" --endpoints="$client" --cacert="$pki/ca.crt" --cert="$pki/etcdctl.crt" --key="$pki/etcdctl.key" \
+said=$(as_client "$pki" "$release/etcdctl" --endpoints="$client" \
   --dial-timeout=5s --command-timeout=5s put tried "$name" 2>&1) || {
   lives
   refused || printf '%s\n' "$said"

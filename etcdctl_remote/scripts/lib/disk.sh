@@ -1,12 +1,20 @@
 #!/bin/sh
 # Functions that print the free space and the missing mounts of `$data` and `$wal`.
 
-# $1 -k for space, -i for inodes
-disks() { df -P "$1" -- "$data" ${wal:+"$wal"} 2>/dev/null; }
+# One `df` gives both sections, each with the columns of `df -P`.
+disks() {
+  space='' inodes=''
+  while read -r source size used free full total taken left share mount; do
+    space="$space$source $size $used $free $full $mount$nl" inodes="$inodes$source $total $taken $left $share $mount$nl"
+  done <<EOF
+$(df -k --output=source,size,used,avail,pcent,itotal,iused,iavail,ipcent,target -- "$data" ${wal:+"$wal"} 2>/dev/null)
+EOF
+  section disk; printf %s "$space"; section inodes; printf %s "$inodes"
+}
 # Mounts that systemd knows but has not mounted, at and above the directories of a member whose log is missing.
 unmounted() {
   set -- "${wal:-$data/member}"/wal/*.wal
-  [ ! -e "$1" ] && [ -L "$config/member" ] || return 0
+  [ ! -e "$1" ] && [ -L "$config/$marker" ] || return 0
   # shellcheck disable=SC2086 # a path without blanks, or nothing
   for place in $(readlink -m -- "$data" $wal); do
     while [ -n "$place" ]; do

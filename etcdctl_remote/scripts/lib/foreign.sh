@@ -1,8 +1,8 @@
 #!/bin/sh
-# Functions that print each etcd on the host that is not ours. Need `theirs`, `$nl` and `$data`.
+# Functions that print each etcd on the host that is not ours. Need `lib/basics.sh`.
 #
 # What a process says of itself is data: none of its paths is written to, and its program runs as `nobody`, for
-# `--version` only. k3s and rke2 contain an etcd. Our own drills keep their data in /var/lib/etcdctl-remote. A
+# `--version` only. k3s and rke2 contain an etcd. Our own drills keep their data in `$own`. A
 # container with its own network has a port of the host only if something listens there for it.
 
 # $1 a binary on the host; prints its version. A script is not run: it might do anything.
@@ -17,7 +17,7 @@ running_others() {
     name=; read -r name 2>/dev/null <"$d/comm"
     case $name in etcd*|k3s*|rke2*) ;; *) continue ;; esac
     db=$(find "$d/fd" -lname '*/member/snap/db*' -printf '%l\n' -quit 2>/dev/null)
-    case $db in ''|/var/lib/etcdctl-remote/*) continue ;; esac
+    case $db in ''|"$own"/*) continue ;; esac
     tr '\0' '\n' 2>/dev/null <"$d/environ" | grep -q '^ETCDCTL_REMOTE_DIGEST=' && continue
     theirs "process=${d#/proc/}"; theirs "data=${db%/member/snap/db*}"
     echo "size=$(stat -L -c %s -- "$d/root$db" 2>/dev/null)"

@@ -5,8 +5,8 @@
 # does not say which member it is. Root reads, since an etcd that ran as root may have left the files; `some`
 # follows no link and waits for no pipe. Every gate runs this, so it starts few programs.
 
-# $1 a file, $2 the offset, $3 the number of bytes
-some() { dd if="$1" skip="$2" count="$3" bs=32768 iflag=nofollow,nonblock,skip_bytes,count_bytes status=none; }
+# $1 a file, $2 the offset, $3 the number of bytes. For `$(…)` only: it ends its shell.
+some() { exec dd if="$1" skip="$2" count="$3" bs=32768 iflag=nofollow,nonblock,skip_bytes,count_bytes status=none; }
 holds() {
   [ ! -L "$1" ] || set -- "$1/" "$2"  # a link to nothing is absent
   seen=$(ls -A -- "$1" 2>&1) || {
@@ -34,9 +34,10 @@ data_holds() {
   set -- "$log"/*.wal
   [ -e "$1" ] || return 0
   # The head of a log (sum, ids, empty snapshot) ends within 80 bytes in 3.4 to 3.7. What cannot be read counts as a record.
-  if [ $# = 1 ] && [ "$1" = "$log/$first" ] && [ -z "$({ some "$1" 80 4016 2>/dev/null || echo x; } | tr -d '\0')" ]
+  # The shell drops the zeros.
+  if [ $# = 1 ] && [ "$1" = "$log/$first" ] && { records=$(some "$1" 80 4016); } 2>/dev/null && [ -z "$records" ]
   then echo "log bare"; return 0; fi
   echo "log -"
-  if [ -n "${places-}" ] || [ "${pid:-0}" = 0 ] || [ ! -L "${config-}/member" ]
+  if [ -n "${places-}" ] || [ "${pid:-0}" = 0 ] || [ ! -L "${config-}/${marker-}" ]
   then shift $(($# - 1)); echo "begins $(some "$1" 0 256 2>/dev/null | base64 -w0)"; fi
 }

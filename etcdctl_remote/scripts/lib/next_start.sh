@@ -6,33 +6,34 @@ next_start() {
   after "$unit" User=; account=$rest
   after "$unit" Group=; crew=${rest:-$account}
   printf '%s\n' "user=$account" "group=$crew" "flags=$flag_names"
-  absent=
-  getent passwd "$account" >/dev/null || absent=user
-  getent group "$crew" >/dev/null || absent="$absent group"
-  if [ -n "$absent" ]; then
-    printf '%s\n' "absent=$absent"; stat -L -c 'owner=%u %g %U %G' -- "$data"
-  else
-    denied
-  fi
+  denied || accounts
   for f in "$data" $wal; do
     [ ! -d "$f" ] || [ -w "$f" ] || findmnt -n -O ro -o TARGET -T "$f" | sed 's/^/read-only=/'
   done
-  for f in /etc/systemd/system/etcd.service $dropins; do
-    while read -r line || [ -n "$line" ]; do
-      case $line in Memory*|LimitNOFILE*|TasksMax*) printf '%s\n' "limit=$f|$line" ;; esac
-    done <"$f"
-  done
-  printf '%s\n' "$unit" | while IFS= read -r line; do needed "$line"; done
+  f=$unit_file; each_line "$installed" limit
+  for f in $dropins; do each_line "$(cat -- "$f")" limit; done
+  each_line "$unit" needed
   [ ! -s "$data/member/snap/db" ] || bolt 0 || bolt 4096 || bolt 16384 || bolt 65536 || echo database=damaged
 }
-# The first path that etcd's user may not use. A unit that grants more groups or capabilities is not judged.
+accounts() {
+  absent=
+  getent passwd "$account" >/dev/null || absent=user
+  getent group "$crew" >/dev/null || absent="$absent group"
+  [ -z "$absent" ] || { printf '%s\n' "absent=$absent"; stat -L -c 'owner=%u %g %U %G' -- "$data"; }
+}
+limit() {
+  line=${1#"${1%%[![:blank:]]*}"}
+  case $line in Memory*|LimitNOFILE*|TasksMax*) printf '%s\n' "limit=$f|${line%"${line##*[![:blank:]]}"}" ;; esac
+}
+# The first path that etcd's user may not use. Fails if root cannot become that user, or if the unit grants more groups
+# or capabilities.
 denied() {
-  case $nl$unit in *"$nl"SupplementaryGroups=[!"$nl"]*|*"$nl"AmbientCapabilities=[!"$nl"]*) return ;; esac
+  case $nl$unit in *"$nl"SupplementaryGroups=[!"$nl"]*|*"$nl"AmbientCapabilities=[!"$nl"]*) return 1 ;; esac
   { read -r binary; read -r keys; read -r top; read -r logs; } <<EOF
-$(readlink -m -- "${etcdctl%ctl}" "$config/pki/current" "$data" "${wal:-$data/member}")
+$(readlink -m -- "${etcdctl%ctl}" "$config/$current" "$data" "${wal:-$data/member}")
 EOF
   f=$(setpriv --reuid="$account" --regid="$crew" --init-groups -- sh -c "$(cat observe/denied.owner.sh)" sh \
-    "$binary" "$keys" "$top" "$logs" 9>&-)
+    "$binary" "$keys" "$top" "$logs" 9>&-) || return
   case $f/ in
     /|*"$nl"*) ;;
     "$top"/*|"$logs"/*) printf '%s\n' "denied-data=$f" ;;
@@ -50,8 +51,9 @@ needed() {
   # shellcheck disable=SC2086 # one path a line
   [ -e "$f" ] || printf '%s\n' "needs=$f|$(grep -lF -- "$f" /dev/null $dropins | tail -n 1)"
 }
-# $1 an offset in the database: whether one of its two meta pages begins there, or that cannot be read
+# $1 an offset in the database: whether one of its two meta pages begins there, in either byte order, or that
+# cannot be read
 bolt() {
-  magic=$({ some "$data/member/snap/db" $(($1 + 16)) 4 || echo unread; } | od -An -tx4) || return 0
-  [ "$magic" = ' ed0cdaed' ] || [ ${#magic} -gt 9 ]
+  magic=$(some "$data/member/snap/db" $(($1 + 16)) 4) || return 0
+  [ "$magic" = "$(printf '\355\332\014\355')" ] || [ "$magic" = "$(printf '\355\014\332\355')" ]
 }

@@ -13,7 +13,7 @@ place() {
 }
 # $1 a drop-in: the directories that its own command line gives etcd
 sends() {
-  over=$(text "$1")
+  over=$(cat -- "$1" 2>/dev/null)
   case $over in *ExecStart*--data-dir=*) ;; *) return ;; esac
   by=$1 data='' wal=''
   set -f

@@ -1,24 +1,20 @@
 #!/bin/sh
 # Print the certificates in use, and the sums, modes and owners of their keys.
-# Arguments: $1 the directory of the configuration; the installed unit's counts if it names another.
+# Arguments: those of `lib/layout.sh`. The installed unit's directory of the configuration counts if it names another.
 # Writes: nothing.
 #
 # A file that is bigger than any bundle is no certificate, and is not sent.
 
-. lib/section.sh
+. lib/basics.sh
+. lib/layout.sh
 
-unit=/etc/systemd/system/etcd.service
-told=$(sed -n 's|^ *--cert-file=\(/.*\)/pki/current/.*|\1|p' "$unit" 2>/dev/null | head -n 1)
-show=$(systemctl show etcd.service -p MainPID -p ActiveState 2>/dev/null)
-pid=${show##*MainPID=}; pid=${pid%%[!0-9]*}
+ask_systemd 2>/dev/null
+installed=$(cat -- "$unit_file" 2>/dev/null)
+named=$(printf '%s\n' "$installed" | sed -n "s|^ *--cert-file=\(/.*\)/$current/.*|\1|p" | head -n 1)
+after "$installed" Environment=ETCDCTL_REMOTE_DIGEST=
 section facts; date +clock=%s.%N
-printf 'config=%s\n' "${told:-$1}"
-printf 'wanted='; sed -n 's/^Environment=ETCDCTL_REMOTE_DIGEST=//p' "$unit" 2>/dev/null | head -n 1; echo
-printf '%s\n' "$show"
-if [ "${pid:-0}" != 0 ]; then
-  tr '\0' '\n' <"/proc/$pid/environ" 2>/dev/null | sed -n 's/^ETCDCTL_REMOTE_DIGEST=/started=/p'
-fi
-if cd "${told:-$1}/pki/current" 2>/dev/null; then
+printf '%s\n' "config=${named:-$config}" "wanted=$rest" "MainPID=$pid" "started=$digest"
+if cd "${named:-$config}/$current" 2>/dev/null; then
   section stat; stat -L -c '%n|%a|%U|%G' -- *.crt *.key 2>/dev/null
   section sums; sha256sum -- *.key 2>/dev/null
   section certificates

@@ -1,62 +1,48 @@
 #!/bin/sh
 # Print what the checks before a deploy need to know of a host, in sections.
-# Arguments: $1 the directory of the data, $2 of the log or nothing, $3 of the configuration, $4 of the programs,
-# $5 etcd's user, $6 a pattern for listeners in /proc/net/tcp, $7 names to resolve, $8 needed commands, $9
-# optional ones, $10 the unit's file, $11 units of firewalls, $12 the release's directory, $13 paths that the
-# sandbox affects, $14 a pattern for its options. Lists are separated by blanks.
+# Arguments: those of `lib/layout.sh`; $1 etcd's user, $2 a pattern for listeners in /proc/net/tcp, $3 names to resolve,
+# $4 needed commands, $5 optional ones, $6 units of firewalls, $7 paths that the sandbox affects, $8 a pattern for its
+# options. Lists are separated by blanks.
 # Writes: nothing.
 
+. lib/basics.sh
 . lib/closed.sh
-. lib/holds.sh
+. lib/layout.sh
 . lib/packaged.sh
 . lib/recorded.sh
-. lib/section.sh
-. lib/unpacked.sh
 
-date=$(date +%s.%N)
-data=$1 wal=$2 config=$3 bin=$4 user=$5 listening=$6 names=$7 needed=$8 optional=$9; shift 9
-unitfile=$1 firewalls=$2 release=$3 walled=$4 walls=$5
-near() { p=/$1; while [ ! -e "$p" ]; do p=${p%/*}; p=${p:-/}; done; readlink -f -- "$p"; }
+user=$1 listening=$2 names=$3 needed=$4 optional=$5 firewalls=$6 walled=$7 walls=$8
 others() {
   # shellcheck disable=SC2010 # the names are only shown
   found=$(ls -A -- "$1/" 2>/dev/null | grep -vxE "$2" | head -n 4 | tr '\n' /)
   [ -z "$found" ] || echo "$(stat -L -c '%04a %U:%G' -- "$1") $1//$found"
 }
-section clock; echo "$date"
+ask_systemd 2>/dev/null; basics
 section id; id -u; id -u "$user" 2>/dev/null
 section recorded; recorded
 section packaged; packaged "$data"
 section os
 # shellcheck source=/dev/null
-(PRETTY_NAME=unknown; . /etc/os-release 2>/dev/null; echo "$PRETTY_NAME"); uname -m; uname -r
+(PRETTY_NAME=unknown; . /etc/os-release 2>/dev/null; echo "$PRETTY_NAME"); uname -r
 section init; cat /proc/1/comm; systemctl --version 2>/dev/null | head -n 1
 section missing; for c in $needed; do command -v "$c" >/dev/null || echo "$c"; done
 section have; for c in $optional; do command -v "$c" >/dev/null && echo "$c"; done
 for p in /usr/lib/systemd /lib/systemd; do [ -x $p/systemd-socket-proxyd ] && echo systemd-socket-proxyd; done
-section unit; unit=$(systemctl show etcd.service -p MainPID -p ActiveState -p FragmentPath -p UnitFileState 2>/dev/null)
-printf '%s\n' "$unit"
-pid=${unit##*MainPID=}; pid=${pid%%[!0-9]*}
-[ "${pid:-0}" != 0 ] && tr '\0' '\n' <"/proc/$pid/environ" | sed -n 's/^ETCDCTL_REMOTE_DIGEST=/digest=/p'
-section release; unpacked "$release" && echo installed
 section foreign
-{ [ -e "$unitfile" ] || [ -L "$unitfile" ]; } && ! grep -q ETCDCTL_REMOTE_DIGEST= "$unitfile" 2>/dev/null && echo "$unitfile"
+{ [ -e "$unit_file" ] || [ -L "$unit_file" ]; } && ! grep -q ETCDCTL_REMOTE_DIGEST= "$unit_file" 2>/dev/null && echo "$unit_file"
 for p in etcd etcdctl etcdutl; do p=$bin/$p; [ -e "$p" ] && [ ! -L "$p" ] && echo "$p"; done
 section config
-if ! readlink -- "$config/pki/current" | grep -qxE '[0-9a-f]{16}' && [ "$(readlink -- "$config/member")" != identity ]; then
+if ! readlink -- "$config/$current" | grep -qxE '[0-9a-f]{16}' && [ "$(readlink -- "$config/$marker")" != identity ]; then
   others "$config" 'pki|member|identity|etcdctl[.]env|backup[.]sh|etcd[.]conf.*|lost[+]found|[.]etcdctl-remote[.].*'
-  others "$config/pki" 'current|[0-9a-f]{16}|[.]etcdctl-remote[.].*'
+  others "$config/${current%/*}" 'current|[0-9a-f]{16}|[.]etcdctl-remote[.].*'
 fi
-section token; sed -n 's/.*--initial-cluster-token=\([^" \\]*\).*/\1/p' "$unitfile" 2>/dev/null
-section sent; for f in "$unitfile" /usr/lib/systemd/system/etcd.service.d/*.conf /run/systemd/system/etcd.service.d/*.conf \
-  "$unitfile".d/*.conf; do
+section token; sed -n 's/.*--initial-cluster-token=\([^" \\]*\).*/\1/p' "$unit_file" 2>/dev/null
+section sent; for f in "$unit_file" /usr/lib/systemd/system/etcd.service.d/*.conf /run/systemd/system/etcd.service.d/*.conf \
+  "$unit_file".d/*.conf; do
   sed -n 's/^[^#]*--data-dir=\([^" \\]*\).*/\1/p' "$f" 2>/dev/null | while read -r there; do
     [ "${there%/}" = "$data" ] || [ "$there" -ef "$data" ] || echo "$f $([ -d "$there/member" ] && echo member || echo nothing) ${there%/}"
   done
 done
-section marker; if [ -e "$config/member" ] || [ -L "$config/member" ]; then
-  echo "of $(sed -n 's/.*"cluster": *"\([^"]*\)".*/\1/p' "$config/member" 2>/dev/null)"
-fi
-section holds; data_holds
 section owners; for p in "$data" "$wal"; do
   [ -d "$p" ] || continue
   [ ! -L "$p" ] || p=$p/
@@ -76,25 +62,24 @@ section sockets; if [ -n "$found" ]; then
   done
 fi
 section last; [ -z "$found" ] || systemctl show -p ExecMainPID --value etcd.service 2>/dev/null
-section places; set -- "$data" "${wal:-$data}" "$config" "$bin" /opt/etcd /etc/systemd/system
-for p do set -- "$@" "$(near "$p")"; done; shift 6
-df -Pk -- "$@" | sed 1d
+section places; set --
+for p in "$data" "${wal:-$data}" "$config" "$bin" "$releases" "${unit_file%/*}"; do
+  while [ ! -e "$p" ]; do p=${p%/*}; p=${p:-/}; done
+  set -- "$@" "$p"
+done
+space=$(df -Pk -- "$@" | sed 1d); printf '%s\n' "$space"
 section inodes; df -Pi -- "$@" | sed 1d
 section types; stat -f -c %T -- "$@"
-mounts=$(df -Pk -- "$@" | sed '1d;s/.*% //'); section mounts
+section mounts
 while read -r _ mount type options _; do
-  case "
-$mounts
-" in *"
-$mount
-"*) echo "$mount $type $options" ;; esac
+  case $space$nl in *"% $mount$nl"*) echo "$mount $type $options" ;; esac
 done </proc/self/mounts
 section links; for p in $walled; do echo "$p $(readlink -m -- "$p")"; done
 section closed
 # shellcheck disable=SC2086 # a list
 closed "$user" $walled 2>/dev/null
-section dropins; for d in /usr/lib /run /etc; do
-  cat "$d/systemd/system/${unitfile##*/}.d"/*.conf 2>/dev/null | grep -E "^($walls|SupplementaryGroups) *="
+section dropins; for d in /usr/lib/systemd/system /run/systemd/system "${unit_file%/*}"; do
+  grep -shE "^($walls|SupplementaryGroups) *=" "$d/${unit_file##*/}.d"/*.conf
 done
 section memory; grep -E '^(MemTotal|MemAvailable):' /proc/meminfo
 section files; sed -n 's/^Max open files  *[^ ]*  *\([^ ]*\).*/\1/p' /proc/1/limits

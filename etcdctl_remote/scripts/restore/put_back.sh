@@ -1,11 +1,12 @@
 #!/bin/sh
 # Undo `restore/swap.sh`: move the restored data aside, and the kept data back. Exit 73 if an etcd may use it.
-# Arguments: $1 the data directory, $2 that of the log or nothing, $3 the directory of the configuration, $4 the
-# name under which the data from before the restore is kept, $5 the name for data that the restore itself made.
+# Arguments: $1 the data directory, $2 that of the log or nothing, $3 the marker, $4 the
+# name under which the data from before the restore is kept, $5 the name for data that the restore itself made, $6
+# the identity's file.
 # Writes: renames; writes the former identity, or removes the marker.
 #
 # It can be killed anywhere and run again. The file `whole` lies in $4 from when all old data is there until it
-# goes back, and so tells which data is in place. The marker in $3 is root's and the data is its owner's, so they
+# goes back, and so tells which data is in place. The marker is root's and the data is its owner's, so they
 # take turns.
 
 . lib/as_owner.sh
@@ -19,9 +20,9 @@ as_owner "$1" sh -c "$(cat restore/put_back_out.owner.sh)" sh "$@" || exit
 whose=$1/$4/etcdctl-remote.identity
 if [ -e "$1/$4/whole" ]; then
   if [ -s "$whose" ]; then
-    as_owner "$1" head -c 4096 -- "$whose" >"$3/identity" && ln -sfT identity "$3/member" || exit 1
+    as_owner "$1" head -c 4096 -- "$whose" >"$6" && ln -sfT "${6##*/}" "$3" || exit 1
   else
-    rm -f -- "$3/member"
+    rm -f -- "$3"
   fi
 fi
 as_owner "$1" sh -c "$(cat restore/put_back_in.owner.sh)" sh "$@"

@@ -21,7 +21,6 @@ from tests.unit.observed.script_host import NODE, SYSTEMCTL
 
 pytestmark = runs()
 
-UNIT = "/etc/systemd/system/etcd.service"
 MINE, OTHERS = (0xC1, 0xA1), (0xC2, 0xA1)
 
 
@@ -72,7 +71,7 @@ def look(
     asked = command(cluster, Question(NODE, ()))
     path = f"{tmp_path}/bin:/usr/bin:/bin"
     done = subprocess.run(
-        sh(asked.script, *asked.args, swapped={UNIT: tmp_path / "etcd.service"}),
+        sh(asked.script, *(tmp_path / "etcd.service" if arg == Layout.UNIT else arg for arg in asked.args)),
         env={"PATH": path, "LC_ALL": "C"},
         capture_output=True,
         text=True,

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.file_state import Marker
@@ -268,3 +269,25 @@ def test_a_member_whose_address_is_gone_is_asked_on_the_loopback(
         active = SYSTEMCTL.replace("MainPID=0", f"MainPID={process.pid}").replace("=inactive", "=active")
         seen = script(tmp_path, systemctl=active, bin=f"{tmp_path}/bin")
     assert seen.endpoint_error == f"asked --endpoints=https://{asked}:2379"
+
+
+def test_one_df_gives_the_free_space_and_the_free_inodes(tmp_path):
+    """Of a mount point with a blank in its name."""
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/df").write_text(
+        "#!/bin/sh\necho head; echo '/dev/vdb 100 60 40 60% 9 2 7 23% /srv/a b'\n"
+    )
+    (tmp_path / "bin/df").chmod(0o755)
+    seen = script(tmp_path)
+    assert (seen.disk.mount, seen.disk.free, seen.inodes.free) == ("/srv/a b", 40 << 10, 7)
+
+
+@pytest.mark.parametrize(
+    ("magic", "found"),
+    [(b"\xed\xda\x0c\xed", True), (b"\xed\x0c\xda\xed", True), (bytes(4), False), (b"", False)],
+)
+def test_a_meta_page_is_known_in_both_byte_orders(tmp_path, magic, found):
+    (tmp_path / "member/snap").mkdir(parents=True)
+    (tmp_path / "member/snap/db").write_bytes(bytes(16) + magic)
+    text = scripts.load("lib/holds") + scripts.load("lib/next_start") + "data=$1; bolt 0"
+    assert (subprocess.run(sh(text, tmp_path), capture_output=True, check=False).returncode == 0) is found

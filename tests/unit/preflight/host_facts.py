@@ -10,6 +10,7 @@ from pathlib import Path
 from etcdctl_remote.desired.host import service
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from etcdctl_remote.observed.state import Data
+from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.preflight import facts
@@ -49,7 +50,7 @@ def fresh_facts(node: str = "n1") -> Facts:
         clock=NOW.timestamp(),
         asked_at=NOW.timestamp(),
         user_exists=False,
-        unit={"MainPID": "0", "ActiveState": "inactive", "FragmentPath": ""},
+        unit=UnitState(load="not-found"),
         token=None,
         marker=None,
         data=Data.ABSENT,

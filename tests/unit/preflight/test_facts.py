@@ -13,6 +13,7 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.preflight import facts, facts_command
 from tests.shells import runs, sh
 
@@ -54,7 +55,7 @@ def test_our_own_ports_are_no_strangers() -> None:
 
 def test_a_listener_without_our_digest_is_a_stranger() -> None:
     """The same sockets held by an etcd of another making are not ours."""
-    unit = {key: value for key, value in deployed_facts().unit.items() if key != "digest"}
+    unit = replace(deployed_facts().unit, digest=None)
     seen = replace(deployed_facts(), unit=unit)
     assert not seen.serves(2379)
     assert {owner.name for _, owner in seen.other_listeners(2379)} == {"etcd"}
@@ -99,7 +100,7 @@ def test_without_ip_the_kernels_own_tables_give_the_addresses() -> None:
 
 def test_nothing_said_means_nothing_seen() -> None:
     """Output cut short by a broken host gives unknowns, not a crash."""
-    seen = facts.read(cluster(), "n1", "@@clock\n1.5\n@@places\n")
+    seen = facts.read(cluster(), "n1", "@@host\nx86_64\n1.5\n@@places\n")
     assert (seen.clock, seen.uid, seen.systemd, seen.places, seen.enforcing) == (1.5, None, None, {}, None)
 
 
@@ -226,8 +227,8 @@ def needed(wish: ClusterSpec) -> set[str]:
 
 
 def test_a_crashing_member_that_started_after_its_unit_was_read_is_no_stranger():
-    crashing = replace(deployed_facts(), unit={"MainPID": "0", "ActiveState": "activating"})
-    assert replace(crashing, last_pid=deployed_facts().pid).other_listeners(2379) == ()
+    crashing = replace(deployed_facts(), unit=UnitState("activating"))
+    assert replace(crashing, last_pid=deployed_facts().unit.pid).other_listeners(2379) == ()
     assert replace(crashing, last_pid=1).other_listeners(2379), (
         "another etcd holds the port, and that is why it crashes"
     )

@@ -13,6 +13,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, PortsSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.observed.state import Data
+from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.preflight import host_checks
 from etcdctl_remote.preflight.facts import DataDirOverride, Facts, FileSystem, Occupied, Process
 from etcdctl_remote.preflight.packages import Package
@@ -62,7 +63,7 @@ def test_a_package_beneath_is_told_unless_its_own_etcd_runs() -> None:
     for facts in (fresh_facts(), deployed_facts()):
         found = only(replace(facts, packages=one), "package")
         assert (found.result, "dpkg/info/etcd-server.p*" in found.message) == (Result.WARN, True)
-    runs = {"MainPID": "812", "ActiveState": "active", "FragmentPath": "/lib/systemd/system/etcd.service"}
+    runs = UnitState("active", pid=812, fragment="/lib/systemd/system/etcd.service")
     assert "package" not in findings(replace(fresh_facts(), packages=one, unit=runs))
 
 
@@ -153,13 +154,13 @@ CASES: list[tuple[str, Change, Result, str]] = [
     ),
     (
         "service",
-        lambda f: replace(f, unit={"MainPID": "5", "FragmentPath": "/lib/etcd"}),
+        lambda f: replace(f, unit=UnitState(pid=5, fragment="/lib/etcd")),
         Result.FAIL,
         "/lib/etcd",
     ),
     (
         "service",
-        lambda f: replace(f, unit={"MainPID": "0", "FragmentPath": "/lib/etcd"}),
+        lambda f: replace(f, unit=UnitState(fragment="/lib/etcd")),
         Result.WARN,
         "/lib/etcd",
     ),
@@ -280,7 +281,7 @@ RUNNING: list[tuple[str, Change]] = [
     ("disk", lambda f: replace(f, installed=True, places=place("/opt/etcd", free=MIB))),
     ("data", lambda f: replace(f, strange=("/var/lib/etcd/member/x",))),
     ("memory", lambda f: replace(f, memory={"MemTotal": 1 << 30, "MemAvailable": 1 << 26})),
-    ("ports", lambda f: replace(f, unit={k: v for k, v in f.unit.items() if k != "digest"})),
+    ("ports", lambda f: replace(f, unit=replace(f.unit, digest=None))),
     ("programs", lambda f: replace(f, foreign=("/usr/local/bin/etcd",))),
 ]
 
@@ -297,7 +298,7 @@ def test_what_a_running_member_lives_with_forbids_no_deploy(check: str, change: 
 @pytest.mark.parametrize(("check", "change"), [each for each in RUNNING if each[0] in ("disk", "memory")])
 def test_a_member_that_is_down_is_started_as_start_does(check: str, change: Change) -> None:
     """What it ran with until it was stopped keeps nobody from starting it: the cluster may need it."""
-    down = replace(deployed_facts(), unit={"MainPID": "0"}, clock=NOW.timestamp(), asked_at=NOW.timestamp())
+    down = replace(deployed_facts(), unit=UnitState(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
     assert Result.FAIL not in {finding.result for finding in findings(change(down))[check]}
 
 

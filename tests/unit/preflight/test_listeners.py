@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.observed.certificates.tls import Contexts
+from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.listeners import open_listeners
 from etcdctl_remote.remote.host import Command
@@ -54,12 +55,12 @@ def test_a_fresh_hosts_ports_are_opened_by_a_command_that_writes() -> None:
 
 
 @pytest.mark.parametrize(
-    "unit", [{"UnitFileState": "enabled"}, {"ActiveState": "activating"}, {"ActiveState": "deactivating"}]
+    "unit", [UnitState(enabled="enabled"), UnitState("activating"), UnitState("deactivating")]
 )
-def test_ports_are_left_to_an_etcd_that_may_start(unit: dict[str, str]) -> None:
+def test_ports_are_left_to_an_etcd_that_may_start(unit: UnitState) -> None:
     """Held for the probe they would be taken just when systemd starts the member again."""
     host = Listening()
-    open, why = opened(host, replace(fresh_facts(), unit={**fresh_facts().unit, **unit}))
+    open, why = opened(host, replace(fresh_facts(), unit=unit))
     assert open == {}
     assert set(why) == {"client", "peer"}
     assert "etcd is installed and not listening" in why["peer"]

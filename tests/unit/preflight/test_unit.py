@@ -144,7 +144,7 @@ def test_a_program_that_is_not_there_yet_is_no_complaint(
     tool.chmod(0o755)
     command = units.lint(PROGRAM, service.LINES)
     done = subprocess.run(
-        sh(command.script, *command.args, swapped={"/run/": f"{run}/"}),
+        sh(command.script, *command.args[:-1], run / "XXXXXX"),
         input="[Service]\nNice=-10\nFoo=1\n",
         env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"},
         capture_output=True,

@@ -65,7 +65,7 @@ def test_the_v2_store_is_checked_as_etcds_user(host: Programs) -> None:
 def test_a_snapshot_is_printed_and_never_stored(host: Programs, tmp_path: Path) -> None:
     """etcdctl writes to NAME.part; what it prints itself is no part of the snapshot."""
     etcdctl = host.add("etcdctl", '[ "$1" = get ] || { printf snapshot >db.part; echo saved; }')
-    found = host.run("backups/snapshot", etcdctl, swapped={"/run/": f"{tmp_path}/"})
+    found = host.run("backups/snapshot", tmp_path / "XXXXXX", etcdctl)
     assert found == (0, "snapshot", "saved\n")
     assert list(tmp_path.iterdir()) == [host.folder]
 

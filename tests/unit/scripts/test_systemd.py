@@ -98,7 +98,7 @@ def trial(host: Programs, folder: Path, says: str) -> dict[str, object]:
     started = f"cp {folder}/system/t.service {folder}/started; printf '{says}' >{folder}/trial/said"
     host.add("systemctl", f'[ "$1" != start ] || {{ {started}; }}')
     (folder / "system/etcd.service.d").mkdir(parents=True)
-    return {"/run/systemd/system": folder / "system", "/etc/systemd/system": folder / "system"}
+    return {"/run/systemd/system": folder / "system"}
 
 
 UNIT = f"[Unit]\nAfter=x\n[Service]\nUser={getpass.getuser()}\nSyslogIdentifier=%n\n"
@@ -112,7 +112,9 @@ def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -
     (place / "unit").write_text(UNIT)
     (place / "last").write_text("Type=oneshot\n")
     (tmp_path / "system/etcd.service.d/own.conf").write_text("[Unit]\nConflicts=y\n[Service]\nNice=1\n")
-    assert host.run("install/trial", place, "t.service", swapped=swapped) == (0, "", "")
+    assert host.run(
+        "install/trial", place, "t.service", tmp_path / "system/etcd.service", swapped=swapped
+    ) == (0, "", "")
     service = (tmp_path / "started").read_text().partition("[Service]")[2]
     assert service.split() == [
         f"User={getpass.getuser()}",
@@ -129,7 +131,9 @@ def test_a_rehearsal_ends_as_its_trial_does(host: Programs, tmp_path: Path) -> N
     """Files and trial take one round trip."""
     swapped, place = trial(host, tmp_path, "no client\\n@@81\\n"), tmp_path / "trial"
     sent = [FileSpec(f"{place}/unit", UNIT.encode()), FileSpec(f"{place}/last", b"")]
-    by = Command(scripts.load("install/rehearse"), (str(place), "t.service"))
+    by = Command(
+        scripts.load("install/rehearse"), (str(place), "t.service", f"{tmp_path}/system/etcd.service")
+    )
     command, payload = files.written(sent, (), (), "0", by)
     assert host.run("install/rehearse", *command.args, swapped=swapped, given=payload) == (
         81,

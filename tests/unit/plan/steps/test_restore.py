@@ -423,6 +423,18 @@ def released(disks: Disks, script: str, *values: str, backup: bytes = b"") -> No
     disks.host.run(Command(script, values), backup)
 
 
+def released_swap_arguments(disks: Disks) -> tuple[str, ...]:
+    at = disks.places(f"{KEPT}-unused")
+    return (
+        at.data,
+        at.wal,
+        at.config,
+        f"moved-aside.{at.kept}",
+        f"moved-aside.{at.made}",
+        "member of the backup",
+    )
+
+
 @root
 @runs("restore/put_back", "restore/put_back_out.owner", "restore/put_back_in.owner")
 def test_what_the_first_release_restored_is_undone(make: Make) -> None:
@@ -432,7 +444,7 @@ def test_what_the_first_release_restored_is_undone(make: Make) -> None:
     before, log = disks.seen(), str(disks.log) if disks.apart else ""
     words = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
     released(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
-    released(disks, SWAP, *disks.places(f"{KEPT}-unused").words, "member of the backup")
+    released(disks, SWAP, *released_swap_arguments(disks))
     kept = disks.data / f"moved-aside.{KEPT}"
     assert (kept.owner(), (kept / "whole").owner()) == ("root", "root")
     assert disks.seen().items() >= RESTORED.items()
@@ -453,7 +465,7 @@ def test_what_the_first_release_began_is_ended(make: Make, at: int) -> None:
         released(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
 
     prepare()
-    swap = (SWAP, *disks.places(f"{KEPT}-unused").words, "member of the backup")
+    swap = (SWAP, *released_swap_arguments(disks))
     assert disks.killed(at, "after", lambda: released(disks, *swap))
     disks.program("rm", "#!/bin/sh\n")
     disks.program("etcdutl", '#!/bin/sh\nkill -9 "$PPID"\n')

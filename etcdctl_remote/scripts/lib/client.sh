@@ -1,0 +1,5 @@
+#!/bin/sh
+# A function for scripts that choose etcdctl's endpoint themselves. All others get `Layout.argv`.
+
+# $1 a directory of certificates; then a command that runs etcdctl
+as_client() { of=$1; shift; "$@" --cacert="$of/ca.crt" --cert="$of/etcdctl.crt" --key="$of/etcdctl.key"; }

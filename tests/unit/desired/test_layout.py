@@ -1,0 +1,50 @@
+"""`Layout` alone says where things lie on a host."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+import etcdctl_remote
+from etcdctl_remote.desired import layout
+from etcdctl_remote.desired.host import render
+from etcdctl_remote.desired.layout import Layout
+
+PACKAGE = Path(etcdctl_remote.__file__).parent
+FIXED = [path for name, path in vars(Layout).items() if name.isupper() and "/" in path]
+BELOW_CONFIG = r"config\}?/(pki|member|identity|etcdctl\.env|before-restore|backup\.sh)"
+PATHS = re.compile(
+    "|".join([*map(re.escape, FIXED), rf"({Layout().config}|{Layout().data})(?![\w-])", BELOW_CONFIG])
+)
+
+
+def spelled_in(pattern: re.Pattern[str]) -> set[str]:
+    """Name the files of the package and the templates that have this, but for the lab's and the layout itself."""
+    files = [*PACKAGE.rglob("*.py"), *PACKAGE.rglob("*.sh"), *render.templates().iterdir()]
+    others = (file for file in files if file != Path(layout.__file__) and PACKAGE / "lab" not in file.parents)
+    return {f"{file.parent.name}/{file.name}" for file in others if pattern.search(file.read_text("utf-8"))}
+
+
+def test_no_other_file_spells_a_path_of_the_layout():
+    """`words.py` lists the system's directories, which an inventory may not claim."""
+    assert spelled_in(PATHS) == {"inventory/words.py"}
+
+
+def test_no_other_file_builds_the_arguments_of_etcdctl():
+    """One builder for scripts that choose the endpoint; `sections.py` shows a command for an application's host."""
+    assert spelled_in(re.compile(r"--cacert=[\"{$]")) == {"lib/client.sh", "console/sections.py"}
+
+
+@pytest.mark.parametrize(
+    ("path", "version"),
+    [
+        ("/opt/etcd/v3.6.14/etcd", "3.6.14"),
+        ("/opt/etcd/v3.6.14/etcd (deleted)", "3.6.14"),
+        ("/opt/etcd/v3.6.14.new/etcd", ""),
+        ("/srv/opt/etcd/v3.6.14/etcd", ""),
+    ],
+)
+def test_a_release_is_known_by_its_directory(path, version):
+    assert Layout.release_of(path) == version
