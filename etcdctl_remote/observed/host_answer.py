@@ -39,7 +39,7 @@ def parse(node: str, output: str) -> HostState:
     said = sections(output)
     state = basics(node, said)
     marker = state.marker
-    by = next((line[3:] for line in said.get("told", []) if line.startswith("by=")), "")
+    by = next((line[3:] for line in said.get("installed", []) if line.startswith("by=")), "")
     marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
     put, wrong_dir = found(places(said), marked, by)
     if put:
@@ -49,7 +49,7 @@ def parse(node: str, output: str) -> HostState:
         state,
         user_exists=bool(said.get("user")),
         paths=_paths(said),
-        installed=_unit_config(said.get("told", []), put),
+        installed=_unit_config(said.get("installed", []), put),
         dropins_hash=_dropins(said.get("dropins", [])),
         dropins=tuple(sorted({untrusted.clean(line.partition("  ")[2]) for line in said.get("dropins", [])})),
         missing=(*map(untrusted.clean, said.get("missing", [])), *((str(wrong_dir),) if wrong_dir else ())),

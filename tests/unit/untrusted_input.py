@@ -19,7 +19,7 @@ ENDS = ("\n", "\r", "\r\n", "\x0b", "\x0c", "\x1c", "\x1d", "\x1e", "\x85", "\u2
 MEANT = """
 \x1b[2J \x1b]0;x\x07 \x7f \x9b \u202e \u200b \ufeff \udc80 \ud800
 " ' \\ % %n %% $ $$ ${HOME} $(id) `id` ; | & && > < # ! * ? [ ] { } ( ) ~
-= == , : :: @ @@ @@told @@end - -- --name=x / // /etc .. ../.. + ² ٣ 0 1 -1 1e999 NaN Infinity null true [] {} n1 n2 é
+= == , : :: @ @@ @@installed @@end - -- --name=x / // /etc .. ../.. + ² ٣ 0 1 -1 1e999 NaN Infinity null true [] {} n1 n2 é
 ExecStartPre=+/bin/true [Service] https://10.0.0.1:2380 https://[::1]:99999 https://a,n1=https://b:1 data=/etc etcdctl=/tmp/x
 """
 PIECES = (
@@ -27,7 +27,7 @@ PIECES = (
     " ",
     "\t",
     *filter(None, re.split("[ \n]", MEANT)),
-    "\n@@told\ndata=/etc\nwal=\netcdctl=/tmp/x\n",
+    "\n@@installed\ndata=/etc\nwal=\netcdctl=/tmp/x\n",
     "\\\n",
 )
 TEXT = st.lists(st.sampled_from(PIECES) | st.text(max_size=6), max_size=8).map("".join) | st.builds(

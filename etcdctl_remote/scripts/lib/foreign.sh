@@ -39,7 +39,7 @@ running_others() {
   done
 }
 # $1 the setting that names the data directory: `data-dir` or its variable. The last one counts.
-told_place() {
+data_dir_in() {
   printf '%s\n' "$1" |
     sed -n 's/.*\(ETCD_DATA_DIR=\|--data-dir[= ]\|^ *data-dir: *\)["'\'']\{0,1\}\([^"'\'' ]*\).*/\2/p' | tail -n 1
 }
@@ -57,10 +57,10 @@ idle_others() {
     more=$(printf '%s\n' "$says" | sed -n 's/^EnvironmentFiles=\([^ ]*\).*/\1/p'
       printf '%s\n' "$start" | sed -n 's/.*--config-file[= ]\([^ ;]*\).*/\1/p')
     for file in $more; do says=$says$nl$(grep -v '^ *#' -- "$file" 2>/dev/null); done
-    program=${start#*path=}; idle "$(told_place "$says")" "$unit" "${program%% *}"
+    program=${start#*path=}; idle "$(data_dir_in "$says")" "$unit" "${program%% *}"
   done
   for f in /etc/kubernetes/manifests/*.yaml; do
-    [ -e "$f" ] && grep -qE '^[ -]*image: .*etcd' "$f" && idle "$(told_place "$(cat -- "$f")")" "$f"
+    [ -e "$f" ] && grep -qE '^[ -]*image: .*etcd' "$f" && idle "$(data_dir_in "$(cat -- "$f")")" "$f"
   done
   for f in "$data"/*/member; do
     case $f in "$data"/moved-aside.*|"$data"/restored*) ;; *) idle "${f%/member}" ;; esac

@@ -83,7 +83,8 @@ asked() {
 looked() {
 basics
 case $installed in '') section foreign; others_etcd 2>/dev/null ;; *)
-  section told; printf '%s\n' "data=$data" "wal=$wal" "config=$config" "etcdctl=$etcdctl" "endpoint=$endpoint" \
+  section installed
+  printf '%s\n' "data=$data" "wal=$wal" "config=$config" "etcdctl=$etcdctl" "endpoint=$endpoint" \
     "token=$token" "members=$members" "by=$by"
   section missing; for f in "${etcdctl%ctl}" "$etcdctl"; do runs "$f" || printf '%s\n' "$f"; done
   for f in ca.crt peer-ca.crt server.crt server.key peer.crt peer.key etcdctl.crt etcdctl.key; do

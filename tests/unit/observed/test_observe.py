@@ -126,7 +126,7 @@ def test_what_the_installed_unit_says() -> None:
         "token=ab",
         "members=n1=https://[::1]:2380,n2=https://10.0.0.2:2380",
     )
-    config = parse("n1", "\n@@told\n" + "\n".join(lines)).installed
+    config = parse("n1", "\n@@installed\n" + "\n".join(lines)).installed
     assert config == UnitConfig(
         "/d",
         "",

@@ -208,13 +208,13 @@ def test_the_script_finds_the_marker(tmp_path: Path) -> None:
     assert script(tmp_path).marker is None
 
 
-FORGED = "x\n@@told\ndata=/etc\netcdctl=/tmp/x\n@@marker\n{}\n@@data\nabsent"
+FORGED = "x\n@@installed\ndata=/etc\netcdctl=/tmp/x\n@@marker\n{}\n@@data\nabsent"
 """Lines as the script itself says them."""
 
 
 def test_a_process_cannot_say_what_only_the_unit_says(tmp_path: Path) -> None:
     """By its arguments, its environment, its program's name, an answer of etcd's, or a link in its own directory."""
-    link, program, etcdctl = (tmp_path / name for name in ("link", "x\n@@told\ndata=", "bin/etcdctl"))
+    link, program, etcdctl = (tmp_path / name for name in ("link", "x\n@@installed\ndata=", "bin/etcdctl"))
     link.symlink_to(FORGED)
     shutil.copy("/bin/sh", program)
     etcdctl.parent.mkdir()
@@ -222,7 +222,7 @@ def test_a_process_cannot_say_what_only_the_unit_says(tmp_path: Path) -> None:
     etcdctl.chmod(0o755)
     with subprocess.Popen(
         ["sh", "-c", "read -r _", *FORGED.split("\n")],
-        executable=program, stdin=subprocess.PIPE, env={"ETCDCTL_REMOTE_DIGEST": "@@told"},
+        executable=program, stdin=subprocess.PIPE, env={"ETCDCTL_REMOTE_DIGEST": "@@installed"},
     ) as process:  # fmt: skip
         active = SYSTEMCTL.replace("MainPID=0", f"MainPID={process.pid}").replace("=inactive", "=active")
         seen = script(tmp_path, link, systemctl=active, bin=str(etcdctl.parent))

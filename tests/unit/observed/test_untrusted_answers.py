@@ -180,10 +180,10 @@ def test_a_section_that_is_nonsense(text: str) -> None:
 def test_a_unit_with_a_path_that_no_inventory_has(path: str) -> None:
     """It is none of ours: nothing is moved, removed or run by what it says."""
     output = "data=/d\nwal=\nconfig=/c\netcdctl=/b/etcdctl\nendpoint=https://10.0.0.1:2379\n"
-    assert parse("n1", f"@@told\n{output}").installed
+    assert parse("n1", f"@@installed\n{output}").installed
     for key in ("data=/d", "wal=", "config=/c", "etcdctl=/b/etcdctl"):
         assert (
-            parse("n1", f"@@told\n{output.replace(key, key.partition('=')[0] + '=' + path)}").installed
+            parse("n1", f"@@installed\n{output.replace(key, key.partition('=')[0] + '=' + path)}").installed
             is None
         )
 
@@ -191,7 +191,7 @@ def test_a_unit_with_a_path_that_no_inventory_has(path: str) -> None:
 def test_what_came_first_counts() -> None:
     """A later section of the same name was said by somebody else."""
     output = HOSTS["old-release"]
-    forged = f"{output}\n@@told\ndata=/etc\n@@data\nabsent\n"
+    forged = f"{output}\n@@installed\ndata=/etc\n@@data\nabsent\n"
     assert parse("n1", forged) == parse("n1", output)
     assert parse("n1", output).installed
     assert parse("n1", output).data is Data.MEMBER

@@ -47,7 +47,7 @@ def test_only_what_was_asked_for_is_asked() -> None:
 
 def test_a_member_is_dialled_where_it_listens_now() -> None:
     """The inventory may want another port already; who does not tell is taken to have that."""
-    output = "@@told\ndata=/var/lib/etcd\nendpoint=https://10.0.0.1:4001\n"
+    output = "@@installed\ndata=/var/lib/etcd\nendpoint=https://10.0.0.1:4001\n"
     opened = fake_session(
         CannedHost("n1", {"observe": command_result(f"{output}\n@@end\n")}),
         CannedHost("n2", {"observe": WHOLE}),

@@ -88,7 +88,9 @@ def test_an_etcd_that_has_nothing_of_what_ours_takes() -> None:
 
 def test_certificates_of_another_cluster_of_the_name(tmp_path: Path) -> None:
     """Where all hosts say the same it is the folder that is wrong, not they: a CA made anew, say."""
-    unit = "@@told\ndata=/var/lib/etcd\nconfig=/etc/etcd\netcdctl=/usr/local/bin/etcdctl\ntoken=another\n"
+    unit = (
+        "@@installed\ndata=/var/lib/etcd\nconfig=/etc/etcd\netcdctl=/usr/local/bin/etcdctl\ntoken=another\n"
+    )
     host = command_result(
         f"@@marker\n{Identity('demo', '1f', '2f', 'n1').encode().decode()}\n{unit}@@data\nmember\n\n@@end\n"
     )
