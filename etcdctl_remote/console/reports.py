@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable
 
 from ..codes import code_of
-from ..observed.findings import Finding, Result, ordered
+from ..observed.findings import Finding, Grade, ordered
 from ..observed.health import EndpointHealth, StatusRow
 from ..observed.report import HealthReport, Status
 from ..quantities import go_duration, size
@@ -29,7 +29,7 @@ HEADINGS = (
 
 _ROLES = {"leader": "green", "unstarted": "yellow", "not a member": "yellow", "unknown": "yellow"}
 _STATES = {"healthy": "green", "degraded": "yellow", "down": "red", "unknown": "yellow"}
-_RESULTS = {Result.PASS: "green", Result.WARN: "yellow", Result.FAIL: "red"}
+_RESULTS = {Grade.PASS: "green", Grade.WARN: "yellow", Grade.FAIL: "red"}
 
 
 def status_table(status: Status) -> Table:
@@ -168,8 +168,8 @@ def findings_table(findings: Iterable[Finding]) -> Table:
 
 def _summary(found: tuple[Finding, ...]) -> Cell:
     count = Counter(finding.result for finding in found)
-    failing = list(dict.fromkeys(f.node for f in found if f.result is Result.FAIL))
+    failing = list(dict.fromkeys(f.node for f in found if f.result is Grade.FAIL))
     where = f" on {' '.join(failing)}" if failing else ""
-    text = f"{count[Result.PASS]} passed, {count[Result.WARN]} warned, {count[Result.FAIL]} failed{where}"
-    worst = Result.FAIL if failing else Result.WARN if count[Result.WARN] else Result.PASS
+    text = f"{count[Grade.PASS]} passed, {count[Grade.WARN]} warned, {count[Grade.FAIL]} failed{where}"
+    worst = Grade.FAIL if failing else Grade.WARN if count[Grade.WARN] else Grade.PASS
     return Cell(text, _RESULTS[worst])

@@ -44,7 +44,7 @@ def versions_table(found: Versions, site: Published) -> Table:
         before=(
             Cell(f"{found.cluster}; newest patches in the built-in list of {found.date}: {newest}", "bold"),
         ),
-        after=(*after, *_published(site), *(Cell(f"→ {line}", "yellow") for line in found.way)),
+        after=(*after, *_published(site), *(Cell(f"→ {line}", "yellow") for line in found.advice)),
     )
 
 
@@ -91,6 +91,6 @@ def versions_document(found: Versions, site: Published) -> dict[str, object]:
             }
             for hit in found.hits
         ],
-        "way_out": list(found.way),
-        "way_out_codes": [line.code for line in found.way],
+        "way_out": list(found.advice),
+        "way_out_codes": [line.code for line in found.advice],
     }

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 
-class Result(StrEnum):
+class Grade(StrEnum):
     """The result of a check. A failure may block a task; a warning never does."""
 
     PASS = "pass"  # noqa: S105 (the word, not a password)
@@ -21,7 +21,7 @@ class Finding:
 
     node: str
     check: str
-    result: Result
+    result: Grade
     message: str
     lines: tuple[str, ...] = ()
     """What to paste into the inventory."""
@@ -29,7 +29,7 @@ class Finding:
     """Whether a TLS handshake failed: other certificates may help."""
 
 
-_SEVERITY = {Result.PASS: 0, Result.WARN: 1, Result.FAIL: 2}
+_SEVERITY = {Grade.PASS: 0, Grade.WARN: 1, Grade.FAIL: 2}
 
 
 def ordered(findings: Iterable[Finding]) -> tuple[Finding, ...]:
@@ -40,9 +40,9 @@ def ordered(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     return tuple(sorted(findings, key=lambda finding: _SEVERITY[finding.result]))
 
 
-def worst(findings: Iterable[Finding]) -> Result:
+def worst(findings: Iterable[Finding]) -> Grade:
     """Return the worst result; PASS if nothing was checked."""
-    return max((finding.result for finding in findings), key=_SEVERITY.__getitem__, default=Result.PASS)
+    return max((finding.result for finding in findings), key=_SEVERITY.__getitem__, default=Grade.PASS)
 
 
 def document(findings: Iterable[Finding]) -> dict[str, object]:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
-from ..observed.findings import Finding, Result
+from ..observed.findings import Finding, Grade
 from ..pki.generation import Generation
 from .facts import Facts
 
@@ -40,7 +40,7 @@ class CheckedHost:
         formed = self.generation.formed
         return formed is not None and self.facts.written_by == formed.cluster_id
 
-    def says(self, check: str, result: Result, message: str) -> Finding:
+    def says(self, check: str, result: Grade, message: str) -> Finding:
         """Make a finding for this node."""
         return Finding(self.node.name, check, result, message)
 

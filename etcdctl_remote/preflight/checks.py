@@ -10,7 +10,7 @@ from pathlib import Path
 
 from ..desired.inventory.model import ClusterSpec
 from ..errors import CommandFailed, Problem, Refused, SudoFailed, bare
-from ..observed.findings import Finding, Result
+from ..observed.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
@@ -91,7 +91,7 @@ def _untrusted(cluster: ClusterSpec, generation: Generation, facts: Iterable[Fac
 
 def blocking(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     """Keep what makes a deploy pointless or unsafe: every failure."""
-    return tuple(finding for finding in findings if finding.result is Result.FAIL)
+    return tuple(finding for finding in findings if finding.result is Grade.FAIL)
 
 
 def refuse_failing(
@@ -205,8 +205,8 @@ def _facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent = lambda count: None) 
 def _failure(node: str, error: Exception) -> Finding:
     if not isinstance(error, Problem):
         said = str(error) if isinstance(error, ValueError) else f"{type(error).__name__}: {error}"
-        return Finding(node, "facts", Result.FAIL, said)
+        return Finding(node, "facts", Grade.FAIL, said)
     check = (
         "facts" if isinstance(error, CommandFailed) else "sudo" if isinstance(error, SudoFailed) else "ssh"
     )
-    return Finding(node, check, Result.FAIL, bare(node, error) + (f" → {error.hint}" if error.hint else ""))
+    return Finding(node, check, Grade.FAIL, bare(node, error) + (f" → {error.hint}" if error.hint else ""))

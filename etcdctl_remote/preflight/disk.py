@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 from .. import scripts
 from ..desired.inventory.model import ClusterSpec
 from ..errors import CommandFailed, Problem, TimedOut
-from ..observed.findings import Finding, Result
+from ..observed.findings import Finding, Grade
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
 
@@ -46,7 +46,7 @@ def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambd
         try:
             return judge(host.name, path, read(host.run(command(path)).text))
         except (CommandFailed, TimedOut) as problem:
-            return Finding(host.name, "fsync", Result.WARN, f"cannot be measured: {problem.message}")
+            return Finding(host.name, "fsync", Grade.WARN, f"cannot be measured: {problem.message}")
         finally:
             done()
 
@@ -55,7 +55,7 @@ def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambd
         answer
         if isinstance(answer, Finding)
         else Finding(
-            name, "fsync", Result.FAIL, answer.message if isinstance(answer, Problem) else str(answer)
+            name, "fsync", Grade.FAIL, answer.message if isinstance(answer, Problem) else str(answer)
         )
         for name, answer in found.items()
     ]
@@ -64,10 +64,10 @@ def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambd
 def judge(node: str, path: str, writes: Sequence[float]) -> Finding:
     """Compare the 99th percentile with etcd's goal. A slow disk is only a warning."""
     if not writes:
-        return Finding(node, "fsync", Result.WARN, f"cannot be measured: no write to {path} finished in time")
+        return Finding(node, "fsync", Grade.WARN, f"cannot be measured: no write to {path} finished in time")
     slow = sorted(writes)[math.ceil(0.99 * len(writes)) - 1]  # by nearest rank: one of the writes
     seen = f"99 % of {len(writes)} fdatasync writes at {path} took at most {slow:.3g} ms"
     if slow <= GOOD:
-        return Finding(node, "fsync", Result.PASS, f"{seen} (etcd recommends at most {GOOD:g} ms)")
+        return Finding(node, "fsync", Grade.PASS, f"{seen} (etcd recommends at most {GOOD:g} ms)")
     advice = f"etcd recommends at most {GOOD:g} ms: put {path} on a dedicated SSD (`paths.wal` can be another disk)"
-    return Finding(node, "fsync", Result.WARN, f"{seen}; {advice}")
+    return Finding(node, "fsync", Grade.WARN, f"{seen}; {advice}")

@@ -111,7 +111,7 @@ class Facts:
     wal: Data = Data.ABSENT
     written_by: int | None = None
     """The cluster id in the write-ahead log. Only read if the host has no marker."""
-    strange: tuple[str, ...] = ()
+    misowned: tuple[str, ...] = ()
     """Paths in the data directories that belong to another user."""
     listening: tuple[Socket, ...] = ()
     owners: Mapping[int, Process] = field(default_factory=dict)
@@ -232,7 +232,7 @@ def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Fact
         data=state.data,
         wal=state.wal,
         written_by=state.written_by[0] if state.written_by else None,
-        strange=tuple(lines("owners", [])),
+        misowned=tuple(lines("owners", [])),
         listening=parse(lines("listen", [])),
         owners=_owners(lines("sockets", [])),
         places=_places(cluster, said),

@@ -9,7 +9,7 @@ from statistics import median
 from ..desired.etcd.release import ARCHES
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
-from ..observed.findings import Finding, Result
+from ..observed.findings import Finding, Grade
 from ..observed.foreign import STAYS
 from ..pki.generation import Generation
 from ..pki.profiles import Kind
@@ -54,19 +54,19 @@ def judge(cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Fact
 
 def login(host: CheckedHost) -> Iterator[Finding]:
     user = host.node.ssh.user or "the login user"
-    yield host.says("ssh", Result.PASS, f"logged in to {host.node.host}")
+    yield host.says("ssh", Grade.PASS, f"logged in to {host.node.host}")
     if host.facts.uid == 0:
         how = "root" if host.node.ssh.user == "root" else f"{user} can become root with sudo"
-        yield host.says("sudo", Result.PASS, how)
+        yield host.says("sudo", Grade.PASS, how)
     else:
         fix = "let the login user become root with sudo, or set `ssh: {user: root}`"
-        yield host.says("sudo", Result.FAIL, f"commands run as uid {host.facts.uid}, not as root: {fix}")
+        yield host.says("sudo", Grade.FAIL, f"commands run as uid {host.facts.uid}, not as root: {fix}")
 
 
 def recorded(host: CheckedHost) -> Iterator[Finding]:
     """Report what sudo would record in its log, where others may read it."""
     if kept := host.facts.recorded:
-        yield host.says(RECORDED, Result.FAIL if kept.given else Result.WARN, f"{kept} → {kept.fix}")
+        yield host.says(RECORDED, Grade.FAIL if kept.given else Grade.WARN, f"{kept} → {kept.fix}")
 
 
 def certificates(host: CheckedHost) -> Iterator[Finding]:
@@ -77,20 +77,20 @@ def certificates(host: CheckedHost) -> Iterator[Finding]:
             f"this host is a member, but there is no {folder} next to the inventory: put back the folder that the cluster "
             "was deployed with. If you have no copy, run `certs.restore --from-hosts`"
         )
-        yield host.says("certificates", Result.FAIL, text)
+        yield host.says("certificates", Grade.FAIL, text)
 
 
 def system(host: CheckedHost) -> Iterator[Finding]:
-    yield host.says("os", Result.PASS, f"{host.facts.os}, kernel {host.facts.kernel}")
+    yield host.says("os", Grade.PASS, f"{host.facts.os}, kernel {host.facts.kernel}")
     arch = ARCHES.get(host.facts.machine)
     if arch:
-        yield host.says("architecture", Result.PASS, arch)
+        yield host.says("architecture", Grade.PASS, arch)
     else:
         known = ", ".join(ARCHES.values())
         text = (
             f"{host.facts.machine or 'unknown'} is not supported: etcd has release archives only for {known}"
         )
-        yield host.says("architecture", Result.FAIL, text)
+        yield host.says("architecture", Grade.FAIL, text)
 
 
 def init(host: CheckedHost) -> Iterator[Finding]:
@@ -99,23 +99,23 @@ def init(host: CheckedHost) -> Iterator[Finding]:
         text = (
             f"process 1 is {facts.init or 'unknown'}, not systemd: etcdctl-remote needs systemd to run etcd"
         )
-        yield host.says("systemd", Result.FAIL, text)
+        yield host.says("systemd", Grade.FAIL, text)
         return
     version = facts.systemd or 0
     if version < OLDEST_SYSTEMD:
         text = f"systemd {version} is too old: {OLDEST_SYSTEMD} (RHEL 8, Debian 10) or newer is required"
-        yield host.says("systemd", Result.FAIL, text)
+        yield host.says("systemd", Grade.FAIL, text)
         return
-    yield host.says("systemd", Result.PASS, f"systemd {version}")
+    yield host.says("systemd", Grade.PASS, f"systemd {version}")
 
 
 def commands(host: CheckedHost) -> Iterator[Finding]:
     missing = host.facts.missing
     if missing:
         text = f"missing: {', '.join(missing)}; install the packages that provide them"
-        yield host.says("commands", Result.FAIL, text)
+        yield host.says("commands", Grade.FAIL, text)
     else:
-        yield host.says("commands", Result.PASS, "all required commands are installed")
+        yield host.says("commands", Grade.PASS, "all required commands are installed")
 
 
 def clock(host: CheckedHost) -> Iterator[Finding]:
@@ -131,14 +131,14 @@ def clock(host: CheckedHost) -> Iterator[Finding]:
                 f"the host's time is {now:%Y-%m-%d %H:%M:%S} UTC, but the {kind.value} certificate is valid "
                 f"from {span}: {fix}"
             )
-            yield host.says("clock", Result.FAIL, text)
+            yield host.says("clock", Grade.FAIL, text)
             return
     off = abs(host.offset)
     seen = f"{off:.1f} s {'ahead of' if host.offset > 0 else 'behind'} the median of the nodes"
     if off > SKEW_WARN + host.facts.slack:
-        yield host.says("clock", Result.FAIL if off > SKEW_FAIL else Result.WARN, f"{seen}: {fix}")
+        yield host.says("clock", Grade.FAIL if off > SKEW_FAIL else Grade.WARN, f"{seen}: {fix}")
     else:
-        yield host.says("clock", Result.PASS, "in sync with the other nodes" if off < 0.1 else seen)
+        yield host.says("clock", Grade.PASS, "in sync with the other nodes" if off < 0.1 else seen)
 
 
 def _laptops(host: CheckedHost) -> str:
@@ -159,18 +159,18 @@ def address(host: CheckedHost) -> Iterator[Finding]:
     here = [(name, as_address(text.partition("/")[0]), text) for name, text in facts.addresses]
     found = next((name for name, one, _ in here if one == bind), None)
     if bind is not None and bind.is_unspecified:
-        yield host.says("address", Result.PASS, f"{bind}: all of the host's addresses")
+        yield host.says("address", Grade.PASS, f"{bind}: all of the host's addresses")
     elif found:
         on = "" if found == "-" else f" on {found}"
         other = f", advertised as {host.node.advertise}" if host.node.advertise else ""
-        yield host.says("address", Result.PASS, f"{bind}{on}{other}")
+        yield host.says("address", Grade.PASS, f"{bind}{on}{other}")
     else:
         has = ", ".join(f"{name} {text}" for name, one, text in here if one and not one.is_loopback)
         name = host.node.name
         text = f"{host.node.bind} is not an address of this host, which has {has or 'none'}: fix nodes.{name}.address"
         if not host.node.advertise:
             text += f". If {host.node.bind} reaches the host through NAT, put it in nodes.{name}.advertise"
-        yield host.says("address", Result.FAIL, text)
+        yield host.says("address", Grade.FAIL, text)
 
 
 def listeners(host: CheckedHost) -> Iterator[Finding]:
@@ -190,14 +190,14 @@ def listeners(host: CheckedHost) -> Iterator[Finding]:
             if owner.name.startswith(LISTENER):
                 fix = f"another check or deploy holds the port for a few seconds, so try again. If it stays in use, {fix}"
             text = f"port {port} ({kind}) is in use by {owner.name} (pid {owner.pid}) on {where}: {fix}"
-            yield host.says("ports", Result.FAIL, text)
+            yield host.says("ports", Grade.FAIL, text)
     if not taken:
         held = [str(port) for port in ports(host.cluster).values() if facts.on(port)]
         free = [str(port) for port in ports(host.cluster).values() if not facts.on(port)]
         said = [f"{', '.join(held)} in use by this member"] * bool(held) + [f"{', '.join(free)} free"] * bool(
             free
         )
-        yield host.says("ports", Result.PASS, "; ".join(said))
+        yield host.says("ports", Grade.PASS, "; ".join(said))
 
 
 def service(host: CheckedHost) -> Iterator[Finding]:
@@ -205,32 +205,32 @@ def service(host: CheckedHost) -> Iterator[Finding]:
     unit, fragment = host.facts.unit, host.facts.unit.fragment
     if unit.running and not host.facts.ours and not host.deployed:
         text = f"an etcd that etcdctl-remote did not install runs from {fragment}: {STAYS}"
-        yield host.says("service", Result.FAIL, text)
+        yield host.says("service", Grade.FAIL, text)
     elif Layout.UNIT in host.facts.foreign and not host.deployed:
         text = (
             f"etcdctl-remote did not install {Layout.UNIT} and would overwrite it: if it is not needed, run "
             "`systemctl disable etcd` (`systemctl unmask etcd` if it is masked), then move the file aside"
         )
-        yield host.says("service", Result.FAIL, text)
+        yield host.says("service", Grade.FAIL, text)
     elif fragment and fragment != Layout.UNIT:
         yield host.says(
             "service",
-            Result.WARN,
+            Grade.WARN,
             f"{fragment} already exists; this cluster's unit at {Layout.UNIT} overrides it",
         )
     elif host.deployed and not unit.running:
         yield host.says(
-            "service", Result.WARN, "the member is not running: run `start`; `logs` shows why it stopped"
+            "service", Grade.WARN, "the member is not running: run `start`; `logs` shows why it stopped"
         )
     else:
-        yield host.says("service", Result.PASS, unit.active if unit.load else "not installed")
+        yield host.says("service", Grade.PASS, unit.active if unit.load else "not installed")
 
 
 def packages(host: CheckedHost) -> Iterator[Finding]:
     """Warn of packages that would act on our etcd. If a package's own etcd is running, `service` reports it."""
     if not host.facts.unit.running or host.facts.ours or host.deployed:
         for package in host.facts.packages:
-            yield host.says("package", Result.WARN, f"{package} → {package.fix}")
+            yield host.says("package", Grade.WARN, f"{package} → {package.fix}")
 
 
 def programs(host: CheckedHost) -> Iterator[Finding]:
@@ -241,32 +241,30 @@ def programs(host: CheckedHost) -> Iterator[Finding]:
             f"deploy would replace {', '.join(theirs)} with its own links: move each file aside, "
             "or choose another `paths.bin`"
         )
-        yield host.says("programs", Result.FAIL, text)
+        yield host.says("programs", Grade.FAIL, text)
     elif theirs:
-        yield host.says(
-            "programs", Result.WARN, f"deploy will replace {', '.join(theirs)} with its own links"
-        )
+        yield host.says("programs", Grade.WARN, f"deploy will replace {', '.join(theirs)} with its own links")
     else:
-        yield host.says("programs", Result.PASS, f"no other etcd binaries in {host.cluster.paths.bin}")
+        yield host.says("programs", Grade.PASS, f"no other etcd binaries in {host.cluster.paths.bin}")
 
 
 def memory(host: CheckedHost) -> Iterator[Finding]:
     total, free = host.facts.memory.get("MemTotal"), host.facts.memory.get("MemAvailable")
     if total is None or free is None:
-        yield host.says("memory", Result.WARN, "cannot be determined")
+        yield host.says("memory", Grade.WARN, "cannot be determined")
         return
     seen = f"{size(total)}, {size(free)} available"
     quota = int(host.node.settings.get("quota-backend-bytes", "0") or 0)
     if free < MEMORY_FAIL and not host.has_member:
-        yield host.says("memory", Result.FAIL, f"{seen}: etcd needs at least {size(MEMORY_FAIL)} to start")
+        yield host.says("memory", Grade.FAIL, f"{seen}: etcd needs at least {size(MEMORY_FAIL)} to start")
     elif total < max(MEMORY_WARN, quota):
         text = (
             f"{seen}: the database should fit in memory. Use at least {size(max(MEMORY_WARN, quota))}; "
             "etcd recommends 8 GiB"
         )
-        yield host.says("memory", Result.WARN, text)
+        yield host.says("memory", Grade.WARN, text)
     else:
-        yield host.says("memory", Result.PASS, seen)
+        yield host.says("memory", Grade.PASS, seen)
 
 
 def limits(host: CheckedHost) -> Iterator[Finding]:
@@ -277,13 +275,13 @@ def limits(host: CheckedHost) -> Iterator[Finding]:
         files = min(files, host.facts.files)
     if files <= NOFILE_FATAL:
         text = f"the limit is only {files} open files: etcd does not start with {NOFILE_FATAL} or fewer; raise LimitNOFILE"
-        yield host.says("limits", Result.FAIL, text)
+        yield host.says("limits", Grade.FAIL, text)
     elif files < NOFILE_WARN:
         text = f"the limit is only {files} open files: etcd reserves {NOFILE_FATAL}, and each client connection needs one"
-        yield host.says("limits", Result.WARN, text)
+        yield host.says("limits", Grade.WARN, text)
     else:
         seen = "no limit on" if files == UNLIMITED else f"up to {files}"
-        yield host.says("limits", Result.PASS, f"{seen} open files")
+        yield host.says("limits", Grade.PASS, f"{seen} open files")
 
 
 def surroundings(host: CheckedHost) -> Iterator[Finding]:
@@ -291,14 +289,14 @@ def surroundings(host: CheckedHost) -> Iterator[Finding]:
     facts = host.facts
     if facts.proxies:
         text = f"{', '.join(facts.proxies)} set for all services: etcd's unit unsets them, so peers connect directly"
-        yield host.says("proxy", Result.PASS, text)
+        yield host.says("proxy", Grade.PASS, text)
     if facts.enforcing:
         text = "SELinux is enforcing: if it denies etcd something, `ausearch -m avc -ts recent` shows it"
-        yield host.says("selinux", Result.PASS, text)
+        yield host.says("selinux", Grade.PASS, text)
     if facts.firewalls:
         peer, client = host.cluster.ports.peer, host.cluster.ports.client
         text = f"{', '.join(sorted(facts.firewalls))} is active: it must allow ports {client} and {peer} (see network)"
-        yield host.says("firewall", Result.PASS, text)
+        yield host.says("firewall", Grade.PASS, text)
 
 
 CHECKS: tuple[Check, ...] = (

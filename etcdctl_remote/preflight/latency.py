@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 
 from ..desired.inventory.model import ClusterSpec
-from ..observed.findings import Finding, Result
+from ..observed.findings import Finding, Grade
 from ..pki.profiles import Address
 from .sockets import as_address
 
@@ -61,7 +61,7 @@ def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[Finding]:
         "healthy members may lose their leader. Copy the `settings` below this table into the inventory"
     )
     lines = ("settings:", f"  heartbeat-interval: {better}", f"  election-timeout: {better * 10}")
-    yield Finding(one, CHECK, Result.WARN, text, lines)
+    yield Finding(one, CHECK, Grade.WARN, text, lines)
 
 
 def _number(text: str | None, otherwise: int) -> int:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
-from ..observed.findings import Finding, Result
+from ..observed.findings import Finding, Grade
 from ..pki.profiles import Address
 from .facts import Facts
 from .facts_command import host_names
@@ -26,10 +26,10 @@ def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]
         odd = [*_unresolved(host, taken), *(one for node in members for one in _loopback(seen, node))]
         yield from odd
         if not wanted:
-            yield Finding(host, "names", Result.PASS, "not needed: all URLs use IP addresses")
+            yield Finding(host, "names", Grade.PASS, "not needed: all URLs use IP addresses")
         elif not odd:
             text = "; ".join(f"{name} resolves to {_listed(found)}" for name, found in taken.items())
-            yield Finding(host, "names", Result.PASS, text)
+            yield Finding(host, "names", Grade.PASS, text)
 
 
 def addresses(texts: Iterable[str]) -> Found:
@@ -41,7 +41,7 @@ def _unresolved(host: str, taken: Mapping[str, Found]) -> Iterator[Finding]:
     lost = [name for name, found in taken.items() if not found]
     if lost:
         fix = "fix DNS or /etc/hosts, or advertise an IP address"
-        yield Finding(host, "names", Result.FAIL, f"this host cannot resolve {', '.join(lost)}: {fix}")
+        yield Finding(host, "names", Grade.FAIL, f"this host cannot resolve {', '.join(lost)}: {fix}")
 
 
 def _loopback(seen: Facts, node: NodeSpec) -> Iterator[Finding]:
@@ -54,10 +54,10 @@ def _loopback(seen: Facts, node: NodeSpec) -> Iterator[Finding]:
     fix = f"change the address to {node.bind}{_template(seen)}"
     if seen.node == node.name:
         effect = "where etcd does not listen, so `etcdctl endpoint health --cluster` fails here"
-        yield Finding(seen.node, "names", Result.WARN, f"{where}, {effect}; {fix}")
+        yield Finding(seen.node, "names", Grade.WARN, f"{where}, {effect}; {fix}")
     else:
         effect = f"a loopback address, so this host cannot reach {node.name}"
-        yield Finding(seen.node, "names", Result.FAIL, f"{where}, {effect}; {fix}")
+        yield Finding(seen.node, "names", Grade.FAIL, f"{where}, {effect}; {fix}")
 
 
 def _listed(found: Found) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
-from ..observed.findings import Finding, Result
+from ..observed.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..pki.profiles import Kind
 from .connections import Connection, Trial
@@ -54,7 +54,7 @@ def _good(node: str, probe: Probe) -> Finding:
         where += " over TLS"
     elif handshakes:
         where += f", {' '.join(handshakes)} over TLS"
-    return Finding(node, CHECK, Result.PASS, f"reaches {where}{_as(sorted(seen))}")
+    return Finding(node, CHECK, Grade.PASS, f"reaches {where}{_as(sorted(seen))}")
 
 
 def _as(seen: list[str]) -> str:
@@ -85,7 +85,7 @@ def blocked(cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[T
             f"{what}. "
         )
         for node, hint in _opening_hints(cluster, facts, conns, commands).items():
-            yield Finding(node, CHECK, Result.FAIL, text + hint)
+            yield Finding(node, CHECK, Grade.FAIL, text + hint)
 
 
 def _opening_hints(
@@ -156,19 +156,19 @@ def mistaken(trials: Iterable[Trial]) -> Iterator[Finding]:
                 f"{trial.conn}: etcd responds without a certificate: its certificate files on {trial.conn.target} are "
                 "missing or unreadable. Do not restart it. Run `deploy` to restore them"
             )
-            yield Finding(trial.conn.source, CHECK, Result.FAIL, text)
+            yield Finding(trial.conn.source, CHECK, Grade.FAIL, text)
         elif trial.outcome == "certificate":
             text = (
                 f"{trial.conn}: TLS failed: {trial.seen}. Another machine, another process or an etcd with other "
                 f"certificates responds there: check nodes.{trial.conn.target} in the inventory, and `ss -ltnp` on that host"
             )
-            yield Finding(trial.conn.source, CHECK, Result.FAIL, text, tls=True)
+            yield Finding(trial.conn.source, CHECK, Grade.FAIL, text, tls=True)
         elif trial.outcome == "broken":
             text = (
                 f"{trial.conn}: connected, but {trial.seen}: something between the hosts accepts connections "
                 "but does not forward the data (a proxy, a load balancer, or an MTU problem)"
             )
-            yield Finding(trial.conn.source, CHECK, Result.FAIL, text)
+            yield Finding(trial.conn.source, CHECK, Grade.FAIL, text)
 
 
 # -- the wrong source ------------------------------------------------------------------------
@@ -192,7 +192,7 @@ def _sources(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iter
                 f"would reject its connections. The cause is NAT or another interface: set `nodes.{name}.names: [{seen}]`, "
                 "or fix the route or `address`"
             )
-            yield Finding(name, CHECK, Result.FAIL if certain else Result.WARN, text)
+            yield Finding(name, CHECK, Grade.FAIL if certain else Grade.WARN, text)
 
 
 def _refused(source: Source, names: Iterable[str], probe: Probe, acceptor: str) -> list[str]:
@@ -211,14 +211,14 @@ def _unprobed(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe) ->
     ports = {"client": cluster.ports.client, "peer": cluster.ports.peer}
     for (node, kind), why in probe.unprobed.items():
         text = f"port {ports[kind]} cannot be tested: {why}"
-        yield Finding(node, CHECK, Result.WARN, text)
+        yield Finding(node, CHECK, Grade.WARN, text)
     for node, why in probe.unread.items():
         text = f"the source addresses of connections from and to this host cannot be checked: {why}"
-        yield Finding(node, CHECK, Result.WARN, text)
+        yield Finding(node, CHECK, Grade.WARN, text)
     for absent in cluster.nodes:
         if absent.name not in facts:
             text = "cannot be tested: the host could not be inspected"
-            yield Finding(absent.name, CHECK, Result.WARN, text)
+            yield Finding(absent.name, CHECK, Grade.WARN, text)
     yield from _warnings(
         probe,
         "waiting",
@@ -228,7 +228,7 @@ def _unprobed(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe) ->
     for trial in probe.trials:
         if trial.outcome == "unknown":
             yield Finding(
-                trial.conn.source, CHECK, Result.WARN, f"{trial.conn} cannot be tested: {trial.seen}"
+                trial.conn.source, CHECK, Grade.WARN, f"{trial.conn} cannot be tested: {trial.seen}"
             )
 
 
@@ -240,4 +240,4 @@ def _warnings(probe: Probe, outcome: str, text: str) -> Iterator[Finding]:
             conns.setdefault(trial.conn.source, []).append(trial)
     for source, trials in conns.items():
         to = ", ".join(f"{trial.conn.target}:{trial.conn.port}" for trial in trials)
-        yield Finding(source, CHECK, Result.WARN, f"to {to}: {text}")
+        yield Finding(source, CHECK, Grade.WARN, f"to {to}: {text}")

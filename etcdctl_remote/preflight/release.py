@@ -9,7 +9,7 @@ from .. import acquire
 from ..desired.etcd.release import arch_of
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Problem
-from ..observed.findings import Finding, Result
+from ..observed.findings import Finding, Grade
 from .facts import Facts
 
 LAPTOP = "laptop"
@@ -20,7 +20,7 @@ def obtainable(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) -> l
     """Look for the archive of each architecture that lacks the version. Returns at most one finding."""
     arches = {arch for seen in facts if not seen.installed and (arch := arch_of(seen.machine))}
     if facts and all(seen.installed for seen in facts):
-        return [Finding(LAPTOP, "release", Result.PASS, f"every host has etcd {cluster.version}")]
+        return [Finding(LAPTOP, "release", Grade.PASS, f"every host has etcd {cluster.version}")]
     if not arches:
         return []
     said: list[str] = []
@@ -29,5 +29,5 @@ def obtainable(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) -> l
             said.append(acquire.look(cluster.release, cluster.version, arch, cache, said.append))
     except Problem as problem:
         said.append(problem.message + (f" → {problem.hint}" if problem.hint else ""))
-        return [Finding(LAPTOP, "release", Result.FAIL, "; ".join(said))]
-    return [Finding(LAPTOP, "release", Result.PASS, "; ".join(said))]
+        return [Finding(LAPTOP, "release", Grade.FAIL, "; ".join(said))]
+    return [Finding(LAPTOP, "release", Grade.PASS, "; ".join(said))]

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from ..desired.host import sandbox
 from ..desired.layout import Layout
 from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS
-from ..observed.findings import Finding, Result
+from ..observed.findings import Finding, Grade
 from ..observed.foreign import STAYS
 from ..observed.state import Data
 from ..quantities import size
@@ -38,9 +38,9 @@ def data(host: CheckedHost) -> Iterator[Finding]:
         if holds == "other":
             key = "paths.data" if path == paths.data else "paths.wal"
             text = f"{path} contains files that are not etcd's: choose another `{key}`"
-            yield host.says("data", Result.FAIL, text)
+            yield host.says("data", Grade.FAIL, text)
         elif holds is Data.NO_LOG and not host.deployed:
-            yield host.says("data", Result.FAIL, f"{path} {HOLDS[holds]}, {NOT_OURS}")
+            yield host.says("data", Grade.FAIL, f"{path} {HOLDS[holds]}, {NOT_OURS}")
         elif holds == "member" and not (host.deployed or host.kept):
             whose = (
                 f"of the cluster {facts.marker}"
@@ -52,20 +52,18 @@ def data(host: CheckedHost) -> Iterator[Finding]:
                 text += (
                     ". If the data is this cluster's and the host was reinstalled, `plan` shows what to do"
                 )
-            yield host.says("data", Result.FAIL, text)
+            yield host.says("data", Grade.FAIL, text)
         elif marked and holds != "member" and path == paths.data:
             fix = f"mount its disk, or run `replace-node --name {facts.node}`"
             text = f"{path} {HOLDS[holds]}, but this host had a member: {fix}. Never start the member without its data"
-            yield host.says("data", Result.FAIL, text)
-        elif facts.strange and facts.user_exists and holds == "member":
+            yield host.says("data", Grade.FAIL, text)
+        elif facts.misowned and facts.user_exists and holds == "member":
             fix = f"run `sudo chown -R {host.cluster.user}: {facts.links.get(path, path)}`, then `deploy`"
-            text = f"{facts.strange[0]} is not owned by {host.cluster.user}: {fix}"
+            text = f"{facts.misowned[0]} is not owned by {host.cluster.user}: {fix}"
             # A running member works with these files, so a deploy may continue. Its next start may fail.
-            yield host.says("data", Result.WARN if facts.ours else Result.FAIL, text)
+            yield host.says("data", Grade.WARN if facts.ours else Grade.FAIL, text)
         else:
-            yield host.says(
-                "data", Result.PASS, f"{path} {HOLDS.get(holds, 'holds the data of this member')}"
-            )
+            yield host.says("data", Grade.PASS, f"{path} {HOLDS.get(holds, 'holds the data of this member')}")
 
 
 def _other_data_dir(host: CheckedHost, away: DataDirOverride) -> Finding:
@@ -75,9 +73,9 @@ def _other_data_dir(host: CheckedHost, away: DataDirOverride) -> Finding:
     if here and away.holds:
         text = f"{away.by} points etcd to the data in {away.path}, but {path} holds data too"
     if here:
-        return host.says("data", Result.WARN, f"{text}: `deploy` fixes this, or shows what to do")
+        return host.says("data", Grade.WARN, f"{text}: `deploy` fixes this, or shows what to do")
     text = f"{away.by} points etcd to the data in {away.path}, but the inventory says {path}"
-    return host.says("data", Result.FAIL, f"{text}: change `paths.data` back, or move the data first")
+    return host.says("data", Grade.FAIL, f"{text}: change `paths.data` back, or move the data first")
 
 
 def config(host: CheckedHost) -> Iterator[Finding]:
@@ -87,14 +85,14 @@ def config(host: CheckedHost) -> Iterator[Finding]:
         names = ", ".join(place.names[:3]) + (" and more" if len(place.names) > 3 else "")
         seen = f"{place.path} also holds other files ({names}), so it stays {place.rights}"
         if place.state.holds_files_for(user):
-            yield host.says("config", Result.PASS, seen)
+            yield host.says("config", Grade.PASS, seen)
         else:
             why = f"This cluster's files there must be controlled by root and readable by {user}"
             yield host.says(
-                "config", Result.FAIL, f"{seen}. {why}: choose a separate directory for `paths.config`"
+                "config", Grade.FAIL, f"{seen}. {why}: choose a separate directory for `paths.config`"
             )
     if not host.facts.occupied:
-        yield host.says("config", Result.PASS, f"{path} is not used by anything else")
+        yield host.says("config", Grade.PASS, f"{path} is not used by anything else")
 
 
 def access(host: CheckedHost) -> Iterator[Finding]:
@@ -103,7 +101,7 @@ def access(host: CheckedHost) -> Iterator[Finding]:
     managed = {facts.links.get(path, path) for path in sandbox_paths(cluster) if path != cluster.paths.bin}
     closed = [path for path in facts.closed if path not in managed]
     if not closed:
-        yield host.says("access", Result.PASS, f"the user {cluster.user} can reach its directories")
+        yield host.says("access", Grade.PASS, f"the user {cluster.user} can reach its directories")
         return
     text = (
         f"the user {cluster.user} cannot pass {', '.join(closed)}, so etcd would not start: run "
@@ -111,7 +109,7 @@ def access(host: CheckedHost) -> Iterator[Finding]:
     )
     # The unit may give etcd a group that can pass.
     unsure = "SupplementaryGroups" in (*cluster.service, *dict(facts.dropins))
-    yield host.says("access", Result.WARN if unsure else Result.FAIL, text)
+    yield host.says("access", Grade.WARN if unsure else Grade.FAIL, text)
 
 
 def disk(host: CheckedHost) -> Iterator[Finding]:
@@ -135,29 +133,29 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
     if not bad:
         free = dict.fromkeys((places[path].mount, places[path].free) for path, *_ in wanted)
         yield host.says(
-            "disk", Result.PASS, ", ".join(f"{size(left)} free on {mount}" for mount, left in free)
+            "disk", Grade.PASS, ", ".join(f"{size(left)} free on {mount}" for mount, left in free)
         )
 
 
 def _room(host: CheckedHost, path: str, least: int, enough: int, purpose: str) -> Iterator[Finding]:
     place = host.facts.places.get(path)
     if place is None:
-        yield host.says("disk", Result.WARN, f"the free space at {path} cannot be determined")
+        yield host.says("disk", Grade.WARN, f"the free space at {path} cannot be determined")
     elif place.free < least and path != Layout.RELEASES and host.has_member:
         # Only a warning: the member already has its log, and a deploy may free the space or start it, as `start` would.
         text = f"only {size(place.free)} free on {place.mount} for {path}: free up space {purpose}"
-        yield host.says("disk", Result.WARN, text)
+        yield host.says("disk", Grade.WARN, text)
     elif place.free < least:
         text = f"only {size(place.free)} free on {place.mount} for {path}: {size(least)} are needed {purpose}"
-        yield host.says("disk", Result.FAIL, text)
+        yield host.says("disk", Grade.FAIL, text)
     elif place.inodes is not None and place.inodes < 100:
-        result = Result.WARN if path != Layout.RELEASES and host.has_member else Result.FAIL
+        result = Grade.WARN if path != Layout.RELEASES and host.has_member else Grade.FAIL
         yield host.says("disk", result, f"only {place.inodes} inodes free on {place.mount} for {path}")
     elif place.free < enough:
         text = (
             f"{size(place.free)} free on {place.mount} for {path}: {size(enough)} are recommended {purpose}"
         )
-        yield host.says("disk", Result.WARN, text)
+        yield host.says("disk", Grade.WARN, text)
 
 
 def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
@@ -177,9 +175,9 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
             fix = "choose another directory under `paths`"
             if found[0].option != "PrivateTmp":  # systemd-tmpfiles deletes unused files there
                 fix += f", or change {found[0].option} {by}"
-            yield host.says("sandbox", Result.FAIL, f"{where}{found[0]}; {fix}")
+            yield host.says("sandbox", Grade.FAIL, f"{where}{found[0]}; {fix}")
     if not bad:
-        yield host.says("sandbox", Result.PASS, "the unit lets etcd use its directories")
+        yield host.says("sandbox", Grade.PASS, "the unit lets etcd use its directories")
 
 
 def mounts(host: CheckedHost) -> Iterator[Finding]:
@@ -189,7 +187,7 @@ def mounts(host: CheckedHost) -> Iterator[Finding]:
     yield from bad
     if not bad and places:
         kinds = ", ".join(dict.fromkeys(f"{places[p].type} at {p}" for p in (paths.data,) if p in places))
-        yield host.says("mounts", Result.PASS, f"writable, binaries can run; {kinds}")
+        yield host.says("mounts", Grade.PASS, f"writable, binaries can run; {kinds}")
 
 
 def _mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:
@@ -197,17 +195,17 @@ def _mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:
     if "ro" in place.options:
         other = "" if host.deployed else ", or choose another directory under `paths`"
         text = f"{place.mount} is mounted read-only, so {place.path} is not writable: repair and remount it{other}"
-        yield host.says("mounts", Result.FAIL, text)
+        yield host.says("mounts", Grade.FAIL, text)
     if "noexec" in place.options and place.path == Layout.RELEASES:
         text = f"{place.mount} is mounted noexec, so etcd in {Layout.RELEASES} cannot run: mount it with exec"
-        yield host.says("mounts", Result.FAIL, text)
+        yield host.says("mounts", Grade.FAIL, text)
     if "noexec" in place.options and place.path == paths.bin:
         text = f"{place.mount} is mounted noexec, so etcdctl.sh in {paths.bin} cannot run: choose another `paths.bin`"
-        yield host.says("mounts", Result.WARN, text)
+        yield host.says("mounts", Grade.WARN, text)
     if place.path in (paths.data, paths.wal):
         if place.type in ("tmpfs", "ramfs"):
             text = f"{place.path} is in memory ({place.type}): this member loses its data at every reboot"
-            yield host.says("mounts", Result.WARN, text)
+            yield host.says("mounts", Grade.WARN, text)
         elif place.type.startswith(("nfs", "cifs", "smb", "fuse", "9p")):
             text = f"{place.path} is on {place.type}, where etcd's locks and syncs are not safe: use a local disk"
-            yield host.says("mounts", Result.WARN, text)
+            yield host.says("mounts", Grade.WARN, text)

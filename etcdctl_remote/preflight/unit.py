@@ -12,7 +12,7 @@ from ..desired.host.spec import Platform
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..errors import CommandFailed, Problem, TimedOut
-from ..observed.findings import Finding, Result
+from ..observed.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..remote import units
 from ..remote.fleet import HOSTS, Fleet
@@ -57,9 +57,7 @@ def lint(
     return [
         answer
         if isinstance(answer, Finding)
-        else Finding(
-            name, "unit", Result.FAIL, answer.message if isinstance(answer, Problem) else str(answer)
-        )
+        else Finding(name, "unit", Grade.FAIL, answer.message if isinstance(answer, Problem) else str(answer))
         for name, answer in fleet.spread(able, one, HOSTS).items()
     ]
 
@@ -68,21 +66,21 @@ def _passed(node: str, systemd: int | None, said: Collection[str]) -> Finding:
     """Report the lines that systemd ignores: a drop-in's, or ours that an old systemd does not know."""
     ignored = [untrusted.line(line) for line in said if line.startswith("/")]
     if ignored:
-        return Finding(node, "unit", Result.WARN, f"systemd ignores lines of a drop-in: {'; '.join(ignored)}")
+        return Finding(node, "unit", Grade.WARN, f"systemd ignores lines of a drop-in: {'; '.join(ignored)}")
     missing = dict.fromkeys(line.removeprefix(units.WITHOUT).partition("=")[0] for line in said if line)
     if missing:
         text = (
             f"systemd {systemd} does not support {untrusted.line(', '.join(missing))}: etcd runs without them"
         )
-        return Finding(node, "unit", Result.PASS, text)
-    return Finding(node, "unit", Result.PASS, "systemd accepts the unit")
+        return Finding(node, "unit", Grade.PASS, text)
+    return Finding(node, "unit", Grade.PASS, "systemd accepts the unit")
 
 
 def _judged(node: str, problem: CommandFailed | TimedOut) -> Finding:
     if isinstance(problem, CommandFailed) and problem.exit_status == units.BAD_UNIT:
         said = untrusted.line("; ".join(problem.stderr.strip().split("\n")))
-        return Finding(node, "unit", Result.FAIL, f"{said} → {units.FIX}")
-    return Finding(node, "unit", Result.WARN, f"cannot be verified: {problem.message}")
+        return Finding(node, "unit", Grade.FAIL, f"{said} → {units.FIX}")
+    return Finding(node, "unit", Grade.WARN, f"cannot be verified: {problem.message}")
 
 
 def _unit(cluster: ClusterSpec, generation: Generation, seen: Facts) -> bytes:

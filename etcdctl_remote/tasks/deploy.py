@@ -70,7 +70,7 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
     Example: `etcdctl-remote check`
     """
     from ..console.progress import progress
-    from ..observed.findings import Result, document
+    from ..observed.findings import Grade, document
     from ..open_session import session
     from ..operations.deploy.check import check as operation
 
@@ -79,7 +79,7 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
         ui = user_interface(out, listen)
         with session(inventory_path(inventory), "check", "command", partial=True, ui=ui) as opened:
             findings = operation(opened)
-            failing = any(finding.result is Result.FAIL for finding in findings)
+            failing = any(finding.result is Grade.FAIL for finding in findings)
             if failing and opened.journal:
                 opened.journal.exit = 1
     from ..console.reports import findings_table

@@ -116,14 +116,14 @@ def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[Co
     elif not now.hosts:
         yield Coded("unreachable", "no host could be checked, so the state of the cluster is unknown")
     elif not endpoints(now):
-        way = data_loss.advise_start_or_replace(cluster, now)
-        yield Coded("no-quorum", f"no member responds: {way}. `logs` shows etcd's last messages")
+        fix = data_loss.advise_start_or_replace(cluster, now)
+        yield Coded("no-quorum", f"no member responds: {fix}. `logs` shows etcd's last messages")
     elif not any(endpoint.leader for endpoint in endpoints(now).values()):
-        way = "a majority of the voters must run and reach each other on the peer port"
+        fix = "a majority of the voters must run and reach each other on the peer port"
         wait = data_loss.quorum_has_data(cluster, now) and not data_loss.majority_readdressed(cluster, now)
         yield Coded(
             "no-quorum",
-            f"there is no leader: {way if wait else data_loss.advise_start_or_replace(cluster, now)}",
+            f"there is no leader: {fix if wait else data_loss.advise_start_or_replace(cluster, now)}",
         )
     else:
         said = "no member responds to a linearizable read: writes have stopped until a majority is back"
@@ -161,8 +161,8 @@ def _versions(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
         releases = [Version(*version_key(version)) for version in found if version_key(version)] or [
             cluster.version
         ]
-        way = "" if any(downgrade_notes(now)) else f": {advise_one_version(releases, cluster.version)}"
-        yield f"mixed versions: {seen}. The cluster runs as the lowest version until all members match{way}"
+        fix = "" if any(downgrade_notes(now)) else f": {advise_one_version(releases, cluster.version)}"
+        yield f"mixed versions: {seen}. The cluster runs as the lowest version until all members match{fix}"
 
 
 def advise_one_version(known: Collection[Version], wanted: Version) -> str:

@@ -195,11 +195,11 @@ def majority_readdressed(cluster: ClusterSpec, now: ClusterState) -> bool:
 
 def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
     """Advise which task brings back the members that are down."""
-    if waiting := [way for host in now.hosts.values() if (way := unmounted(host))]:
+    if waiting := [fix for host in now.hosts.values() if (fix := unmounted(host))]:
         return waiting[0]
     lacking = [path for host in now.hosts.values() if not host.health.serves_reads for path in host.missing]
-    if lacking and not now.unreachable and (way := _put_back(cluster, now, lacking)):
-        return way
+    if lacking and not now.unreachable and (fix := _put_back(cluster, now, lacking)):
+        return fix
     if now.has_quorum:
         return "run `start`" if now.unreachable or now.denied else "run `deploy` or `start`"
     if majority_readdressed(cluster, now):
@@ -245,10 +245,10 @@ def _put_back(cluster: ClusterSpec, now: ClusterState, lacking: list[str]) -> st
 
 def advise_start_or_replace(cluster: ClusterSpec, now: ClusterState) -> str:
     """Like `advise_start`, and add what to do if a required host never comes back."""
-    way = advise_start(cluster, now)
+    fix = advise_start(cluster, now)
     if quorum_has_data(cluster, now) or not now.unreachable:
-        return way
-    return f"{way}. If a host is permanently lost, {INSTEAD}, then {advise_recovery(cluster, now)}"
+        return fix
+    return f"{fix}. If a host is permanently lost, {INSTEAD}, then {advise_recovery(cluster, now)}"
 
 
 INSTEAD = "put a blank host at its address or remove it from the inventory"

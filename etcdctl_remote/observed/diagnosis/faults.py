@@ -102,11 +102,11 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
                 Coded("data-lost", f"{host.node} {data_loss.runs_without_data_advice(host.node, what)}"),
             )
     for row, host, what in found:
-        if way := unmounted(host):
-            yield row, Coded("disk-unmounted", f"{host.node} is down: {way}")
+        if fix := unmounted(host):
+            yield row, Coded("disk-unmounted", f"{host.node} is down: {fix}")
         elif not host.unit.running:
-            way = data_loss.advise_replacement(cluster, now, host.node)
-            yield row, Coded("data-lost", f"{host.node} has no data: {what}. {data_loss.NEVER_START} {way}")
+            fix = data_loss.advise_replacement(cluster, now, host.node)
+            yield row, Coded("data-lost", f"{host.node} has no data: {what}. {data_loss.NEVER_START} {fix}")
 
 
 def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
@@ -118,14 +118,14 @@ def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRo
         if name in paired:
             continue
         if row.node is None:
-            way = f"Add it to the inventory, or run `remove-node --name {name}`"
-            yield row, Coded("not-in-inventory", f"member {row.id or 0:x}: {row.error}. {way}")
+            fix = f"Add it to the inventory, or run `remove-node --name {name}`"
+            yield row, Coded("not-in-inventory", f"member {row.id or 0:x}: {row.error}. {fix}")
         elif row.role == "unstarted" and not data_loss.describe_loss(cluster, now, row):
-            way = _first_start(cluster, now, row)
-            yield row, Coded("never-started", f"{name} is in the member list but never started: {way}")
+            fix = _first_start(cluster, now, row)
+            yield row, Coded("never-started", f"{name} is in the member list but never started: {fix}")
         elif row.role == "not a member":
-            way = f"run `{data_loss.task_to_join(now.hosts.get(name))} --name {name}` to add it"
-            yield row, Coded("not-a-member", f"{name} is in the inventory but not in the member list: {way}")
+            fix = f"run `{data_loss.task_to_join(now.hosts.get(name))} --name {name}` to add it"
+            yield row, Coded("not-a-member", f"{name} is in the inventory but not in the member list: {fix}")
 
 
 def _first_start(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
@@ -155,50 +155,50 @@ def _identity(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]
             node, host = cluster.node(row.node), now.hosts.get(row.node)
             name = host.marker.name if host and host.marker else member.name
             if name not in ("", node.name):
-                way = matching.advise_name(cluster, node.name, name)
-                yield row, Coded("wrong-name", f"its member is named {name}: {way}")
+                fix = matching.advise_name(cluster, node.name, name)
+                yield row, Coded("wrong-name", f"its member is named {name}: {fix}")
             elif (wanted := matching.peer_url(cluster, node)) not in ("", *member.peer_urls):
-                way = matching.advise_peer_url(cluster, node, member)
-                yield row, Coded("new-address", f"its peer URL in the inventory is {wanted}: {way}")
+                fix = matching.advise_peer_url(cluster, node, member)
+                yield row, Coded("new-address", f"its peer URL in the inventory is {wanted}: {fix}")
 
 
 def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     replaced = {place.lost for place in vacancies(cluster, now, seen)}
     for row in seen:
         if row.role == "unreachable":
-            way = now.hints.get(row.node or "")
-            if not way and now.has_quorum and row.node not in replaced and listed(now, row):
-                way = (
+            fix = now.hints.get(row.node or "")
+            if not fix and now.has_quorum and row.node not in replaced and listed(now, row):
+                fix = (
                     "if it never comes back, put a new host at its address, then run "
                     f"`replace-node --name {row.node}`"
                 )
             said = f"the state of {row.node} is unknown: {row.error}"
-            yield row, Coded("unreachable", f"{said}; {way}" if way else said)
+            yield row, Coded("unreachable", f"{said}; {fix}" if fix else said)
         elif row.node and (advice := _why_down(cluster, now, row, now.hosts[row.node])):
             yield row, advice
 
 
 def _why_down(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostState) -> Coded | None:
     """Explain why a member on a reachable host is unhealthy or would not start again; None if it is fine."""
-    name, way = host.node, data_loss.advise_start(cluster, now)
+    name, fix = host.node, data_loss.advise_start(cluster, now)
     if data_loss.describe_loss(cluster, now, row):
         return None
     if found := describe_other_data(now, host):
         return Coded("wrong-data", f"{name} {found}")
     if found := describe_cause(cluster, now, name):
         return Coded("needs-repair" if host.health.ok or host.denied else "unhealthy", f"{name} {found}")
-    if name in now.stalled and (now.has_quorum or (row.unresponsive and way == data_loss.CHECK)):
+    if name in now.stalled and (now.has_quorum or (row.unresponsive and fix == data_loss.CHECK)):
         return Coded("unhealthy", f"{name} {describe_unhealthy(cluster, now, name)}")
     if not row.unresponsive or name in data_loss.unowned_data(now):
         return None
     if has_data_only(host):
         return Coded("not-installed", f"{name} has its data, but etcd is not installed: run `deploy`")
     if name in (blank := data_loss.never_deployed(now)):
-        first = f"get the quorum back first: {way}" if now.formed else "run `deploy`"
+        first = f"get the quorum back first: {fix}" if now.formed else "run `deploy`"
         said = Coded("not-installed", f"etcd is not installed on {name}: {first}")
         return said if len(blank) < len(now.hosts) else None
     state = "is running but unhealthy" if name in now.stalled else "is down"
-    return Coded("unhealthy", f"{name} {state}: {row.error}. See `logs --node {name}`, then {way}")
+    return Coded("unhealthy", f"{name} {state}: {row.error}. See `logs --node {name}`, then {fix}")
 
 
 def _risks(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:

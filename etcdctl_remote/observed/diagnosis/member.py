@@ -15,7 +15,7 @@ from . import data_loss
 from .log_patterns import Topic
 from .obstacles import Obstacle, current_obstacle, missing_files, obstacles
 
-FALLS = 2
+EARLY_EXITS = 2
 """How often etcd may exit during startup and still come up, for example after a briefly full disk."""
 
 
@@ -61,7 +61,7 @@ def describe_unhealthy(cluster: ClusterSpec, now: ClusterState, name: str) -> st
     host, unit = now.hosts[name], now.hosts[name].unit
     if found := describe_cause(cluster, now, name):
         return found
-    if unit.active == "activating" and unit.crashes > FALLS and (unit.age or 0) < YOUNG:
+    if unit.active == "activating" and unit.crashes > EARLY_EXITS and (unit.age or 0) < YOUNG:
         return f"keeps exiting and restarting ({unit.crashes} times so far): `logs --node {name}` shows why"
     why = host.endpoint_error or host.members_error or f"etcd does not respond ({unit.active})"
     spare = now.has_quorum and (now.tolerates or 0) >= 0

@@ -38,7 +38,7 @@ def advise_other_clusters(now: ClusterState) -> dict[str, str]:
             for name in names
         }
     served = any(host.cluster_id == now.own for host in now.serving.values())
-    way = (
+    fix = (
         "`replace-node --name {}` to move its data aside and add it to the cluster"
         if served
         else "`status` for the next step"
@@ -46,7 +46,7 @@ def advise_other_clusters(now: ClusterState) -> dict[str, str]:
     return {
         name: f"is a member of cluster {id:x}, but the inventory's cluster is {now.own:x} (on "
         f"{' '.join(now.cluster_ids[now.own])}): "
-        f"run `sudo systemctl stop etcd` on {name}, then {way.format(name)}"
+        f"run `sudo systemctl stop etcd` on {name}, then {fix.format(name)}"
         for id, names in now.cluster_ids.items()
         if id != now.own
         for name in names

@@ -9,7 +9,7 @@ from functools import partial
 from ...errors import NotOurs, Problem, Unreachable, bare
 from ...observed.diagnosis.member import describe_cause, find_cause
 from ...observed.diagnosis.other_clusters import describe_clone
-from ...observed.findings import Finding, Result
+from ...observed.findings import Finding, Grade
 from ...plan.journal import operator
 from ...preflight import checks
 from ...preflight.release import LAPTOP
@@ -24,10 +24,10 @@ PARTS = 4
 def check(session: Session) -> tuple[Finding, ...]:
     """Run every check on every node. An unreachable node is a finding, and the others are still checked."""
     lost = tuple(
-        Finding(name, "owner" if isinstance(problem, NotOurs) else "ssh", Result.FAIL, _line(name, problem))
+        Finding(name, "owner" if isinstance(problem, NotOurs) else "ssh", Grade.FAIL, _line(name, problem))
         for name, problem in session.unreachable.items()
     )
-    said = tuple(Finding(LAPTOP, "inventory", Result.WARN, line) for line in session.cluster.warnings)
+    said = tuple(Finding(LAPTOP, "inventory", Grade.WARN, line) for line in session.cluster.warnings)
     if not session.fleet.hosts:
         return (*said, *lost)
     known = tuple(node for node in session.cluster.nodes if node.address)
@@ -48,9 +48,9 @@ def _members(session: Session) -> Iterator[Finding]:
     cluster, now = session.cluster, session.with_unusable(session.examined(session.observe()))
     for name in now.hosts:
         if copy := describe_clone(now, name):
-            yield Finding(name, "member", Result.FAIL, f"this host {copy}")
+            yield Finding(name, "member", Grade.FAIL, f"this host {copy}")
         elif found := find_cause(cluster, now, name):
-            result = Result.WARN if found.by_deploy else Result.FAIL
+            result = Grade.WARN if found.by_deploy else Grade.FAIL
             yield Finding(name, "member", result, f"{name} {describe_cause(cluster, now, name)}")
 
 

@@ -39,7 +39,7 @@ class Versions:
     newest: tuple[Version, ...]
     """The newest patch of each minor version, oldest first."""
     hits: tuple[Hit, ...]
-    way: tuple[Coded, ...]
+    advice: tuple[Coded, ...]
     """What to do, one line each. Empty if there is nothing to do, or if no version could be seen."""
     unlisted: tuple[Version, ...]
     """The versions in use or in the inventory that are newer than the table. No advisory does not mean clean."""
@@ -98,8 +98,8 @@ def _fix(running: dict[str, Version], wanted: Version) -> Iterator[Coded]:
     found = sorted(set(running.values())) or [wanted]
     if found != [wanted]:
         known = " and ".join(map(str, found))
-        way = advise_one_version(found, wanted) if len(found) > 1 else _to(running, wanted)
-        yield Coded("other-version", f"the inventory asks for {wanted}, but members run {known}: {way}")
+        fix = advise_one_version(found, wanted) if len(found) > 1 else _to(running, wanted)
+        yield Coded("other-version", f"the inventory asks for {wanted}, but members run {known}: {fix}")
     if found[-1].line not in versions.lines():
         said = f"etcdctl-remote does not know the minor version of etcd {found[-1]}"
         yield Coded("unknown-version", f"{said}; a newer etcdctl-remote may")
@@ -110,8 +110,8 @@ def _fix(running: dict[str, Version], wanted: Version) -> Iterator[Coded]:
     if alive and low < same:
         yield Coded("newer-patch", f"to get the newest patch: {_to(running, same)}")
     if not alive or low < Version.parse(versions.SAFE[low.line]):
-        way = _to(running, same if alive else versions.newest("3.5"))
-        yield Coded("security-holes", f"to fix known security holes: {way}")
+        fix = _to(running, same if alive else versions.newest("3.5"))
+        yield Coded("security-holes", f"to fix known security holes: {fix}")
     if clean := _clean(found[0], found[-1]):
         yield Coded("known-bugs", f"to fix all advisories in the built-in list: {_to(running, clean)}")
 

@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
-from etcdctl_remote.observed.findings import Finding, Result
+from etcdctl_remote.observed.findings import Finding, Grade
 from etcdctl_remote.preflight import checks
 from tests.cluster.connections import connected
 from tests.cluster.latency import delayed
@@ -27,7 +27,7 @@ def bad(lab: labs.Lab, change: ClusterSpec | None = None, *, network: bool = Fal
     """Everything that the preflight has to say against the hosts."""
     with connected(lab) as (cluster, generation, fleet):
         found = checks.run(change or cluster, generation, fleet, checks.Scope(network=network))
-    return [finding for finding in found if finding.result is not Result.PASS]
+    return [finding for finding in found if finding.result is not Grade.PASS]
 
 
 def cluster_of(lab: labs.Lab) -> ClusterSpec:
@@ -58,7 +58,7 @@ def test_a_link_that_leads_behind_a_wall_is_refused_with_the_reason(lab3: labs.L
     execute(three, dropin, "InaccessiblePaths=/opt")
     found = {finding.node: finding for finding in bad(lab3)}
     assert found.keys() == {"n1", "n3"}
-    assert {(one.check, one.result) for one in found.values()} == {("sandbox", Result.FAIL)}
+    assert {(one.check, one.result) for one in found.values()} == {("sandbox", Grade.FAIL)}
     assert (
         "/var/lib/etcd resolves to /home/kv, and the systemd unit hides /home/ from etcd (ProtectHome)"
         in found["n1"].message
@@ -86,7 +86,7 @@ def named(lab3: labs.Lab) -> Iterator[ClusterSpec]:
 def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(lab3: labs.Lab, named: ClusterSpec) -> None:
     """A warning on each host; followed word for word it is gone."""
     found = bad(lab3, named)
-    assert {(one.check, one.result) for one in found} == {("names", Result.WARN)}
+    assert {(one.check, one.result) for one in found} == {("names", Grade.WARN)}
     for node, one in zip(lab3.nodes, found, strict=True):
         assert f": `127.0.1.1 {node.name}.etcd.test`)" in one.message
         line = one.message.partition("(line ")[2].split()[0]
@@ -100,7 +100,7 @@ def test_members_that_are_far_apart_get_their_settings(lab3: labs.Lab) -> None:
     """n1 is 150 ms from the others: the lines suit the distance, and nothing more is said once they are in place."""
     with delayed(lab3.nodes[0], 150):
         (one,) = bad(lab3, network=True)
-        assert (one.check, one.result) == ("latency", Result.WARN)
+        assert (one.check, one.result) == ("latency", Grade.WARN)
         assert "n1" in (one.node, one.message.partition("round trip to ")[2].split()[0])
         assert one.lines == ("settings:", "  heartbeat-interval: 200", "  election-timeout: 2000")
         text = lab3.inventory.read_text(encoding="utf-8")

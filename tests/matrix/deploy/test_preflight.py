@@ -13,7 +13,7 @@ import pytest
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.observed.findings import Finding, Result
+from etcdctl_remote.observed.findings import Finding, Grade
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.preflight import checks, connections
 from tests.cluster import saved_cluster
@@ -36,14 +36,14 @@ def check(lab: labs.Lab) -> tuple[Finding, ...]:
 
 def bad(lab: labs.Lab) -> list[Finding]:
     """Everything that is not in order."""
-    return [finding for finding in check(lab) if finding.result is not Result.PASS]
+    return [finding for finding in check(lab) if finding.result is not Grade.PASS]
 
 
 def test_a_fresh_lab_passes_and_stays_as_it_was(lab3: labs.Lab) -> None:
     """Every node reaches every other over TLS under its own address; no file changes, no listener stays."""
     before = [execute(node, EVERYTHING) for node in lab3.nodes]
     found = check(lab3)
-    assert [finding for finding in found if finding.result is not Result.PASS] == []
+    assert [finding for finding in found if finding.result is not Grade.PASS] == []
     reached = {finding.node: finding.message for finding in found if finding.check == "network"}
     for node in lab3.nodes:
         assert f"over TLS, seen as {node.address}" in reached[node.name]
@@ -63,7 +63,7 @@ def test_the_disk_probe_leaves_nothing(lab3: labs.Lab) -> None:
     fsync = [finding for finding in found if finding.check == "fsync"]
     assert [finding.node for finding in fsync] == ["n1", "n2", "n3"]
     assert all("fdatasync writes at /var/lib/etcd took at most" in finding.message for finding in fsync)
-    assert [finding.result for finding in found if finding.check == "unit"] == [Result.PASS] * 3
+    assert [finding.result for finding in found if finding.check == "unit"] == [Grade.PASS] * 3
     assert execute(lab3.nodes[0], EVERYTHING) == before
 
 
@@ -75,7 +75,7 @@ def test_a_firewall_is_found_and_the_port_named(lab3: labs.Lab, rule: str, says:
     """One rule on n2: one finding, on n2, with the sources it turns away and the way to let them in."""
     execute(lab3.nodes[1], f"iptables -I INPUT -p tcp --dport 2380 -j {rule}")
     (finding,) = bad(lab3)
-    assert (finding.node, finding.check, finding.result) == ("n2", "network", Result.FAIL)
+    assert (finding.node, finding.check, finding.result) == ("n2", "network", Grade.FAIL)
     assert f"port 2380 of n2 ({lab3.nodes[1].address})" in finding.message
     assert f"n1 ({lab3.nodes[0].address}), n3 ({lab3.nodes[2].address})" in finding.message
     assert says in finding.message
@@ -109,14 +109,14 @@ def test_a_source_address_no_certificate_names_is_found(
     """n2 sees n1 under another address: etcd would turn it away, and `names` mends it."""
     new = dialled_from(how)
     (finding,) = bad(lab3)
-    assert (finding.node, finding.result) == ("n1", Result.FAIL)
+    assert (finding.node, finding.result) == ("n1", Grade.FAIL)
     assert f"n2 sees n1 as {new}" in finding.message
     with connected(lab3) as (cluster, _, fleet):
         one, *others = cluster.nodes
         repaired = replace(cluster, nodes=(replace(one, names=(new,)), *others))
         generation = Store.beside(repaired).prepare(repaired, datetime.now(UTC))
         found = checks.run(repaired, generation, fleet)
-    assert {finding.result for finding in found} == {Result.PASS}
+    assert {finding.result for finding in found} == {Grade.PASS}
 
 
 LISTENS = "until ss -Hltn 'sport = :2379' | grep -q .; do sleep 0.02; done"
@@ -133,9 +133,9 @@ def test_a_foreign_listener_is_named(lab3: labs.Lab) -> None:
         found = {finding.check: finding for finding in bad(lab3)}
     finally:
         execute(lab3.nodes[1], "systemctl stop squatter")
-    assert found["ports"].result is Result.FAIL
+    assert found["ports"].result is Grade.FAIL
     assert "port 2379 (client) is in use by systemd-socket" in found["ports"].message
-    assert found["network"].result is Result.WARN
+    assert found["network"].result is Grade.WARN
 
 
 def test_of_many_hosts_one_takes_another_for_a_third(lab3: labs.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -152,7 +152,7 @@ def test_of_many_hosts_one_takes_another_for_a_third(lab3: labs.Lab, monkeypatch
         found = bad(lab3)
     finally:
         execute(one, "iptables -t nat -F OUTPUT")
-    assert [(finding.node, finding.result) for finding in found] == [("n1", Result.FAIL)] * 2, found
+    assert [(finding.node, finding.result) for finding in found] == [("n1", Grade.FAIL)] * 2, found
     for finding, port in zip(found, (2379, 2380), strict=True):
         assert f"n1 → n3 ({three.address} port {port}): TLS failed" in finding.message
 
@@ -168,10 +168,10 @@ def no_forwarding(lab3: labs.Lab) -> labs.Lab:
 def test_forbidden_forwarding_is_a_warning_and_tcp_is_still_tried(no_forwarding: labs.Lab) -> None:
     """TLS cannot be tested without it; reach and source address can, by the node's own bash."""
     found = bad(no_forwarding)
-    assert {(finding.check, finding.result) for finding in found} == {("network", Result.WARN)}
+    assert {(finding.check, finding.result) for finding in found} == {("network", Grade.WARN)}
     assert all("sshd forbids forwarding" in finding.message for finding in found)
     execute(no_forwarding.nodes[2], "iptables -I INPUT -p tcp --dport 2379 -j REJECT")
-    fails = [finding for finding in bad(no_forwarding) if finding.result is Result.FAIL]
+    fails = [finding for finding in bad(no_forwarding) if finding.result is Grade.FAIL]
     assert [finding.node for finding in fails] == ["n3"]
     assert "connection refused" in fails[0].message
 
@@ -211,7 +211,7 @@ def test_a_running_cluster_passes_its_own_check(lab3: labs.Lab) -> None:
     for node in lab3.nodes[:2]:
         execute(node, "systemctl stop etcd")
     execute(lab3.nodes[2], f"systemctl restart --no-block etcd\n{WAITS}")
-    assert {finding.result for finding in bad(lab3)} == {Result.WARN}
+    assert {finding.result for finding in bad(lab3)} == {Grade.WARN}
 
 
 BROKEN = {

@@ -11,7 +11,7 @@ from etcdctl_remote.codes import Coded
 from etcdctl_remote.console import reports
 from etcdctl_remote.console.style import ansi, plain
 from etcdctl_remote.observed.etcdctl import milliseconds
-from etcdctl_remote.observed.findings import Finding, Result, document
+from etcdctl_remote.observed.findings import Finding, Grade, document
 from etcdctl_remote.observed.health import EndpointHealth, StatusRow
 from etcdctl_remote.observed.report import HealthReport, Status
 
@@ -200,9 +200,9 @@ def test_the_health_document() -> None:
 def test_check_ends_with_what_fails() -> None:
     """Passes are shown too, failures stand right above the summary."""
     found = (
-        Finding("n1", "disk", Result.FAIL, "1 GiB free, 2 needed"),
-        Finding("n1", "ssh", Result.PASS, "ops@10.0.0.11"),
-        Finding("n2", "clock", Result.WARN, "0.7 s ahead"),
+        Finding("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
+        Finding("n1", "ssh", Grade.PASS, "ops@10.0.0.11"),
+        Finding("n2", "clock", Grade.WARN, "0.7 s ahead"),
     )
     assert reports.findings_table(found).text(plain) == (
         "NODE  CHECK  RESULT  MESSAGE\n"
@@ -219,7 +219,7 @@ def test_check_ends_with_what_fails() -> None:
 def test_lines_for_the_inventory_stand_below_the_table_as_they_are_pasted() -> None:
     """YAML is read by its indentation; JSON has them, too."""
     lines = ("settings:", "  heartbeat-interval: 200")
-    found = (Finding("n1", "latency", Result.WARN, "far", lines), Finding("n2", "ssh", Result.PASS, "in"))
+    found = (Finding("n1", "latency", Grade.WARN, "far", lines), Finding("n2", "ssh", Grade.PASS, "in"))
     shown = reports.findings_table(found).text(plain).splitlines()
     assert shown[-3:] == [*lines, "1 passed, 1 warned, 0 failed"]
     rows: Any = document(found)["result"]

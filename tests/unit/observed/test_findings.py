@@ -1,12 +1,12 @@
 """What a preflight found."""
 
-from etcdctl_remote.observed.findings import Finding, Result, document, ordered, worst
+from etcdctl_remote.observed.findings import Finding, Grade, document, ordered, worst
 
 FOUND = (
-    Finding("n1", "disk", Result.FAIL, "1 GiB free, 2 needed"),
-    Finding("n1", "ssh", Result.PASS, "ops@10.0.0.11"),
-    Finding("n2", "clock", Result.WARN, "0.7 s ahead"),
-    Finding("n2", "ssh", Result.PASS, "ops@10.0.0.12"),
+    Finding("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
+    Finding("n1", "ssh", Grade.PASS, "ops@10.0.0.11"),
+    Finding("n2", "clock", Grade.WARN, "0.7 s ahead"),
+    Finding("n2", "ssh", Grade.PASS, "ops@10.0.0.12"),
 )
 
 
@@ -23,10 +23,10 @@ def test_failures_come_last() -> None:
 def test_the_worst_decides() -> None:
     """Failure over warning over pass; nothing checked is a pass."""
     assert [worst(FOUND), worst(FOUND[1:]), worst(FOUND[1:2]), worst(())] == [
-        Result.FAIL,
-        Result.WARN,
-        Result.PASS,
-        Result.PASS,
+        Grade.FAIL,
+        Grade.WARN,
+        Grade.PASS,
+        Grade.PASS,
     ]
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.observed.findings import Result
+from etcdctl_remote.observed.findings import Grade
 from etcdctl_remote.preflight.disk import SIZE, WRITES, command, judge, read
 from tests.shells import runs, sh
 
@@ -26,8 +26,8 @@ def test_the_percentile_is_one_of_the_writes() -> None:
     assert "at most 10 ms" in judge("n1", "/d", range(1, 11)).message
 
 
-@pytest.mark.parametrize(("slow", "result"), [(1.0, Result.PASS), (11.0, Result.WARN), (600.0, Result.WARN)])
-def test_etcd_wants_ten_milliseconds(slow: float, result: Result) -> None:
+@pytest.mark.parametrize(("slow", "result"), [(1.0, Grade.PASS), (11.0, Grade.WARN), (600.0, Grade.WARN)])
+def test_etcd_wants_ten_milliseconds(slow: float, result: Grade) -> None:
     """Two slow writes of a hundred decide; however slow, a deploy would go on: it is a warning."""
     found = judge("n1", "/var/lib/etcd", sorted([0.5] * 98 + [slow] * 2))
     assert found.result is result
@@ -36,7 +36,7 @@ def test_etcd_wants_ten_milliseconds(slow: float, result: Result) -> None:
 
 def test_no_write_in_time_is_a_warning() -> None:
     """A probe that measured nothing says so."""
-    assert judge("n1", "/d", []).result is Result.WARN
+    assert judge("n1", "/d", []).result is Grade.WARN
 
 
 def test_the_probe_writes_measures_and_removes(tmp_path: Path) -> None:

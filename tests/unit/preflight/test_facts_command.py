@@ -29,9 +29,9 @@ def test_whose_files_lie_in_the_data_directory(tmp_path: Path) -> None:
     spec = replace(cluster_spec(paths=Layout(data=str(data))), user=user.pw_name)
     host: Any = LocalHost("n1")
 
-    assert ask(spec, spec.nodes[0], host).strange == ()
+    assert ask(spec, spec.nodes[0], host).misowned == ()
     os.chown(log, 0, 0)
-    assert ask(spec, spec.nodes[0], host).strange == (str(log),)
+    assert ask(spec, spec.nodes[0], host).misowned == (str(log),)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="becomes another user, so it runs as root only")

@@ -11,7 +11,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PortsSpec
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.observed.findings import Finding, Result
+from etcdctl_remote.observed.findings import Finding, Grade
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.preflight import host_checks
@@ -45,7 +45,7 @@ def only(facts: Facts, check: str, wish: ClusterSpec | None = None) -> Finding:
 def test_a_fresh_host_passes_everything() -> None:
     """Nothing warns on a node that is in order."""
     found = [finding for several in findings(fresh_facts()).values() for finding in several]
-    assert {finding.result for finding in found} == {Result.PASS}
+    assert {finding.result for finding in found} == {Grade.PASS}
     assert {"ssh", "sudo", "clock", "ports", "data", "disk", "memory", "address"} <= {f.check for f in found}
 
 
@@ -53,7 +53,7 @@ def test_a_deployed_host_passes_everything() -> None:
     """Our own etcd, its ports and its data are nothing to complain about."""
     facts = replace(deployed_facts(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
     found = [finding for several in findings(facts).values() for finding in several]
-    assert [finding for finding in found if finding.result is not Result.PASS] == []
+    assert [finding for finding in found if finding.result is not Grade.PASS] == []
     assert only(facts, "ports").message == "2379, 2380 in use by this member"
 
 
@@ -62,14 +62,14 @@ def test_a_package_beneath_is_told_unless_its_own_etcd_runs() -> None:
     one = (Package("dpkg", "etcd-server", restarts=True),)
     for facts in (fresh_facts(), deployed_facts()):
         found = only(replace(facts, packages=one), "package")
-        assert (found.result, "dpkg/info/etcd-server.p*" in found.message) == (Result.WARN, True)
+        assert (found.result, "dpkg/info/etcd-server.p*" in found.message) == (Grade.WARN, True)
     runs = UnitState("active", pid=812, fragment="/lib/systemd/system/etcd.service")
     assert "package" not in findings(replace(fresh_facts(), packages=one, unit=runs))
 
 
 def test_a_sudo_that_records() -> None:
     """Keys forbid it, a backup's data is worth a warning; the line for sudoers is there."""
-    for said, result in (("input free ops", Result.FAIL), ("output password ops", Result.WARN)):
+    for said, result in (("input free ops", Grade.FAIL), ("output password ops", Grade.WARN)):
         found = only(replace(fresh_facts(), recorded=recording([said])), "sudo log")
         assert found.result is result
         assert ("NOPASSWD:" in found.message) == ("free" in said)
@@ -88,7 +88,7 @@ def test_a_member_whose_certificates_are_not_here() -> None:
     hosts = {"n1": deployed_facts("n1"), "n2": fresh_facts("n2")}
     found = host_checks.judge(cluster(), made, hosts)
     (lost,) = (finding for finding in found if finding.check == "certificates")
-    assert (lost.node, lost.result) == ("n1", Result.FAIL)
+    assert (lost.node, lost.result) == ("n1", Grade.FAIL)
     assert "no certs/pre next to the inventory" in lost.message
 
 
@@ -102,184 +102,184 @@ FOREIGN = Socket(End(ip_address("::"), 2379), End(ip_address("::"), 0), "0A", 7)
 ON_ONE = replace(FOREIGN, local=End(ip_address("10.0.0.9"), 2379))
 
 Change = Callable[[Facts], Facts]
-CASES: list[tuple[str, Change, Result, str]] = [
-    ("sudo", lambda f: replace(f, uid=1000), Result.FAIL, "uid 1000"),
-    ("architecture", lambda f: replace(f, machine="armv7l"), Result.FAIL, "armv7l"),
-    ("architecture", lambda f: replace(f, machine="aarch64"), Result.PASS, "arm64"),
-    ("systemd", lambda f: replace(f, init="init"), Result.FAIL, "process 1 is init"),
-    ("systemd", lambda f: replace(f, systemd=219), Result.FAIL, "too old"),
-    ("systemd", lambda f: replace(f, systemd=239), Result.PASS, "systemd 239"),
+CASES: list[tuple[str, Change, Grade, str]] = [
+    ("sudo", lambda f: replace(f, uid=1000), Grade.FAIL, "uid 1000"),
+    ("architecture", lambda f: replace(f, machine="armv7l"), Grade.FAIL, "armv7l"),
+    ("architecture", lambda f: replace(f, machine="aarch64"), Grade.PASS, "arm64"),
+    ("systemd", lambda f: replace(f, init="init"), Grade.FAIL, "process 1 is init"),
+    ("systemd", lambda f: replace(f, systemd=219), Grade.FAIL, "too old"),
+    ("systemd", lambda f: replace(f, systemd=239), Grade.PASS, "systemd 239"),
     (
         "sandbox",
         lambda f: replace(f, links={DATA: "/home/kv"}),
-        Result.FAIL,
+        Grade.FAIL,
         f"{DATA} resolves to /home/kv, and the systemd unit",
     ),
     (
         "sandbox",
         lambda f: replace(f, dropins=(("ReadOnlyPaths", DATA),)),
-        Result.FAIL,
+        Grade.FAIL,
         "in the drop-in in etcd.service.d",
     ),
     (
         "sandbox",
         lambda f: replace(f, links={DATA: "/home/kv"}, dropins=(("ProtectHome", "no"),)),
-        Result.PASS,
+        Grade.PASS,
         "lets etcd use",
     ),
-    ("commands", lambda f: replace(f, missing=("gzip",)), Result.FAIL, "gzip"),
-    ("clock", lambda f: replace(f, clock=f.clock + 3), Result.WARN, "3.0 s ahead"),
-    ("clock", lambda f: replace(f, clock=f.clock - 61), Result.FAIL, "61.0 s behind"),
-    ("clock", lambda f: replace(f, clock=f.clock - 3600), Result.FAIL, "valid from"),
-    ("clock", lambda f: replace(f, clock=f.clock + 4e7), Result.FAIL, "valid from"),
-    ("clock", lambda f: replace(f, clock=f.clock + 0.6, slack=0.2), Result.PASS, "0.6 s ahead"),
-    ("address", lambda f: replace(f, addresses=(("eth0", "10.9.9.9/24"),)), Result.FAIL, "eth0 10.9.9.9/24"),
+    ("commands", lambda f: replace(f, missing=("gzip",)), Grade.FAIL, "gzip"),
+    ("clock", lambda f: replace(f, clock=f.clock + 3), Grade.WARN, "3.0 s ahead"),
+    ("clock", lambda f: replace(f, clock=f.clock - 61), Grade.FAIL, "61.0 s behind"),
+    ("clock", lambda f: replace(f, clock=f.clock - 3600), Grade.FAIL, "valid from"),
+    ("clock", lambda f: replace(f, clock=f.clock + 4e7), Grade.FAIL, "valid from"),
+    ("clock", lambda f: replace(f, clock=f.clock + 0.6, slack=0.2), Grade.PASS, "0.6 s ahead"),
+    ("address", lambda f: replace(f, addresses=(("eth0", "10.9.9.9/24"),)), Grade.FAIL, "eth0 10.9.9.9/24"),
     (
         "ports",
         lambda f: replace(f, listening=(FOREIGN,), owners={7: Process(42, "nginx")}),
-        Result.FAIL,
+        Grade.FAIL,
         "port 2379 (client) is in use by nginx (pid 42) on all addresses: stop that process",
     ),
     (
         "ports",
         lambda f: replace(f, listening=(ON_ONE,), owners={7: Process(42, "nginx")}),
-        Result.FAIL,
+        Grade.FAIL,
         "port 2379 (client) is in use by nginx (pid 42) on 10.0.0.9: stop that process",
     ),
     (
         "ports",
         lambda f: replace(f, listening=(FOREIGN,), owners={7: Process(42, "systemd-socket-")}),
-        Result.FAIL,
+        Grade.FAIL,
         "another check or deploy holds the port for a few seconds, so try again",
     ),
     (
         "service",
         lambda f: replace(f, unit=UnitState(pid=5, fragment="/lib/etcd")),
-        Result.FAIL,
+        Grade.FAIL,
         "/lib/etcd",
     ),
     (
         "service",
         lambda f: replace(f, unit=UnitState(fragment="/lib/etcd")),
-        Result.WARN,
+        Grade.WARN,
         "/lib/etcd",
     ),
     (
         "service",
         lambda f: replace(f, foreign=("/etc/systemd/system/etcd.service",)),
-        Result.FAIL,
+        Grade.FAIL,
         "would overwrite it",
     ),
     (
         "config",
         lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0755 root:root", ("ssl",)),)),
-        Result.PASS,
+        Grade.PASS,
         "/etc/etcd also holds other files (ssl), so it stays 0755 root:root",
     ),
     (
         "config",
         lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0700 root:root", ("ssl",)),)),
-        Result.FAIL,
+        Grade.FAIL,
         "stays 0700 root:root. This cluster's files there must be controlled by root and readable by etcd",
     ),
     (
         "config",
         lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0755 etcd:etcd", ("ssl",)),)),
-        Result.FAIL,
+        Grade.FAIL,
         "files there must be controlled by root",
     ),
     (
         "config",
         lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0777 root:root", tuple("abcd")),)),
-        Result.FAIL,
+        Grade.FAIL,
         "other files (a, b, c and more)",
     ),
     (
         "config",
         lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0750 root:etcd", ("notes",)),)),
-        Result.PASS,
+        Grade.PASS,
         "stays 0750 root:etcd",
     ),
     (
         "programs",
         lambda f: replace(f, foreign=("/usr/local/bin/etcd", "/usr/local/bin/etcdctl")),
-        Result.FAIL,
+        Grade.FAIL,
         "would replace /usr/local/bin/etcd, /usr/local/bin/etcdctl with",
     ),
     (
         "programs",
         lambda f: replace(f, foreign=("/usr/local/bin/etcd",), marker="pre"),
-        Result.WARN,
+        Grade.WARN,
         "deploy will replace",
     ),
-    ("data", lambda f: replace(f, data=Data.OTHER), Result.FAIL, "not etcd's"),
-    ("data", lambda f: replace(f, data=Data.MEMBER), Result.FAIL, "did not install"),
-    ("data", lambda f: replace(f, data=Data.MEMBER, marker="prod"), Result.FAIL, "of the cluster prod"),
+    ("data", lambda f: replace(f, data=Data.OTHER), Grade.FAIL, "not etcd's"),
+    ("data", lambda f: replace(f, data=Data.MEMBER), Grade.FAIL, "did not install"),
+    ("data", lambda f: replace(f, data=Data.MEMBER, marker="prod"), Grade.FAIL, "of the cluster prod"),
     (
         "data",
         lambda f: replace(f, data=Data.MEMBER, token="0123456789abcdef" * 2),
-        Result.PASS,
+        Grade.PASS,
         "holds the data of this member",
     ),
-    ("data", lambda f: replace(f, data=Data.EMPTY, marker="pre"), Result.FAIL, "mount its disk"),
-    ("data", lambda f: replace(f, data=Data.EMPTY), Result.PASS, "is empty"),
+    ("data", lambda f: replace(f, data=Data.EMPTY, marker="pre"), Grade.FAIL, "mount its disk"),
+    ("data", lambda f: replace(f, data=Data.EMPTY), Grade.PASS, "is empty"),
     (
         "data",
         lambda f: replace(
-            f, data=Data.MEMBER, marker="pre", user_exists=True, strange=("/var/lib/etcd/member/wal",)
+            f, data=Data.MEMBER, marker="pre", user_exists=True, misowned=("/var/lib/etcd/member/wal",)
         ),
-        Result.FAIL,
+        Grade.FAIL,
         "chown -R etcd: /var/lib/etcd",
     ),
-    ("disk", lambda f: replace(f, places=place("/opt/etcd", free=100 * MIB)), Result.FAIL, "100 MiB free"),
-    ("disk", lambda f: replace(f, places=place("/var/lib/etcd", free=64 * MIB)), Result.FAIL, "64 MiB free"),
-    ("disk", lambda f: replace(f, places=place("/var/lib/etcd", inodes=3)), Result.FAIL, "3 inodes"),
+    ("disk", lambda f: replace(f, places=place("/opt/etcd", free=100 * MIB)), Grade.FAIL, "100 MiB free"),
+    ("disk", lambda f: replace(f, places=place("/var/lib/etcd", free=64 * MIB)), Grade.FAIL, "64 MiB free"),
+    ("disk", lambda f: replace(f, places=place("/var/lib/etcd", inodes=3)), Grade.FAIL, "3 inodes"),
     (
         "mounts",
         lambda f: replace(f, places=place("/opt/etcd", options=frozenset({"noexec"}))),
-        Result.FAIL,
+        Grade.FAIL,
         "noexec",
     ),
     (
         "mounts",
         lambda f: replace(f, places=place("/usr/local/bin", options=frozenset({"noexec"}))),
-        Result.WARN,
+        Grade.WARN,
         "bin",
     ),
-    ("mounts", lambda f: replace(f, places=place("/var/lib/etcd", type="tmpfs")), Result.WARN, "reboot"),
-    ("mounts", lambda f: replace(f, places=place("/var/lib/etcd", type="nfs4")), Result.WARN, "nfs4"),
+    ("mounts", lambda f: replace(f, places=place("/var/lib/etcd", type="tmpfs")), Grade.WARN, "reboot"),
+    ("mounts", lambda f: replace(f, places=place("/var/lib/etcd", type="nfs4")), Grade.WARN, "nfs4"),
     (
         "mounts",
         lambda f: replace(f, places=place("/etc/etcd", options=frozenset({"ro"}))),
-        Result.FAIL,
+        Grade.FAIL,
         "read-only",
     ),
     (
         "memory",
         lambda f: replace(f, memory={"MemTotal": 1 << 30, "MemAvailable": 1 << 29}),
-        Result.WARN,
+        Grade.WARN,
         "1 GiB",
     ),
     (
         "memory",
         lambda f: replace(f, memory={"MemTotal": 1 << 30, "MemAvailable": 1 << 26}),
-        Result.FAIL,
+        Grade.FAIL,
         "64 MiB",
     ),
-    ("memory", lambda f: replace(f, memory={}), Result.WARN, "cannot be determined"),
-    ("limits", lambda f: replace(f, files=1024), Result.WARN, "1024"),
-    ("limits", lambda f: replace(f, files=128), Result.FAIL, "128"),
-    ("limits", lambda f: replace(f, files=1 << 20), Result.PASS, "65536"),
-    ("proxy", lambda f: replace(f, proxies=("HTTPS_PROXY",)), Result.PASS, "HTTPS_PROXY"),
-    ("selinux", lambda f: replace(f, enforcing=True), Result.PASS, "ausearch"),
-    ("firewall", lambda f: replace(f, firewalls=frozenset({"ufw"})), Result.PASS, "ufw is active"),
+    ("memory", lambda f: replace(f, memory={}), Grade.WARN, "cannot be determined"),
+    ("limits", lambda f: replace(f, files=1024), Grade.WARN, "1024"),
+    ("limits", lambda f: replace(f, files=128), Grade.FAIL, "128"),
+    ("limits", lambda f: replace(f, files=1 << 20), Grade.PASS, "65536"),
+    ("proxy", lambda f: replace(f, proxies=("HTTPS_PROXY",)), Grade.PASS, "HTTPS_PROXY"),
+    ("selinux", lambda f: replace(f, enforcing=True), Grade.PASS, "ausearch"),
+    ("firewall", lambda f: replace(f, firewalls=frozenset({"ufw"})), Grade.PASS, "ufw is active"),
 ]
 
 
 RUNNING: list[tuple[str, Change]] = [
     ("disk", lambda f: replace(f, places=place("/var/lib/etcd", free=64 * MIB))),
     ("disk", lambda f: replace(f, installed=True, places=place("/opt/etcd", free=MIB))),
-    ("data", lambda f: replace(f, strange=("/var/lib/etcd/member/x",))),
+    ("data", lambda f: replace(f, misowned=("/var/lib/etcd/member/x",))),
     ("memory", lambda f: replace(f, memory={"MemTotal": 1 << 30, "MemAvailable": 1 << 26})),
     ("ports", lambda f: replace(f, unit=replace(f.unit, digest=None))),
     ("programs", lambda f: replace(f, foreign=("/usr/local/bin/etcd",))),
@@ -292,14 +292,14 @@ def test_what_a_running_member_lives_with_forbids_no_deploy(check: str, change: 
     facts = change(replace(deployed_facts(), clock=NOW.timestamp(), asked_at=NOW.timestamp()))
     found = findings(facts)
     assert found[check]
-    assert [f for several in found.values() for f in several if f.result is Result.FAIL] == []
+    assert [f for several in found.values() for f in several if f.result is Grade.FAIL] == []
 
 
 @pytest.mark.parametrize(("check", "change"), [each for each in RUNNING if each[0] in ("disk", "memory")])
 def test_a_member_that_is_down_is_started_as_start_does(check: str, change: Change) -> None:
     """What it ran with until it was stopped keeps nobody from starting it: the cluster may need it."""
     down = replace(deployed_facts(), unit=UnitState(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
-    assert Result.FAIL not in {finding.result for finding in findings(change(down))[check]}
+    assert Grade.FAIL not in {finding.result for finding in findings(change(down))[check]}
 
 
 @pytest.mark.parametrize(
@@ -308,20 +308,20 @@ def test_a_member_that_is_down_is_started_as_start_does(check: str, change: Chan
         (
             Data.MEMBER,
             False,
-            Result.WARN,
+            Grade.WARN,
             "points etcd to /srv/etcd, but its data is in /var/lib/etcd: `deploy`",
         ),
-        (Data.MEMBER, True, Result.WARN, "the data in /srv/etcd, but /var/lib/etcd holds data too"),
-        (Data.EMPTY, True, Result.FAIL, "the inventory says /var/lib/etcd: change `paths.data` back"),
+        (Data.MEMBER, True, Grade.WARN, "the data in /srv/etcd, but /var/lib/etcd holds data too"),
+        (Data.EMPTY, True, Grade.FAIL, "the inventory says /var/lib/etcd: change `paths.data` back"),
         (
             Data.EMPTY,
             False,
-            Result.FAIL,
+            Grade.FAIL,
             "this host had a member: mount its disk, or run `replace-node --name n1`",
         ),
     ],
 )
-def test_a_unit_with_another_data_directory(data: Data, holds: bool, result: Result, says: str) -> None:
+def test_a_unit_with_another_data_directory(data: Data, holds: bool, result: Grade, says: str) -> None:
     """Neither are the data gone, nor is all well."""
     sent = (DataDirOverride("/etc/systemd/system/etcd.service", "/srv/etcd", holds),)
     found = only(replace(deployed_facts(), data=data, sent=sent), "data")
@@ -331,11 +331,11 @@ def test_a_unit_with_another_data_directory(data: Data, holds: bool, result: Res
 def test_a_full_disk_forbids_the_next_release_on_a_running_member() -> None:
     """It would end half-way through a rolling change."""
     facts = replace(deployed_facts(), places=place("/opt/etcd", free=MIB))
-    assert only(facts, "disk").result is Result.FAIL
+    assert only(facts, "disk").result is Grade.FAIL
 
 
 @pytest.mark.parametrize(("check", "change", "result", "says"), CASES)
-def test_each_check_tells_the_value_or_the_fix(check: str, change: Change, result: Result, says: str) -> None:
+def test_each_check_tells_the_value_or_the_fix(check: str, change: Change, result: Grade, says: str) -> None:
     """One thing wrong gives one finding of that check, in words that name it."""
     finding = only(change(fresh_facts()), check)
     assert finding.result is result
@@ -345,7 +345,7 @@ def test_each_check_tells_the_value_or_the_fix(check: str, change: Change, resul
 def test_less_than_the_quota_is_a_warning() -> None:
     """There is room to start, but not for the database the settings allow."""
     finding = findings(replace(fresh_facts(), places=place("/var/lib/etcd", free=1 << 30)))["disk"][0]
-    assert finding.result is Result.WARN
+    assert finding.result is Grade.WARN
     assert "2 GiB" in finding.message
 
 
@@ -354,8 +354,8 @@ def test_the_wal_directory_is_judged_like_the_data() -> None:
     wish = replace(cluster(), paths=Layout(wal="/wal"))
     found = findings(replace(fresh_facts(), wal=Data.OTHER), wish)["data"]
     assert [(f.result, f.message.split()[0]) for f in found] == [
-        (Result.PASS, "/var/lib/etcd"),
-        (Result.FAIL, "/wal"),
+        (Grade.PASS, "/var/lib/etcd"),
+        (Grade.FAIL, "/wal"),
     ]
 
 
@@ -366,7 +366,7 @@ def test_one_wrong_clock_does_not_spoil_the_others() -> None:
     clocks = {
         f.node: f.result for f in host_checks.judge(cluster(), certificates(), hosts) if f.check == "clock"
     }
-    assert clocks == {"n1": Result.PASS, "n2": Result.WARN, "n3": Result.PASS}
+    assert clocks == {"n1": Grade.PASS, "n2": Grade.WARN, "n3": Grade.PASS}
 
 
 def test_a_laptop_that_is_off_is_not_the_nodes_fault() -> None:
@@ -376,7 +376,7 @@ def test_a_laptop_that_is_off_is_not_the_nodes_fault() -> None:
         for name in ("n1", "n2", "n3")
     }
     assert {f.result for f in host_checks.judge(cluster(), certificates(), hosts) if f.check == "clock"} == {
-        Result.PASS
+        Grade.PASS
     }
 
 
@@ -390,7 +390,7 @@ def test_a_laptop_that_is_wrong_is_named() -> None:
         hosts = {name: replace(fresh_facts(name), clock=odd) for name in ("n2", "n3")}
         hosts["n1"] = replace(fresh_facts("n1"), clock=ago)
         (found,) = findings_of(hosts, "n1", "clock")
-        assert (found.result, said in found.message) == (Result.FAIL, True), found
+        assert (found.result, said in found.message) == (Grade.FAIL, True), found
 
 
 def findings_of(hosts: Mapping[str, Facts], node: str, check: str) -> list[Finding]:

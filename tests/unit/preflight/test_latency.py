@@ -7,7 +7,7 @@ from ipaddress import ip_address
 
 import pytest
 
-from etcdctl_remote.observed.findings import Finding, Result
+from etcdctl_remote.observed.findings import Finding, Grade
 from etcdctl_remote.preflight.latency import latency, round_trips
 
 from .host_facts import cluster
@@ -38,7 +38,7 @@ def test_what_the_kernel_measured_is_read_by_address() -> None:
 def test_far_members_get_lines_to_paste() -> None:
     """The pair that is farthest apart decides."""
     (one,) = found(150.3)
-    assert (one.node, one.check, one.result) == ("n1", "latency", Result.WARN)
+    assert (one.node, one.check, one.result) == ("n1", "latency", Grade.WARN)
     assert (
         "a round trip to n3 takes 150 ms: with heartbeat-interval 100 and election-timeout 1000"
         in one.message

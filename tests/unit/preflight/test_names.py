@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from etcdctl_remote.observed.findings import Finding, Result
+from etcdctl_remote.observed.findings import Finding, Grade
 from etcdctl_remote.preflight.names import names
 
 from .host_facts import cluster, fresh_facts
@@ -30,12 +30,12 @@ def judged(
 
 
 def odd(*args: object, **more: object) -> list[Finding]:
-    return [one for one in judged(*args, **more) if one.result is not Result.PASS]  # type: ignore[arg-type]
+    return [one for one in judged(*args, **more) if one.result is not Grade.PASS]  # type: ignore[arg-type]
 
 
 def test_names_that_mean_the_same_everywhere_pass() -> None:
     """Each host says what it takes them for."""
-    assert [(one.node, one.result) for one in judged({})] == [(n, Result.PASS) for n in ("n1", "n2", "n3")]
+    assert [(one.node, one.result) for one in judged({})] == [(n, Grade.PASS) for n in ("n1", "n2", "n3")]
     assert "n2.example resolves to 10.226.82.12" in judged({})[0].message
 
 
@@ -48,14 +48,14 @@ def test_addresses_need_no_names() -> None:
 def test_a_name_that_cannot_be_resolved_fails() -> None:
     """Members would look for that one in vain."""
     (one,) = odd({"n3": {"n1.example": ()}})
-    assert (one.node, one.result) == ("n3", Result.FAIL)
+    assert (one.node, one.result) == ("n3", Grade.FAIL)
     assert one.message.startswith("this host cannot resolve n1.example:")
 
 
 def test_a_hosts_own_name_at_127_0_1_1_is_a_warning_with_its_line() -> None:
     """Debian's installer writes it: the cluster serves, and whoever dials the member by name on its own host fails."""
     (one,) = odd({"n1": {"n1.example": ("127.0.1.1",)}}, lines=(LINE,))
-    assert (one.node, one.result) == ("n1", Result.WARN)
+    assert (one.node, one.result) == ("n1", Grade.WARN)
     assert (
         "n1.example resolves to 127.0.1.1 on this host (line 2 of /etc/hosts: `127.0.1.1 N1.example n1`)"
         in one.message
@@ -74,7 +74,7 @@ def test_beside_a_real_address_it_does_no_harm() -> None:
 def test_another_hosts_name_that_leads_home_fails() -> None:
     """As in an image that was cloned: n2 would dial itself for n1."""
     (one,) = odd({"n2": {"n1.example": ("127.0.1.1",)}}, lines=(LINE,))
-    assert (one.node, one.result) == ("n2", Result.FAIL)
+    assert (one.node, one.result) == ("n2", Grade.FAIL)
     assert (
         "a loopback address, so this host cannot reach n1; change the address to 10.226.82.11" in one.message
     )
@@ -83,7 +83,7 @@ def test_another_hosts_name_that_leads_home_fails() -> None:
 def test_a_name_that_one_host_takes_for_another_address_is_shown() -> None:
     """The network probe judges it: it dials the name."""
     found = judged({"n3": {"n1.example": ("10.0.0.9",)}})[-1]
-    assert (found.node, found.result) == ("n3", Result.PASS)
+    assert (found.node, found.result) == ("n3", Grade.PASS)
     assert "n1.example resolves to 10.0.0.9" in found.message
 
 

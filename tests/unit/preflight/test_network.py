@@ -9,7 +9,7 @@ from ipaddress import ip_address
 
 from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.observed.findings import Finding, Result
+from etcdctl_remote.observed.findings import Finding, Grade
 from etcdctl_remote.pki.profiles import Address
 from etcdctl_remote.preflight.bash_dial import judge
 from etcdctl_remote.preflight.connections import Connection, Trial, among, split
@@ -82,7 +82,7 @@ def test_what_was_not_tried_over_tls_is_not_said_to_be() -> None:
     """Of many nodes only some are."""
     found = findings([Trial(way("n1", "n3", kind), "connected") for kind in ("client", "peer")])
     assert [f.message for f in found if f.node == "n1"] == ["reaches both ports of n2 n3, n2 over TLS"]
-    assert {f.result for f in found} == {Result.PASS}
+    assert {f.result for f in found} == {Grade.PASS}
     one, *_ = reach(
         cluster(), certificates(), FACTS, Probe(trials=(Trial(way("n1", "n3", "peer"), "connected"),))
     )
@@ -124,14 +124,14 @@ def test_all_well_is_one_line_for_each_node() -> None:
     """The line names whom it reaches and as whom it is seen."""
     seen = {("n1", "n2"): Source(frozenset({ip_address("10.226.82.11")}))}
     found = findings([], sources=seen)
-    assert [f.result for f in found] == [Result.PASS] * 3
+    assert [f.result for f in found] == [Grade.PASS] * 3
     assert found[0].message == "reaches both ports of n2 n3 over TLS, seen as 10.226.82.11"
 
 
 def test_a_blocked_port_is_named_once_with_all_it_is_blocked_for() -> None:
     """Two nodes that run into one rule are one finding, on the host whose rule it is."""
     lost = [Trial(way(one, "n2", "peer"), "lost", "no response in 2 s") for one in ("n1", "n3")]
-    (bad,) = [f for f in findings(lost) if f.result is Result.FAIL]
+    (bad,) = [f for f in findings(lost) if f.result is Grade.FAIL]
     assert bad.node == "n2"
     assert "port 2380 of n2 (10.226.82.12)" in bad.message
     assert "n1 (10.226.82.11), n3 (10.226.82.13)" in bad.message
@@ -152,7 +152,7 @@ def test_the_fix_is_in_the_words_of_the_active_firewall() -> None:
 def test_a_strange_source_fails_with_the_address_the_names_and_the_fix() -> None:
     """etcd would turn it away; the inventory line that mends it is in the message."""
     seen = {("n1", "n2"): Source(frozenset({ip_address("192.0.2.7")}))}
-    (bad,) = [f for f in findings([], sources=seen) if f.result is Result.FAIL]
+    (bad,) = [f for f in findings([], sources=seen) if f.result is Grade.FAIL]
     assert bad.node == "n1"
     assert "n2 sees n1 as 192.0.2.7" in bad.message
     assert "(10.226.82.11, n1)" in bad.message
@@ -163,7 +163,7 @@ def test_a_name_that_resolves_to_the_source_saves_it() -> None:
     """etcd looks DNS names up on the acceptor, and so do we."""
     seen = {("n1", "n2"): Source(frozenset({ip_address("192.0.2.7")}))}
     resolved = {"n2": frozenset({ip_address("192.0.2.7")})}
-    assert {f.result for f in findings([], sources=seen, resolved=resolved)} == {Result.PASS}
+    assert {f.result for f in findings([], sources=seen, resolved=resolved)} == {Grade.PASS}
 
 
 def test_an_acceptor_that_checks_no_names_is_not_complained_for() -> None:
@@ -173,7 +173,7 @@ def test_an_acceptor_that_checks_no_names_is_not_complained_for() -> None:
         tuple(Trial(w, "tls") for w in ALL), {("n1", "n2"): Source(frozenset({ip_address("192.0.2.7")}))}
     )
     found = reach(replace(cluster(), nodes=lax), certificates(), FACTS, probe)
-    assert {f.result for f in found} == {Result.PASS}
+    assert {f.result for f in found} == {Grade.PASS}
 
 
 def test_a_source_told_by_elimination_only_warns() -> None:
@@ -182,7 +182,7 @@ def test_a_source_told_by_elimination_only_warns() -> None:
         ("n1", "n2"): Source(frozenset({ip_address("192.0.2.7"), ip_address("192.0.2.8")}), certain=False)
     }
     found = [f for f in findings([], sources=seen) if f.node == "n1"]
-    assert {f.result for f in found} == {Result.WARN}
+    assert {f.result for f in found} == {Grade.WARN}
 
 
 def test_what_cannot_be_probed_says_so_and_forbids_nothing() -> None:
@@ -193,16 +193,16 @@ def test_what_cannot_be_probed_says_so_and_forbids_nothing() -> None:
         Trial(way("n2", "n3", "client"), "waiting", "no answer"),
     ]
     found = findings(trials, unprobed={("n3", "peer"): "the port is in use"})
-    assert {f.result for f in found} == {Result.WARN}
+    assert {f.result for f in found} == {Grade.WARN}
     assert any("port 2380 cannot be tested: the port is in use" in f.message for f in found)
     gone = reach(cluster(), certificates(), {"n1": fresh_facts()}, Probe())
-    assert [(f.node, f.result) for f in gone] == [("n2", Result.WARN), ("n3", Result.WARN)]
+    assert [(f.node, f.result) for f in gone] == [("n2", Grade.WARN), ("n3", Grade.WARN)]
 
 
 def test_a_wrong_certificate_names_the_way() -> None:
     """Somebody else answers at the address: source, target and address are in the message."""
     trial = Trial(way("n1", "n2", "client"), "certificate", "unable to get local issuer certificate")
-    (bad,) = [f for f in findings([trial]) if f.result is Result.FAIL]
+    (bad,) = [f for f in findings([trial]) if f.result is Grade.FAIL]
     assert "n1 → n2 (10.226.82.12 port 2379): TLS failed: unable to get local issuer" in bad.message
 
 
@@ -248,12 +248,12 @@ def test_a_host_that_fails_to_listen_has_a_finding() -> None:
     seen = probe(wish, certificates(), fleet, facts)
     assert set(seen.unprobed) == {(name, kind) for name in facts for kind in ("client", "peer")}
     found = reach(wish, certificates(), facts, seen)
-    assert {(f.node, f.result) for f in found} == {("n1", Result.WARN), ("n2", Result.WARN)}
+    assert {(f.node, f.result) for f in found} == {("n1", Grade.WARN), ("n2", Grade.WARN)}
     assert "cannot be tested: OSError: [Errno 98] Address already in use" in found[0].message
 
 
 def test_a_table_that_cannot_be_read_is_said() -> None:
     """The source addresses of that node were not looked at."""
-    unread = [f for f in findings([], unread={"n2": "the table is gone"}) if f.result is Result.WARN]
+    unread = [f for f in findings([], unread={"n2": "the table is gone"}) if f.result is Grade.WARN]
     assert [f.node for f in unread] == ["n2"]
     assert "cannot be checked: the table is gone" in unread[0].message

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import ReleaseSpec
-from etcdctl_remote.observed.findings import Finding, Result
+from etcdctl_remote.observed.findings import Finding, Grade
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.release import obtainable
 
@@ -27,7 +27,7 @@ def lacking(machine: str = "x86_64") -> Facts:
 def test_nothing_is_looked_for_where_every_host_has_it(tmp_path: Path) -> None:
     """A missing archive is no failure then."""
     (one,) = found(tmp_path, replace(fresh_facts(), installed=True))
-    assert (one.node, one.check, one.result) == ("laptop", "release", Result.PASS)
+    assert (one.node, one.check, one.result) == ("laptop", "release", Grade.PASS)
     assert one.message == "every host has etcd 3.6.14"
 
 
@@ -37,9 +37,9 @@ def test_every_architecture_that_lacks_it_is_looked_for(tmp_path: Path) -> None:
     here.write_bytes(b"archive")
     (tmp_path / "SHA256SUMS").write_text(f"{hashlib.sha256(b'archive').hexdigest()}  {here.name}\n")
     (one,) = found(tmp_path, lacking())
-    assert (one.result, one.message) == (Result.PASS, f"{here} exists and has the right checksum")
+    assert (one.result, one.message) == (Grade.PASS, f"{here} exists and has the right checksum")
     (one,) = found(tmp_path, lacking(), lacking("aarch64"))
-    assert one.result is Result.FAIL
+    assert one.result is Grade.FAIL
     assert f"{here} exists" in one.message
     assert f"{tmp_path}/etcd-arm64.tar.gz: there is no such archive (etcd 3.6.14, arm64) → put" in one.message
 

@@ -14,7 +14,7 @@ from etcdctl_remote.desired.host import service
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed
-from etcdctl_remote.observed.findings import Finding, Result
+from etcdctl_remote.observed.findings import Finding, Grade
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.unit import customised, lint
 from etcdctl_remote.remote import host, units
@@ -72,7 +72,7 @@ def test_the_whole_unit_is_given_and_passes() -> None:
     """The node's own, with its flags."""
     there = Linting()
     (found,) = linted(there)
-    assert (found.node, found.check, found.result) == ("n1", "unit", Result.PASS)
+    assert (found.node, found.check, found.result) == ("n1", "unit", Grade.PASS)
     assert b"--name=n1" in there.given[0]
     assert b"[Install]" in there.given[0]
 
@@ -81,14 +81,14 @@ def test_what_systemd_ignores_in_a_drop_in_is_a_warning() -> None:
     """The file is the operator's: it is told, and left alone."""
     line = "/etc/systemd/system/etcd.service.d/z.conf:2: Unknown key 'Foo', ignoring."
     (found,) = linted(Linting(output=f"{line}\n"))
-    assert (found.result, found.message) == (Result.WARN, f"systemd ignores lines of a drop-in: {line}")
+    assert (found.result, found.message) == (Grade.WARN, f"systemd ignores lines of a drop-in: {line}")
 
 
 def test_what_an_old_systemd_does_not_know_of_our_unit_is_a_note() -> None:
     """RHEL 8 and Debian 10: etcd runs without it, and a deploy goes on."""
     old = replace(fresh_facts(), systemd=239)
     (found,) = linted(Linting(output="without ProtectClock=true\nwithout ProtectHostname=true\n"), old)
-    assert found.result is Result.PASS
+    assert found.result is Grade.PASS
     assert (
         found.message == "systemd 239 does not support ProtectClock, ProtectHostname: etcd runs without them"
     )
@@ -97,13 +97,13 @@ def test_what_an_old_systemd_does_not_know_of_our_unit_is_a_note() -> None:
 def test_what_systemd_complains_of_fails_with_the_way_out() -> None:
     """Its words and the inventory's key; a lint that could not be made is a warning."""
     (found,) = linted(Linting("systemd would ignore Foo=1: Unknown key", units.BAD_UNIT))
-    assert found.result is Result.FAIL
+    assert found.result is Grade.FAIL
     assert found.message == (
         "systemd would ignore Foo=1: Unknown key → fix it under `service` in the inventory "
         "(or in the drop-in file, if systemd names one)"
     )
     (found,) = linted(Linting("mktemp: Read-only file system", 1))
-    assert found.result is Result.WARN
+    assert found.result is Grade.WARN
     assert "cannot be verified" in found.message
     assert "Read-only" in found.message
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 
-from etcdctl_remote.observed.findings import Result
+from etcdctl_remote.observed.findings import Grade
 from etcdctl_remote.preflight import facts, network, sockets
 from etcdctl_remote.preflight.checks import _failure
 from etcdctl_remote.preflight.facts import Facts
@@ -24,7 +24,7 @@ def seen(text: str) -> Facts | None:
         return facts.read(cluster(), "n1", text)
     except ValueError as error:
         said = _failure("n1", error)
-        assert (said.check, said.result) == ("facts", Result.FAIL)
+        assert (said.check, said.result) == ("facts", Grade.FAIL)
         assert untrusted_input.is_one_line(said.message)
         assert said.message.startswith("cannot parse the host's response")
         return None

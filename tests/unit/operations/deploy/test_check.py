@@ -6,7 +6,7 @@ from pathlib import Path
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Unreachable
-from etcdctl_remote.observed.findings import Result
+from etcdctl_remote.observed.findings import Grade
 from etcdctl_remote.operations.deploy.check import check
 from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.remote.fleet import Fleet
@@ -20,5 +20,5 @@ def test_what_is_unwise_in_the_inventory_is_told(tmp_path: Path) -> None:
     found = check(Session(cluster, Fleet({}), None, UserInterface(lambda line: None), lost))
     findings = [each for each in found if each.check == "inventory"]
     assert "data can become inconsistent in a crash" in findings[0].message
-    assert {(each.node, each.result) for each in findings} == {("laptop", Result.WARN)}
-    assert [each.check for each in found if each.result is Result.FAIL] == ["ssh"]
+    assert {(each.node, each.result) for each in findings} == {("laptop", Grade.WARN)}
+    assert [each.check for each in found if each.result is Grade.FAIL] == ["ssh"]

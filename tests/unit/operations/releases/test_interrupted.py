@@ -237,7 +237,7 @@ def test_a_downgrade_that_restarted_nobody_is_given_up(
     run = (lambda: downgrade(deployment, "3.6")) if start == "3.7.5" else (lambda: upgrade(deployment, EARLY))
     kill_after_step(deployment, "n1", run, EnableDowngrade)
     assert release_world(deployment).downgrade
-    (way,) = [line for line in looked_up(deployment.session()).way if "in progress" in line]
+    (way,) = [line for line in looked_up(deployment.session()).advice if "in progress" in line]
     assert f"`upgrade --to {target}`" in way
     todo = reload_inventory(deployment).deploy()
     assert (bool(todo), todo.notes[-1]) == (False, way)
@@ -302,7 +302,7 @@ def test_a_bad_patch_is_taken_back(deploy_release: DeploymentFactory) -> None:
         deployment.deploy()
     with pytest.raises(Refused) as older:
         upgrade(deployment, good)
-    for said in (str(refused.value), str(older.value), looked_up(deployment.session()).way[0]):
+    for said in (str(refused.value), str(older.value), looked_up(deployment.session()).advice[0]):
         assert "`downgrade --to 3.6.13`" in said
     agreed = unattended_consent(deployment.shown, confirm="demo")
     todo = up.upgrade(deployment.session(), agreed, up.UpgradeRequest(good, older_patch=True))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.observed.findings import Finding, Result
+from etcdctl_remote.observed.findings import Finding, Grade
 from etcdctl_remote.observed.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.observed.unit_state import UnitState
@@ -13,9 +13,9 @@ from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.preflight.host_facts import certificates
 
 CLOSED = [
-    Finding("n1", "network", Result.FAIL, "port 2380 of n1 cannot be reached from n2"),
-    Finding("n2", "network", Result.FAIL, "port 2380 of n2 cannot be reached from n1"),
-    Finding("n1", "network", Result.FAIL, "port 2380 of n1 cannot be reached from n3"),
+    Finding("n1", "network", Grade.FAIL, "port 2380 of n1 cannot be reached from n2"),
+    Finding("n2", "network", Grade.FAIL, "port 2380 of n2 cannot be reached from n1"),
+    Finding("n1", "network", Grade.FAIL, "port 2380 of n1 cannot be reached from n3"),
 ]
 
 

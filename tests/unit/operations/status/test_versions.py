@@ -31,7 +31,7 @@ def test_the_way_out(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.4.23")
     found = looked_up(deployment.session())
     assert found.running == dict.fromkeys(("n1", "n2", "n3"), Version(3, 4, 23))
-    assert found.way == (
+    assert found.advice == (
         "to fix known security holes: `upgrade --to 3.5.37`",
         f"{CLEAN}`upgrade --to 3.7.5`, which goes through 3.5.37, 3.6.18",
     )
@@ -42,7 +42,7 @@ def test_the_way_out(deploy_release: DeploymentFactory) -> None:
     agreed = unattended_consent(deployment.shown, dry_run=False, confirm=deployment.cluster.name)
     up.upgrade(reload_inventory(deployment).session(), agreed, up.UpgradeRequest(Version(3, 7, 5)))
     after = looked_up(reload_inventory(deployment).session())
-    assert (after.hits, after.way) == ((), ())
+    assert (after.hits, after.advice) == ((), ())
 
 
 @pytest.mark.parametrize(
@@ -64,7 +64,7 @@ def test_an_advisory_of_the_newest_of_a_line_has_a_way_out(
     }
     found = looked_up(deployment.session())
     assert [hit.advisory.name for hit in found.hits] == ["#18667"]
-    assert found.way[-1] == way
+    assert found.advice[-1] == way
 
 
 @pytest.mark.parametrize(
@@ -82,7 +82,7 @@ def test_a_paused_upgrade_is_gone_on_with(
     deployment = deploy_release(start)
     agreed = unattended_consent(deployment.shown, confirm="demo")
     up.upgrade(deployment.session(), agreed, up.UpgradeRequest(Version.parse(target), pause=True))
-    first, *others = looked_up(reload_inventory(deployment).session()).way
+    first, *others = looked_up(reload_inventory(deployment).session()).advice
     assert first == (
         f"the inventory asks for {start}, but members run {start} and {target}: {said} brings all members to one version"
     )
@@ -96,7 +96,7 @@ def test_a_line_that_is_younger_than_the_program(deploy_release: DeploymentFacto
     deployment = deploy_release("3.7.5")
     assert isinstance(deployment.world, ReleaseWorld)
     deployment.world.runs["n2"] = Version(3, 8, 0)
-    assert looked_up(deployment.session()).way[-1] == (
+    assert looked_up(deployment.session()).advice[-1] == (
         "etcdctl-remote does not know the minor version of etcd 3.8.0; a newer etcdctl-remote may"
     )
 
@@ -116,7 +116,7 @@ def test_what_is_no_release_is_shown_as_it_is(deploy_release: DeploymentFactory,
     deployment.world._host = seen  # type: ignore[method-assign]
     found = looked_up(deployment.session())
     assert [node.odd for node in found.nodes if node.runs is None] == [odd] * len(names)
-    assert [line.partition(",")[0] for line in found.way] == [f"{name} runs etcd {odd}" for name in names]
+    assert [line.partition(",")[0] for line in found.advice] == [f"{name} runs etcd {odd}" for name in names]
     assert not {name for hit in found.hits for name in hit.nodes}.intersection(names)
     document = versions_document(found, SITE)["nodes"]
     assert isinstance(document, list)
@@ -153,11 +153,11 @@ def test_who_is_not_seen_is_in_no_advisory() -> None:
     assert found.running == {}
     assert {name for hit in found.hits for name in hit.nodes} == {"n1", "n3"}
     assert [node.error for node in found.nodes] == ["", "no route to host", ""]
-    assert found.way == (), "n2 may run"
+    assert found.advice == (), "n2 may run"
     stopped = Deployment(
         cluster_spec(3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
     )
-    assert looked_up(stopped.session()).way[-1] == (
+    assert looked_up(stopped.session()).advice[-1] == (
         f"{CLEAN}set `version` to 3.7.5 in the inventory (no member runs)"
     )
 
