@@ -45,7 +45,7 @@ def _why_no_status(node: str, now: ClusterState) -> Coded:
     """Explain why a node's member does not respond."""
     host = now.hosts.get(node)
     if host is None:
-        return Coded("unreachable", now.unreachable.get(node, "not observed"))
+        return Coded("unreachable", now.why_unseen(node))
     if host.unit.frozen:
         return Coded("frozen", "etcd is frozen")
     if host.unit.enabled == "masked" and not host.unit.running:

@@ -134,6 +134,11 @@ class HostState:
         return Health(self.unit, self.endpoint, self.members is not None, self.denied)
 
     @property
+    def token(self) -> str | None:
+        """The cluster token in the installed unit; two clusters of one name differ in it."""
+        return (self.installed.token or None) if self.installed else None
+
+    @property
     def cluster_id(self) -> int | None:
         """The id of the cluster that etcd answers for; None if it gives no answer."""
         return self.endpoint.cluster_id if self.endpoint else self.listed_by and self.listed_by[0]
@@ -279,6 +284,10 @@ class ClusterState:
         serving = {host.member_id for host in self.serving.values()}
         alive = sum(member.id in serving for member in self.voters)
         return alive - quorum(len(self.voters))
+
+    def why_unseen(self, node: str) -> str:
+        """Say why there is no observation of a node's host."""
+        return self.unreachable.get(node, "not observed")
 
     def node_of(self, member: Member) -> str | None:
         """The node that runs a member, by the id it reports."""

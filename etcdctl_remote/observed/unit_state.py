@@ -49,6 +49,11 @@ class UnitState:
         return self.active in ("inactive", "failed")
 
     @property
+    def stopped(self) -> bool:
+        """Whether it is idle, and no process is left."""
+        return self.idle and not self.running
+
+    @property
     def preparing(self) -> bool:
         """Whether systemd is running `ExecStartPre=`. The operator's own commands there may be slow."""
         return self.sub == "start-pre"

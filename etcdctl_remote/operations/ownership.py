@@ -17,15 +17,10 @@ from ..observed.state import ClusterState, Data, HostState
 from ..pki.generation import Generation, refuse_other_nodes
 
 
-def token_of(host: HostState) -> str | None:
-    """Read the cluster token from the installed unit; two clusters of one name differ in it."""
-    return (host.installed.token or None) if host.installed else None
-
-
 def foreign(cluster: ClusterSpec, host: HostState, token: str) -> str:
     """Describe data on a host that is not, or may not be, this cluster's."""
     marked, seen = host.marker is not None, ""
-    ours = marked or token_of(host) == token
+    ours = marked or host.token == token
     for path, data in data_paths(cluster, host):
         if data is Data.UNKNOWN:
             seen = f"did not report what is in {path}: check that directory, then run the task again"
@@ -46,7 +41,7 @@ def other_cluster_reason(cluster: ClusterSpec, host: HostState, token: str | Non
 
     If this laptop has no token (its certs folder is elsewhere, or lost), only the name is compared.
     """
-    name, found = _name(cluster, host), token_of(host)
+    name, found = _name(cluster, host), host.token
     if name not in ("", cluster.name):
         return (
             f"is a member of the cluster {name}, not of {cluster.name}; if you renamed the cluster, put the old name "
@@ -69,13 +64,13 @@ def installed_by_others(cluster: ClusterSpec, host: HostState) -> str:
 
 def refuse_other_store(cluster: ClusterSpec, held: Generation | None, now: ClusterState) -> None:
     """Refuse when neither an address nor a host's own unit ties these nodes to the certificates."""
-    if held and not any(token_of(host) == held.token for host in now.hosts.values()):
+    if held and not any(host.token == held.token for host in now.hosts.values()):
         refuse_other_nodes(held, cluster)
 
 
 def proven(held: Generation, host: HostState) -> bool:
     """Whether a host's files prove that it belongs to the cluster of these certificates, whatever its address."""
-    if token_of(host) == held.token:
+    if host.token == held.token:
         return True
     ids = {host.marker.cluster_id} if host.marker else {host.written_by[0]} if host.written_by else set()
     return held.formed is not None and held.formed.cluster_id in ids
@@ -123,9 +118,7 @@ def _by_token(now: ClusterState, held: Generation | None) -> set[int]:
     """Return the cluster ids in the logs of units with our token, but only once the cluster has formed."""
     if held is None or held.formed is None:
         return set()
-    return {
-        host.written_by[0] for host in now.hosts.values() if host.written_by and token_of(host) == held.token
-    }
+    return {host.written_by[0] for host in now.hosts.values() if host.written_by and host.token == held.token}
 
 
 def _others(cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None) -> set[int | None]:
@@ -146,6 +139,6 @@ def ours(cluster: ClusterSpec, host: HostState, token: str | None) -> bool:
     """
     if token is None:
         return named(cluster, host)
-    if token_of(host) is None:
+    if host.token is None:
         return named(cluster, host) and host.data not in (Data.MEMBER, Data.NO_LOG)
-    return token_of(host) == token
+    return host.token == token

@@ -136,9 +136,7 @@ def _first_start(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str
             f"its host has the data of another member ({host.holds:x}). Run `replace-node --name {row.node}`"
         )
     url = matching.peer_url(cluster, cluster.node(host.node))
-    token = next(
-        (each.installed.token for each in now.hosts.values() if each.installed and each.installed.token), ""
-    )
+    token = next((each.token for each in now.hosts.values() if each.token), "")
     if host.data is Data.MEMBER or (url and token and row.id == member_id([url], token)):
         return "run `deploy`"
     resume = f"run `add-node --name {row.node}` to finish adding it"

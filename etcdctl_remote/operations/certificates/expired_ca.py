@@ -24,9 +24,9 @@ from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply
 from ..rollout.check_certificates import refuse_invalid_leaves
+from ..rollout.data_stayed import data_stayed
 from ..rollout.desired_state import DesiredState, stale
 from ..rollout.plan_notes import with_unsigned
-from ..rollout.planner import data_stayed
 from ..rollout.restart_member import RESTART_DEADLINE
 from ..rollout.safety_checks import refuse_non_members
 from ..rollout.switch_certificates import running_with_other_cas

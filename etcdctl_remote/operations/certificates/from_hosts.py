@@ -28,7 +28,7 @@ from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
 from ...remote.host import Command, Host
 from ...remote.sudo_log import LOOK, recording
-from ..ownership import named, token_of
+from ..ownership import named
 from ..rollout import lost_certificates
 from ..session import Session
 from .backup import signing_key_file, staged, swap_in
@@ -67,7 +67,7 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
 
 def _token(session: Session, hosts: Mapping[str, HostState]) -> str:
     """Return the token on which all hosts of this cluster agree."""
-    tokens = {name: token for name, host in hosts.items() if (token := token_of(host))}
+    tokens = {name: token for name, host in hosts.items() if (token := host.token)}
     if not tokens:
         raise Refused(
             f"no reachable host has certificates of {session.cluster.name}; nothing was changed",

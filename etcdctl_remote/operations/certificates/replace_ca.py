@@ -30,7 +30,7 @@ from ..carry_out import carry_out
 from ..consent import Asker, Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, planner, switch_certificates
-from ..rollout.desired_state import DesiredState
+from ..rollout.desired_state import DesiredState, as_deployed
 from ..rollout.lost_certificates import refuse_lacking, require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..session import Session, resolved
@@ -169,7 +169,7 @@ def _plan(cluster: ClusterSpec, route: Transition, now: ClusterState) -> Plan:
         want, named = DesiredState(cluster, state), rotation.reached(state).replace("state", "State", 1)
         stages += (replace(each, title=f"{named}: {each.title}") for each in planner.plan(want, now).stages)
         notes += state.news
-        now = planner.as_deployed(want, now)
+        now = as_deployed(want, now)
     notes.append("the leader restarts last; which member is the leader is checked again in each state")
     last = route.states[-1]
     end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.reached(last)}"

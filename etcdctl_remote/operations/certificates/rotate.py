@@ -32,10 +32,10 @@ from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, switch_certificates
 from ..rollout.check_certificates import refuse_rejected_leaves
+from ..rollout.data_stayed import data_stayed
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
-from ..rollout.planner import data_stayed
 from ..rollout.restart_member import RESTART_DEADLINE, start_steps
 from ..rollout.safety_checks import refuse_non_members
 from ..rollout.verify import paths

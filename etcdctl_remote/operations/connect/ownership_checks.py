@@ -16,14 +16,7 @@ from ...observed.host_answer import parse
 from ...observed.observe import Question, command
 from ...observed.state import HostState
 from ...remote.host import Host
-from ..ownership import (
-    foreign,
-    installed_by_others,
-    named,
-    other_cluster_reason,
-    proven,
-    token_of,
-)
+from ..ownership import foreign, installed_by_others, named, other_cluster_reason, proven
 from ..rollout import lost_certificates
 from ..session import Session
 
@@ -63,7 +56,7 @@ def refuse_others(session: Session, *, partial: bool, by_name: bool = False) -> 
     rest = {
         name: what
         for name, host in seen.items()
-        if (what := foreign(cluster, host, token or token_of(host) or ""))
+        if (what := foreign(cluster, host, token or host.token or ""))
     }
     raise NotOurs(
         f"{cluster.source} lists hosts that do not belong to the cluster {cluster.name}; nothing was changed",
@@ -76,8 +69,8 @@ def _refuse_folder(
     cluster: ClusterSpec, token: str | None, seen: Mapping[str, HostState], unproven: Collection[str]
 ) -> None:
     """Blame the certs folder if no host has our token, and the hosts with this cluster's name share another."""
-    theirs = {token_of(seen[name]) for name in unproven if named(cluster, seen[name])}
-    if len(theirs) == 1 and token not in map(token_of, seen.values()) and None not in theirs:
+    theirs = {seen[name].token for name in unproven if named(cluster, seen[name])}
+    if len(theirs) == 1 and token not in [host.token for host in seen.values()] and None not in theirs:
         raise NotOurs(
             f"{cluster.name} was not deployed with the certificates in certs/{cluster.name}; nothing was changed",
             f"{lost_certificates.advise_restore(cluster)}. A restore moves the current folder aside. If these hosts "

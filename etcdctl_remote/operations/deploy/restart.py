@@ -22,9 +22,9 @@ from ...plan.step import Gate, Plan
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply
+from ..rollout.data_stayed import data_stayed
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
-from ..rollout.planner import data_stayed
 from ..rollout.restart_member import order, refuse_obstacles, restart_stages
 from ..rollout.safety_checks import refuse_non_members
 from ..session import Session, resolved

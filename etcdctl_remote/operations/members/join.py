@@ -24,7 +24,7 @@ from ..rollout import membership
 from ..rollout.check_settings import installed
 from ..rollout.desired_state import DesiredState, as_paths
 from ..rollout.first_start import failing, set_aside_stages, started_without_log
-from ..rollout.planner import installing
+from ..rollout.install import installing
 from . import initial_cluster
 from .promote import promoting
 
@@ -141,7 +141,7 @@ def _without_log(name: str) -> Gate:
     def gate(now: ClusterState) -> str | None:
         host = now.hosts.get(name)
         if host is None:
-            return f"{name}: {now.unreachable.get(name, 'not observed')}"
+            return f"{name}: {now.why_unseen(name)}"
         return f"{name} has started since the plan was made" if host.data is Data.MEMBER else None
 
     return gate
@@ -153,7 +153,7 @@ def _blank(name: str) -> Gate:
     def gate(now: ClusterState) -> str | None:
         host = now.hosts.get(name)
         if host is None:
-            return f"{name}: {now.unreachable.get(name, 'not observed')}"
+            return f"{name}: {now.why_unseen(name)}"
         if host.unit.running:
             return f"{name}: an etcd is already running there"
         if not (host.data.blank or host.data is Data.NO_LOG):

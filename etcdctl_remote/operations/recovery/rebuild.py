@@ -27,7 +27,7 @@ from ..deploy.start_stop import DEADLINE
 from ..rollout import pending_change
 from ..rollout.check_settings import trial_starts
 from ..rollout.desired_state import DesiredState
-from ..rollout.planner import installing
+from ..rollout.install import installing
 from ..rollout.restart_member import start_steps, stop_all_stages
 from ..rollout.restore_state import RestoreNote, stamp_of
 from ..session import Session

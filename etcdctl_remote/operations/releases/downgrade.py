@@ -28,7 +28,7 @@ from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply
 from ..rollout.apply import all_archives
-from ..rollout.planner import rolling
+from ..rollout.rolling import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
 from .auth_check import refuse_status_denied

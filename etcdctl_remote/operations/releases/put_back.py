@@ -27,8 +27,8 @@ from ...plan.step import Plan
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout.check_links import refuse_partitioned
+from ..rollout.data_stayed import data_stayed
 from ..rollout.desired_state import stale, without_bootstrap_flags
-from ..rollout.planner import data_stayed
 from ..rollout.restart_member import restart_stages
 from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.verify import paths

@@ -14,7 +14,7 @@ from ...plan.permit import within
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd
 from ..rollout import apply
-from ..rollout.planner import rolling
+from ..rollout.rolling import rolling
 from ..rollout.stability import awaited
 from ..rollout.verify import converge, refuse_silent
 from ..session import Session

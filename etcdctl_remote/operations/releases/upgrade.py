@@ -33,8 +33,8 @@ from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply, membership
 from ..rollout.apply import all_archives
-from ..rollout.desired_state import stale
-from ..rollout.planner import as_deployed, rolling
+from ..rollout.desired_state import as_deployed, stale
+from ..rollout.rolling import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
 from . import checkpoint

@@ -14,7 +14,7 @@ from ...desired.host.spec import HostSpec, Platform
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
 from ...observed.file_state import PathState
-from ...observed.state import HostState
+from ...observed.state import ClusterState, HostState
 from ...observed.unit_state import UnitState
 from ...pki.generation import Generation
 
@@ -94,3 +94,19 @@ def as_paths(spec: HostSpec) -> dict[str, PathState]:
         text = None if file.secret else file.data.decode("utf-8", "replace")
         paths[file.path] = PathState("file", file.mode, file.owner, file.group, file.sha256, text)
     return paths
+
+
+def as_deployed(want: DesiredState, now: ClusterState) -> ClusterState:
+    """Return the state as if every host had been deployed and its member restarted."""
+    hosts = {}
+    for name, host in now.hosts.items():
+        spec = want.spec(want.cluster.node(name), host, formed=True)
+        restarted = replace(host.unit, digest=spec.digest, flags=tuple(spec.flags))
+        hosts[name] = as_written(replace(host, unit=restarted), spec)
+    return replace(now, hosts=hosts)
+
+
+def as_written(host: HostState, spec: HostSpec) -> HostState:
+    """Return the host's state as if its files had been written, for planning the next stage."""
+    unit = replace(host.unit, enabled="enabled", needs_reload=False)
+    return replace(host, paths={**host.paths, **as_paths(spec)}, user_exists=True, unit=unit)

@@ -1,27 +1,114 @@
-"""Clear unfinished first starts: no record in the log, and no marker. Pure.
+"""Plan the first start of a cluster, and clear first starts that did not finish. Pure.
 
-Such a member acknowledged no write and gave no vote, so its files are moved aside and it starts again. systemd
-restarts a failing unit every few seconds, so the unit is stopped first. Right before the move the host itself checks
-that the log has no record, and that no etcd is running or about to run (`SetAside`).
+All members start together: etcd is ready only once it has a quorum, so starting them one by one would hang.
+
+An unfinished first start has no record in the log, and no marker. Such a member acknowledged no write and gave no vote,
+so its files are moved aside and it starts again. systemd restarts a failing unit every few seconds, so the unit is
+stopped first. `SetAside` checks once more on the host that the log has no record, and that no etcd is about to run.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 
-from ...desired.inventory.model import ClusterSpec
+from ...desired.host.spec import HostSpec
+from ...desired.inventory.model import ClusterSpec, PkiSpec
 from ...observed.diagnosis.data_loss import data_paths
-from ...observed.state import ClusterState, Data, HostState
+from ...observed.state import ClusterState, Data
+from ...plan import conditions
 from ...plan.permit import over
-from ...plan.step import Gate, Stage
-from ...plan.steps.node import SetAside, StopEtcd
-from ..ownership import token_of
+from ...plan.step import Gate, Plan, Stage, Step
+from ...plan.steps.node import SetAside, StartEtcd, StopEtcd
+from .check_settings import installed
+from .data_stayed import data_stayed
+from .desired_state import DesiredState
+from .install import deploy_plan, installing, start_or_restart
+
+START_DEADLINE = 60.0
+"""Seconds for a first election among members that all started: it takes one or two."""
 
 
-def idle(host: HostState) -> bool:
-    """Whether systemd neither runs etcd nor is about to."""
-    return host.unit.idle and not host.unit.running
+def bootstrap(want: DesiredState, now: ClusterState) -> Plan:
+    """Install everywhere, then start all at once. systemd marks each host as a member when etcd is ready.
+
+    Members that still wait for their first quorum get a start, too: it does nothing, but they are awaited.
+    """
+    stopping, seen = started_without_log(now), now
+    now = as_stopped(now, stopping)
+    specs = {node.name: want.spec(node, now.hosts[node.name], formed=False) for node in want.cluster.nodes}
+    starts = {name: start_or_restart(spec, now.hosts[name]) for name, spec in specs.items()}
+    install = [step for spec in specs.values() for step in installing(want, spec, now.hosts[spec.node])]
+    install += [
+        installed(want, now, spec) for name, spec in specs.items() if starts[name] and _untried(want, spec)
+    ]
+    start = [step for name, steps in starts.items() for step in steps or [StartEtcd(name, wait=True)]]
+    stages = (
+        *set_aside_stages(want.cluster, seen, stopping, _still_unformed),
+        Stage("Install on all hosts", tuple(install)),
+        Stage(
+            "Start all members together",
+            tuple(start),
+            gate=over(start, also=_may_begin(want, seen, start)),
+            until=conditions.all_serve(list(specs)),
+            deadline=START_DEADLINE,
+        ),
+    )
+    return deploy_plan(want, stages, want.cluster.warnings)
+
+
+def _untried(want: DesiredState, spec: HostSpec) -> bool:
+    """Whether a first start needs a trial: our own defaults are known to work, and no member is at stake."""
+    return not spec.stock or want.cluster.pki != PkiSpec()
+
+
+def _may_begin(want: DesiredState, now: ClusterState, start: Iterable[Step]) -> Gate:
+    """No host would bootstrap beside members that do not wait for it, and no data has appeared or disappeared.
+
+    A start made meanwhile by systemd, or left by a killed run, is fine: we were about to do the same.
+    """
+    stayed = data_stayed(want, now, tuple(now.hosts))
+
+    def gate(later: ClusterState) -> str | None:
+        if changed := stayed(later):
+            return changed
+        late = [step.host for step in start if later.formed and not _joins(want, step, later)]
+        if late:
+            return f"the members have elected a leader since the plan was made, and are not waiting for {' '.join(late)}"
+        return None
+
+    return gate
+
+
+def _joins(want: DesiredState, step: Step, later: ClusterState) -> bool:
+    """Whether a start does no harm beside members that have a leader: a restart needs its own gate."""
+    host = later.hosts[step.host]
+    begun = host.data is Data.MEMBER or host.unit.running
+    return isinstance(step, StartEtcd) and (begun or awaits_first_start(want, later, step.host))
+
+
+def awaits_first_start(want: DesiredState, now: ClusterState, name: str) -> bool:
+    """A founding member that never started: listed under the id bootstrap gave it, no data, no marker."""
+    host = now.hosts[name]
+    if host.data is Data.MEMBER or host.marker:
+        return False
+    founding = want.bootstrap_ids(want.cluster.node(name))[1]
+    return any(member.id == founding and not member.started for member in now.members)
+
+
+def still_awaited(want: DesiredState, nodes: Collection[str]) -> Gate:
+    """The members still wait for the first start of every one of `nodes`, and none is marked."""
+
+    def gate(later: ClusterState) -> str | None:
+        unseen = [f"{name}: {later.why_unseen(name)}" for name in nodes if name not in later.hosts]
+        begun = [
+            f"{name}: the other members no longer report that they wait for its first start"
+            for name in nodes
+            if name in later.hosts and not awaits_first_start(want, later, name)
+        ]
+        return "; ".join(unseen + begun) or None
+
+    return gate
 
 
 def started_without_log(now: ClusterState) -> tuple[str, ...]:
@@ -29,7 +116,7 @@ def started_without_log(now: ClusterState) -> tuple[str, ...]:
     return tuple(
         name
         for name, host in now.hosts.items()
-        if not idle(host) and host.data is not Data.MEMBER and host.installed is not None
+        if not host.unit.stopped and host.data is not Data.MEMBER and host.installed is not None
     )
 
 
@@ -39,7 +126,7 @@ def failing(now: ClusterState, waiting: Collection[str]) -> tuple[str, ...]:
     return tuple(
         name
         for name, host in hosts.items()
-        if not idle(host) and not host.unit.running and host.data is Data.NO_LOG
+        if not host.unit.stopped and not host.unit.running and host.data is Data.NO_LOG
     )
 
 
@@ -50,7 +137,7 @@ def set_aside_stages(
     names = [
         name
         for name, host in now.hosts.items()
-        if name in stopping or (idle(host) and host.data is Data.NO_LOG)
+        if name in stopping or (host.unit.stopped and host.data is Data.NO_LOG)
     ]
     aside = tuple(
         SetAside(name, *(path for path, _ in data_paths(cluster, now.hosts[name]))) for name in names
@@ -62,7 +149,7 @@ def set_aside_stages(
     )
 
 
-def still_unformed(later: ClusterState) -> str | None:
+def _still_unformed(later: ClusterState) -> str | None:
     return "the members have elected a leader since the plan was made" if later.formed else None
 
 
@@ -75,8 +162,3 @@ def as_stopped(now: ClusterState, nodes: Collection[str]) -> ClusterState:
         for name, host in now.hosts.items()
     }
     return replace(now, hosts=hosts)
-
-
-def is_own(before: HostState, after: HostState, token: str) -> bool:
-    """Whether new files in a data directory come from the first start of this cluster's etcd."""
-    return token_of(after) == token and (after.unit.running or not idle(before))

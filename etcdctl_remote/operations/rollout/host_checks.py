@@ -13,7 +13,7 @@ from ...observed.data_location import is_link
 from ...observed.diagnosis.obstacles import MASKED, missing_account
 from ...observed.state import ClusterState, Data, HostState
 from ...observed.unit_state import ClearedKey
-from ..ownership import ours, token_of
+from ..ownership import ours
 from .desired_state import DesiredState
 
 FIRST_START_KEYS = ("ExecStartPre", "EnvironmentFile")
@@ -59,7 +59,7 @@ def digest_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
         if host.unit.running
         and host.unit.active == "active"
         and host.unit.digest is None
-        and token_of(host) == want.generation.token
+        and host.token == want.generation.token
         and host.dropins
     }
 

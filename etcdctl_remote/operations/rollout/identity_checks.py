@@ -13,12 +13,7 @@ from ...observed.disk import unmounted
 from ...observed.foreign import STAYS
 from ...observed.matching import advise_name, member_of
 from ...observed.state import ClusterState, Data
-from ..ownership import (
-    foreign,
-    installed_by_others,
-    other_cluster_reason,
-    token_of,
-)
+from ..ownership import foreign, installed_by_others, other_cluster_reason
 from .desired_state import DesiredState
 from .membership import lost_data
 
@@ -40,7 +35,7 @@ def foreign_process(want: DesiredState, now: ClusterState) -> dict[str, str]:
         or (
             host.unit.running
             and host.unit.digest is None
-            and token_of(host) != want.generation.token
+            and host.token != want.generation.token
             and (
                 what := "etcd runs from a unit that etcdctl-remote did not install "
                 f"({host.unit.fragment}, {host.unit.program})"
@@ -62,7 +57,7 @@ def foreign_to_restore(want: DesiredState, now: ClusterState) -> dict[str, str]:
     foreign = {
         name: _foreign(want, now, name)
         for name, host in now.hosts.items()
-        if token_of(host) != token
+        if host.token != token
         and (cluster.paths.restore_note not in host.paths or Data.UNKNOWN in (host.data, host.wal))
     }
     others = {name: other_cluster_reason(cluster, host, token) for name, host in now.hosts.items()}

@@ -14,7 +14,6 @@ from ...observed.diagnosis.obstacles import missing_files
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.step import Plan
 from .desired_state import DesiredState
-from .first_start import idle
 
 BACK = (
     "change the inventory back to match the host. To move data, see "
@@ -50,7 +49,7 @@ def retrying_elsewhere(now: ClusterState) -> tuple[str, ...]:
     return tuple(
         name
         for name, host in now.hosts.items()
-        if not idle(host) and host.unit.active != "active"
+        if not host.unit.stopped and host.unit.active != "active"
         if host.wrong_dir or host.unit.needs_reload or other_data_dir(host)
     )
 

@@ -70,7 +70,7 @@ def refuse_non_members(want: DesiredState, now: ClusterState) -> None:
 
 def refuse_unfit_hosts(want: DesiredState, now: ClusterState, names: Collection[str]) -> None:
     """Refuse to add hosts that have the data or process of another cluster, or of an earlier member."""
-    if unseen := {name: now.unreachable.get(name, "not observed") for name in names if name not in now.hosts}:
+    if unseen := {name: now.why_unseen(name) for name in names if name not in now.hosts}:
         refuse_unreachable(replace(now, unreachable=unseen))
     lost_certificates.refuse_lost(want, now)
     title = f"cannot add {', '.join(names)} to {want.cluster.name}"

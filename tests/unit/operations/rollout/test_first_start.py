@@ -9,8 +9,9 @@ import pytest
 
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.observed.unit_state import UnitState
+from etcdctl_remote.operations.rollout.data_stayed import data_stayed
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.planner import data_stayed, plan
+from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import SetAside, StartEtcd, StopEtcd
 from tests.simulation.builders import desired_cluster, first_stage_done

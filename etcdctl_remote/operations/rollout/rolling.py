@@ -1,0 +1,125 @@
+"""Plan a change to a cluster that has a quorum: files, starts, restarts, new peer URLs and certificates. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+
+from ...desired.host.spec import HostSpec
+from ...observed.etcdctl import argv
+from ...observed.member_state import Member
+from ...observed.state import ClusterState
+from ...plan import conditions
+from ...plan.step import Plan, Stage, Step
+from ...plan.steps.membership import MoveMember
+from . import membership, switch_certificates
+from .data_stayed import data_stayed
+from .desired_state import DesiredState, stale
+from .first_start import awaits_first_start, failing, set_aside_stages, still_awaited
+from .install import deploy_plan, installing
+from .membership_checks import moving
+from .plan_notes import notes, with_silent
+from .quorum_refusals import denied
+from .restart_member import RESTART_DEADLINE, order, peer_url_stages, restart_stages, start_steps
+
+
+def rolling(want: DesiredState, now: ClusterState) -> Plan:
+    """Write what needs no restart side by side; restart what does one by one, leader last.
+
+    Unhealthy members restart first. That costs no quorum, and the gate lets no other member restart
+    while they are unhealthy.
+    """
+    cluster, hosts = want.cluster, {node.name: now.hosts[node.name] for node in want.cluster.nodes}
+    waiting = [name for name in hosts if awaits_first_start(want, now, name)]
+    specs = {name: want.spec(cluster.node(name), hosts[name], formed=name not in waiting) for name in hosts}
+    stopping, down = failing(now, waiting), [name for name in hosts if not hosts[name].unit.running]
+    restart = [name for name in hosts if name not in down + waiting and stale(specs[name], hosts[name].unit)]
+    if restart and now.denied:
+        raise denied(want, now)
+    writes, switches = _without_restart(want, now, [specs[name] for name in hosts if name not in restart])
+    stages = (
+        *set_aside_stages(cluster, now, stopping, still_awaited(want, stopping)),
+        Stage("Write files", tuple(writes)),
+        *_peer_urls_first(want, now, hosts.keys() - restart),
+        Stage(
+            "Start the members that are down",
+            start_steps(cluster, down, want.generation),
+            gate=data_stayed(want, now, down),
+            until=conditions.all_serve(down),
+            deadline=RESTART_DEADLINE,
+        ),
+        *_one_by_one(want, now, specs, order(restart, now), down),
+        *switches,
+    )
+    todo = deploy_plan(want, stages, notes(want, [specs[name] for name in restart], now))
+    return with_silent(want, todo, now)
+
+
+def _without_restart(
+    want: DesiredState, now: ClusterState, specs: Iterable[HostSpec]
+) -> tuple[list[Step], list[Stage]]:
+    """Return what is written on all hosts at once, and a stage for each member whose certificates are in use."""
+    writes, switches = [], []
+    for spec in specs:
+        host, node = now.hosts[spec.node], want.cluster.node(spec.node)
+        if host.health.serves_reads and (steps := switch_certificates.write_steps(want, spec, host)):
+            switches.append(switch_certificates.switch(want, node, steps, list(now.serving)))
+            spec = switch_certificates.split_off_pki(want, spec)[1]
+        writes += installing(want, spec, host)
+    return writes, switches
+
+
+def _one_by_one(
+    want: DesiredState, now: ClusterState, specs: Mapping[str, HostSpec], turns: list[str], started: list[str]
+) -> Iterator[Stage]:
+    """Write each member's files and restart it. A new peer URL goes into the member list between the two."""
+    away = moving(want, now)
+    repaired = [*started, *turns, *away]
+    for number, name in enumerate(turns, 1):
+        writes, stayed = installing(want, specs[name], now.hosts[name]), data_stayed(want, now, [name])
+        back = conditions.restarted(name, partial(stale, specs[name]))
+        prepare, restarting = restart_stages(name, now, writes, stayed, back, repaired)
+        yield prepare
+        if name in away:
+            step = _moving(want, now, away[name], turns[:number])
+            yield from _update_peer_url(step, now, away, turns[:number], repaired)
+        yield restarting
+
+
+def _peer_urls_first(want: DesiredState, now: ClusterState, names: Collection[str]) -> Iterator[Stage]:
+    """Update the peer URLs of members that move without a restart: they are down, or already at the new address."""
+    away = moving(want, now)
+    first = [name for name in away if name in names]
+    for number, name in enumerate(first, 1):
+        yield from _update_peer_url(_moving(want, now, away[name], [name]), now, away, first[:number], away)
+
+
+def _update_peer_url(
+    step: MoveMember,
+    now: ClusterState,
+    away: Mapping[str, Member],
+    gone: Collection[str],
+    repaired: Collection[str],
+) -> Iterator[Stage]:
+    """Update a peer URL. Hosts may swap addresses, so a member that still has this one gets a dummy URL first."""
+    for name, member in away.items():
+        if name not in gone and step.peer_url in member.peer_urls:
+            nowhere = f"https://member-{member.id:x}.invalid:2380"
+            aside = replace(step, target=name, member_id=member.id, peer_url=nowhere)
+            yield from peer_url_stages(aside, now, repaired)
+    yield from peer_url_stages(step, now, repaired)
+
+
+def _moving(want: DesiredState, now: ClusterState, member: Member, turns: Sequence[str]) -> MoveMember:
+    """Build the step that gives the last of `turns` its inventory address in the member list.
+
+    The request goes to a member that has not restarted yet, or else to the first one, at its new address.
+    """
+    name, nodes = turns[-1], want.cluster.nodes
+    if any(other not in turns for other in now.serving) or len(nodes) == 1:
+        via, etcdctl = membership.voter_to_ask(now, but=turns if len(nodes) > 1 else ())
+    else:
+        via, etcdctl = turns[0], argv(want.cluster, want.cluster.node(turns[0]))
+    url = want.cluster.peer_url(want.cluster.node(name))
+    return MoveMember(via, name, member.id, url, etcdctl)
