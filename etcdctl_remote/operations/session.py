@@ -213,17 +213,17 @@ class Session:
         theirs = frozenset(name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs))
         known = (NotOurs, LoginFailed, HostKeyRefused)
         fixes = {name: problem.hint for name, problem in silent.items() if isinstance(problem, known)}
-        now = self._recognised(case_matched(self.cluster, ClusterState(hosts, lost, began, fixes, theirs)))
+        now = self._with_markers(case_matched(self.cluster, ClusterState(hosts, lost, began, fixes, theirs)))
         return now if held is None else self._links_tried(held, now)
 
-    def _recognised(self, now: ClusterState) -> ClusterState:
+    def _with_markers(self, now: ClusterState) -> ClusterState:
         if len(now.cluster_ids) > 1:
             now = replace(now, own=inventory_cluster_id(now, len(self.cluster.nodes)))
         if not any(host.written_by for host in now.hosts.values()):
             return now
-        from .ownership import recognised
+        from .ownership import with_lost_markers
 
-        return recognised(self.cluster, now, self.held())
+        return with_lost_markers(self.cluster, now, self.held())
 
     def _links_tried(self, held: Generation, now: ClusterState) -> ClusterState:
         """Test the links that metrics report as down, and those whose port may have been closed since."""

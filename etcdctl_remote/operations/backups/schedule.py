@@ -29,7 +29,7 @@ from ...quantities import size
 from ...remote.host import Host
 from ..carry_out import carry_out
 from ..consent import Consent
-from ..ownership import ours, refuse_other_store
+from ..ownership import may_change, refuse_other_store
 from ..rollout.uninstall import unschedule_steps
 from ..session import Session
 
@@ -146,7 +146,7 @@ def plan(cluster: ClusterSpec, seen: ScheduleState, wanted: ScheduleRequest) -> 
 
 
 def _has_member(cluster: ClusterSpec, host: HostState, seen: ScheduleState) -> bool:
-    return host.installed is not None and ours(cluster, host, seen.token)
+    return host.installed is not None and may_change(cluster, host, seen.token)
 
 
 def _had(seen: ScheduleState, able: Mapping[str, HostState]) -> Schedule:
@@ -203,7 +203,7 @@ def describe(wish: Schedule) -> str:
 def plan_removal(cluster: ClusterSpec, seen: ScheduleState) -> Plan:
     """Stop the timers, and remove whatever is left of the schedule."""
     steps = tuple(
-        step for host in seen.now.hosts.values() if host.installed is None or ours(cluster, host, seen.token)
+        step for host in seen.now.hosts.values() if host.installed is None or may_change(cluster, host, seen.token)
         for step in unschedule_steps(cluster, host)
     )  # fmt: skip
     lost = tuple(name for node in cluster.nodes if (name := node.name) in seen.now.unreachable)

@@ -28,7 +28,7 @@ from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
 from ...remote.host import Command, Host
 from ...remote.sudo_log import LOOK, recording
-from ..ownership import named
+from ..ownership import has_our_name
 from ..rollout import lost_certificates
 from ..session import Session
 from .backup import signing_key_file, staged, swap_in
@@ -49,7 +49,9 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
         raise none_reached(session.unreachable)
     cluster, store = session.cluster, session.store()
     seen = session.observe({node.name: (cluster.paths.identity,) for node in cluster.nodes})
-    hosts = {name: host for name, host in seen.hosts.items() if named(cluster, host) and host.installed}
+    hosts = {
+        name: host for name, host in seen.hosts.items() if has_our_name(cluster, host) and host.installed
+    }
     token = _token(session, hosts)
     if _store_is_complete(session, token):
         return Recovered()

@@ -24,7 +24,7 @@ from ...pki.profiles import Profile, node_profiles
 from ...pki.reading import seen
 from ...pki.resealing import PROTECTION, reseal, wrongly_protected
 from ...pki.store import Store
-from ..ownership import named
+from ..ownership import has_our_name
 from ..rollout import lost_certificates
 from ..session import Session
 
@@ -60,7 +60,7 @@ def refuse_second(session: Session) -> None:
     """Refuse to create a CA for a cluster that has members; warn about unreachable hosts."""
     cluster = session.cluster
     now = session.observe({node.name: (cluster.paths.identity,) for node in cluster.nodes})
-    if members := [name for name, host in now.hosts.items() if named(cluster, host) and host.marker]:
+    if members := [name for name, host in now.hosts.items() if has_our_name(cluster, host) and host.marker]:
         raise Refused(
             f"{', '.join(members)} {'is a member' if len(members) == 1 else 'are members'} of {cluster.name} "
             "and would not trust a new CA; nothing was changed",

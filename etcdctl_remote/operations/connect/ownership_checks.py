@@ -6,17 +6,16 @@ check a task would show, back up or stop another cluster, or advise replacing it
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 
-from ...desired.inventory.model import ClusterSpec
 from ...errors import NotOurs, answered
 from ...installed import page
 from ...observed.host_answer import parse
 from ...observed.observe import Question, command
 from ...observed.state import HostState
 from ...remote.host import Host
-from ..ownership import foreign, installed_by_others, named, other_cluster_reason, proven
+from .. import ownership
 from ..rollout import lost_certificates
 from ..session import Session
 
@@ -41,41 +40,36 @@ def refuse_others(session: Session, *, partial: bool, by_name: bool = False) -> 
     cluster, held = session.cluster, session.readable()
     token = held.token if held and not by_name else None
     seen = _looked(session)
-    installed = {name: what for name, host in seen.items() if (what := installed_by_others(cluster, host))}
-    unproven = {
-        name: what for name, host in seen.items() if (what := other_cluster_reason(cluster, host, token))
-    } | installed
-    if held and any(proven(held, host) for host in seen.values()):
-        session = replace(session, proven=True)
-    if not unproven:
-        return session
-    _refuse_folder(cluster, token, seen, unproven.keys() - installed.keys())
-    hint = "; ".join([LEAVE] * bool(installed) + [OTHER] * (unproven.keys() != installed.keys()))
-    if partial and unproven.keys() != seen.keys():
-        return session.without({name: NotOurs(f"{name}: {what}", hint) for name, what in unproven.items()})
-    rest = {
+    installed = {
         name: what
         for name, host in seen.items()
-        if (what := foreign(cluster, host, token or host.token or ""))
+        if (what := ownership.other_installation_reason(cluster, host))
     }
-    raise NotOurs(
-        f"{cluster.source} lists hosts that do not belong to the cluster {cluster.name}; nothing was changed",
-        hint,
-        dict(sorted((rest | unproven).items())),
-    )
-
-
-def _refuse_folder(
-    cluster: ClusterSpec, token: str | None, seen: Mapping[str, HostState], unproven: Collection[str]
-) -> None:
-    """Blame the certs folder if no host has our token, and the hosts with this cluster's name share another."""
-    theirs = {seen[name].token for name in unproven if named(cluster, seen[name])}
-    if len(theirs) == 1 and token not in [host.token for host in seen.values()] and None not in theirs:
+    reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in seen.items()}
+    others = {name: what for name, what in reasons.items() if what} | installed
+    if held and any(ownership.matches_store(held, host) for host in seen.values()):
+        session = replace(session, proven=True)
+    if not others:
+        return session
+    if ownership.store_is_wrong(cluster, token, seen.values()):
         raise NotOurs(
             f"{cluster.name} was not deployed with the certificates in certs/{cluster.name}; nothing was changed",
             f"{lost_certificates.advise_restore(cluster)}. A restore moves the current folder aside. If these hosts "
             "belong to another cluster with the same name, put the right hosts in `nodes` instead",
         )
+    hint = "; ".join([LEAVE] * bool(installed) + [OTHER] * (others.keys() != installed.keys()))
+    if partial and others.keys() != seen.keys():
+        return session.without({name: NotOurs(f"{name}: {what}", hint) for name, what in others.items()})
+    rest = {
+        name: what
+        for name, host in seen.items()
+        if (what := ownership.foreign_data_reason(cluster, host, token or host.token or ""))
+    }
+    raise NotOurs(
+        f"{cluster.source} lists hosts that do not belong to the cluster {cluster.name}; nothing was changed",
+        hint,
+        dict(sorted((rest | others).items())),
+    )
 
 
 def _looked(session: Session) -> Mapping[str, HostState]:

@@ -21,7 +21,7 @@ from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ..carry_out import carry_out
 from ..consent import Consent
-from ..ownership import ours, refuse_other_store
+from ..ownership import may_change, refuse_other_store
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.misplaced_data import moved
 from ..rollout.restart_member import stop_all_stages
@@ -69,7 +69,7 @@ def _forgotten(cluster: ClusterSpec, held: Generation) -> str:
 def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, delete_data: bool) -> Plan:
     """Stop all members first. Then remove the data, and last the files that say which cluster a host belongs to."""
     refuse_unreachable(now)
-    mine = {name: host for name, host in sorted(now.hosts.items()) if ours(cluster, host, token)}
+    mine = {name: host for name, host in sorted(now.hosts.items()) if may_change(cluster, host, token)}
     foreign = {
         name: f"has an etcd that is not part of this {cluster.name} cluster ({host.unit.fragment or cluster.paths.data})"
         for name, host in now.hosts.items()

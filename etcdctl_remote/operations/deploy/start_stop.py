@@ -16,7 +16,7 @@ from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ..carry_out import carry_out
 from ..consent import Consent
-from ..ownership import ours, refuse_other_store
+from ..ownership import may_change, refuse_other_store
 from ..rollout.restart_member import refuse_obstacles, start_steps, stop_all_stages
 from ..rollout.restore_state import ended_by, refuse_half_swapped
 from ..rollout.safety_checks import refuse_unreachable
@@ -106,7 +106,8 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     voting = {
         name
         for name in unsafe
-        if data_loss.runs_without_data(cluster, now.hosts[name]) and ours(cluster, now.hosts[name], token)
+        if data_loss.runs_without_data(cluster, now.hosts[name])
+        and may_change(cluster, now.hosts[name], token)
     }
     if not able and not voting:
         fresh = len(data_loss.never_deployed(now)) == len(now.hosts)
@@ -187,7 +188,11 @@ def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str
         return f"it would not start: {missing_files(host)}"
     if host.installed is None:
         return "the host has data, but this cluster's etcd is not installed: `deploy` installs it, or shows what to do"
-    return "" if ours(cluster, host, token) else f"the etcd installed there does not belong to {cluster.name}"
+    return (
+        ""
+        if may_change(cluster, host, token)
+        else f"the etcd installed there does not belong to {cluster.name}"
+    )
 
 
 def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None = None) -> Plan:
@@ -198,7 +203,7 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
     foreign = {
         name: f"runs an etcd that does not belong to {cluster.name} ({host.unit.fragment})"
         for name, host in up.items()
-        if not ours(cluster, host, token)
+        if not may_change(cluster, host, token)
     }
     if foreign:
         raise Refused(

@@ -25,7 +25,7 @@ from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Gate, Stage, StageKind, Step
 from ...plan.steps.membership import RemoveMember
 from ...plan.steps.node import StopEtcd
-from ..ownership import ours
+from ..ownership import may_change
 from ..rollout import membership
 from ..rollout.restart_member import led_by_another
 from ..rollout.uninstall import uninstall_steps
@@ -80,7 +80,7 @@ def from_host(leaver: Leaver, now: ClusterState) -> Iterator[Stage]:
     """Move the data aside and remove what deploy installed, if the host can be reached and is ours."""
     cluster, node = leaver.cluster, leaver.target.node
     host = now.hosts.get(node.name) if node else None
-    if host and ours(cluster, host, leaver.held.token):
+    if host and may_change(cluster, host, leaver.held.token):
         steps = uninstall_steps(cluster, host, leaver.stamp, delete_data=False)
         yield from once_stopped(leaver, host, f"Uninstall {cluster.name} from {host.node}", steps)
 

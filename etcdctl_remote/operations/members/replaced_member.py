@@ -14,7 +14,7 @@ from ...observed.state import ClusterState, Data, HostState
 from ...observed.unit_state import UnitState
 from ...pki.reading import was_node
 from ...plan.quorum_view import quorum_view
-from ..ownership import ours
+from ..ownership import may_change
 from ..rollout import membership, pending_change
 from ..rollout.desired_state import DesiredState
 from ..rollout.pending_change import PendingChange, Task
@@ -120,7 +120,7 @@ def data_to_move(cluster: ClusterSpec, host: HostState) -> tuple[str, ...]:
 def has_remains(change: Replacement, now: ClusterState) -> bool:
     """Whether the host stays, is ours, and has remains of the old member."""
     host, cluster = now.hosts.get(change.new.name), change.old.cluster
-    if not change.same_host or host is None or not ours(cluster, host, change.old.held.token):
+    if not change.same_host or host is None or not may_change(cluster, host, change.old.held.token):
         return False
     if change.going:
         return True

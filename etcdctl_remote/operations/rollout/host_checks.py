@@ -13,7 +13,7 @@ from ...observed.data_location import is_link
 from ...observed.diagnosis.obstacles import MASKED, missing_account
 from ...observed.state import ClusterState, Data, HostState
 from ...observed.unit_state import ClearedKey
-from ..ownership import ours
+from ..ownership import may_change
 from .desired_state import DesiredState
 
 FIRST_START_KEYS = ("ExecStartPre", "EnvironmentFile")
@@ -132,7 +132,7 @@ def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, s
     found = [
         (name, path, seen)
         for name, host in now.hosts.items()
-        if not ours(want.cluster, host, token)
+        if not may_change(want.cluster, host, token)
         for path in (Layout.RELEASES, config, want.cluster.paths.pki)
         if (seen := host.paths.get(path)) and seen.others and not (seen.orphan or seen.holds_files_for(user))
     ]

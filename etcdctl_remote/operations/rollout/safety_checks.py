@@ -30,7 +30,7 @@ from .release_checks import during_downgrade, other_minor, other_release, unrele
 from .restore_state import read_note, refuse_unfinished
 
 Check = Callable[[DesiredState, ClusterState], Mapping[str, str]]
-"""Returns a sentence for every host that fails it: what was seen, and what to do."""
+"""Returns a sentence for every host that fails it: what was seen, and what to do. An empty one passes."""
 
 
 def refuse_unsafe(want: DesiredState, now: ClusterState, *, any_release: bool = False) -> None:
@@ -102,7 +102,8 @@ def _refuse(message: str, checks: Iterable[Check], want: DesiredState, now: Clus
     seen: dict[str, list[str]] = {}
     for check in checks:
         for host, what in check(want, now).items():
-            seen.setdefault(host, []).append(what)
+            if what:
+                seen.setdefault(host, []).append(what)
     if seen:
         hosts = {host: describe_clone(now, host) or "; ".join(what) for host, what in sorted(seen.items())}
         raise unchanged(Refused(message, "follow the advice for each host", hosts))

@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.observed.unit_state import UnitState
-from etcdctl_remote.operations.ownership import recognised
+from etcdctl_remote.operations.ownership import with_lost_markers
 from etcdctl_remote.pki.generation import Formed
 from tests.simulation.builders import deployed_world, desired_cluster
 
@@ -47,7 +47,7 @@ def test_a_host_installed_anew(tmp_path: Path, whose: str, serving: bool) -> Non
     hosts["n3"] = anew(hosts["n3"], log)
     if whose == "a copy of its own":
         hosts["n1"] = anew(hosts["n1"], log)
-    found: ClusterState = recognised(want.cluster, replace(now, hosts=hosts), want.generation)
+    found: ClusterState = with_lost_markers(want.cluster, replace(now, hosts=hosts), want.generation)
     marker = found.hosts["n3"].marker
     assert (marker is not None) is (whose == "its own")
     assert marker is None or (marker.cluster, marker.member_id, marker.name) == ("demo", mine, "n3")
@@ -75,7 +75,7 @@ def test_a_member_that_was_replaced_and_runs_without_its_note(tmp_path: Path) ->
         )
         for name, each in now.hosts.items()
     }
-    found = recognised(want.cluster, replace(now, hosts={**listed, "n3": lost}), want.generation)
+    found = with_lost_markers(want.cluster, replace(now, hosts={**listed, "n3": lost}), want.generation)
     marker = found.hosts["n3"].marker
     assert marker is not None
     assert (marker.cluster_id, marker.member_id) == ids
@@ -85,8 +85,8 @@ def test_a_member_that_was_replaced_and_runs_without_its_note(tmp_path: Path) ->
     }
     assert not any(
         host.marker
-        for host in recognised(want.cluster, replace(now, hosts=alone), want.generation).hosts.values()
+        for host in with_lost_markers(want.cluster, replace(now, hosts=alone), want.generation).hosts.values()
     )
     served = replace(want.generation, formed=Formed(0xC4, datetime.now(UTC)))  # restored since
-    found = recognised(want.cluster, replace(now, hosts=alone), served)
+    found = with_lost_markers(want.cluster, replace(now, hosts=alone), served)
     assert {each.marker.cluster_id for each in found.hosts.values() if each.marker} == {0xC5}
