@@ -35,7 +35,7 @@ trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
 exec 4>begun && flock 4 && echo $$ >&4 && mv begun held || exit 1
 here="permission denied\|not permitted\|read-only file system\|input/output error\|too many open files"
 here="$here\|allocate memory\|out of memory\|temporarily unavailable\|failed to create new OS thread"
-bad() {
+failed() {
   code=$?
   [ "$code" -lt 129 ] || { echo "the restore was killed by signal $((code - 128)), possibly for lack of memory" >&2; exit 1; }
   cat said >&2 || exit 1
@@ -45,7 +45,7 @@ bad() {
 }
 alone() { env -i PATH="$PATH" "$@" 4>&-; }
 # shellcheck disable=SC2086 # `$idle` is a command with its flags, or nothing
-try() { rm -f said; alone nice -n 19 $idle "$@" >said 2>&1 || bad; }
+try() { rm -f said; alone nice -n 19 $idle "$@" >said 2>&1 || failed; }
 idle=; ! command -v ionice >/dev/null || idle="ionice -c 3"
 [ "$from" != - ] || { cat >snapshot || exit 28; from=snapshot; }
 tool=$programs/etcdutl; [ -x "$tool" ] || tool=$programs/etcdctl
@@ -65,7 +65,7 @@ alone ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
 etcd=$!
 ask() { as_client "$pki" alone "$programs/etcdctl" --endpoints=unixs://localhost:0 --command-timeout=600s "$@"; }
 until [ -S localhost:0 ] && ask --command-timeout=5s get etcdctl-remote --limit=1 >/dev/null 2>said; do
-  kill -0 "$etcd" 2>/dev/null || { exit_reason >said; wait "$etcd"; bad; }
+  kill -0 "$etcd" 2>/dev/null || { exit_reason >said; wait "$etcd"; failed; }
   ! rejection >&2 || exit 1
   ! grep -q "etcdserver: \(user name\|permission denied\)" said || { cat said >&2; exit 1; }
   sleep 0.1 4>&-

@@ -7,4 +7,4 @@
 
 size() { stat -c %s -- "$1"; }
 df --output=avail -B1 -- "$1/member/snap" | tail -n 1
-left "$1" size
+each_copy "$1" size

@@ -6,4 +6,4 @@
 . lib/left_copies.sh
 
 remove() { rm -f -- "$1"; }
-left "$1" remove
+each_copy "$1" remove

@@ -11,7 +11,7 @@ four='[0-9a-f][0-9a-f][0-9a-f][0-9a-f]'
 sets=".etcdctl-remote.* $four$four$four$four current"
 etcds='member wal wal.tmp .touch moved-aside.* restored restored.new etcdctl-remote.identity'
 # shellcheck disable=SC2016 # the inner shell expands it
-his='if mountpoint -q -- "$1"; then find "$1" -mindepth 1 -delete; else rm -rf -- "$1"; fi'
+removal='if mountpoint -q -- "$1"; then find "$1" -mindepth 1 -delete; else rm -rf -- "$1"; fi'
 others "$1"
 if [ -d "$1" ] && [ -z "$at" ]; then
   (cd -- "$1" && for one in $sets; do take_away "$one" || exit; done) || exit 1
@@ -27,7 +27,7 @@ while [ "$1" != -- ]; do
     hand_over "$real" && as_owner "$real" sh -c 'cd -- "$1" && rm -rf -- $2' sh "$real" "$etcds" || exit 1
   elif [ -e "$1" ] || [ -L "$1" ]; then
     others "${1%/*}"
-    if [ -z "$at" ]; then take_away "$1"; else hand_over "$1" '* .[!.]*' && as_owner "$1" sh -c "$his" sh "$1"; fi || exit 1
+    if [ -z "$at" ]; then take_away "$1"; else hand_over "$1" '* .[!.]*' && as_owner "$1" sh -c "$removal" sh "$1"; fi || exit 1
   fi
   shift
 done

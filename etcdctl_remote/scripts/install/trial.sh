@@ -10,8 +10,8 @@
 . lib/take_away.sh
 
 place=$1 unit=$2
-away() { systemctl stop "$unit" 2>/dev/null; umount -- "$place/work" 2>/dev/null; take_away "$place/work"; }
-clean() { away; rm -rf -- "/run/systemd/system/$unit" "$place"; }
+tear_down() { systemctl stop "$unit" 2>/dev/null; umount -- "$place/work" 2>/dev/null; take_away "$place/work"; }
+clean() { tear_down; rm -rf -- "/run/systemd/system/$unit" "$place"; }
 trap clean EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
 umask 077
@@ -38,20 +38,20 @@ seen=
 } >"/run/systemd/system/$unit"
 chmod 644 "/run/systemd/system/$unit"
 : >"$place/said"
-away  # of a trial that was killed
+tear_down  # of a trial that was killed
 mkdir -- "$place/work" || exit 1
 mount -t tmpfs -o size=400m,nosuid,nodev,noexec tmpfs "$place/work" 2>/dev/null
 user=$(sed -n 's/^User=//p' "$place/service" | tail -n 1)
 chown -- "${user:-root}" "$place/work" && chmod 700 "$place/work" || exit 1
 start() { systemctl start "$unit" 2>/dev/null; }
 start || [ "$(systemctl show -p LoadState --value "$unit")" != not-found ] || { systemctl daemon-reload; start; }
-telling() { grep -v -e '^@@' -e '"level":"info"' "$place/said" | sed 's/,"stacktrace":"[^"]*"//' | head -n 15; }
+log_excerpt() { grep -v -e '^@@' -e '"level":"info"' "$place/said" | sed 's/,"stacktrace":"[^"]*"//' | head -n 15; }
 end=$(tail -n 1 "$place/said")
 case $end in
   @@0) exit 0 ;;
-  @@*) telling >&2; exit "${end#@@}" ;;
+  @@*) log_excerpt >&2; exit "${end#@@}" ;;
 esac
-telling >&2
+log_excerpt >&2
 journalctl --sync 2>/dev/null
 journalctl -q --no-pager -o cat -u "$unit" -n 20 >&2
 exit 1

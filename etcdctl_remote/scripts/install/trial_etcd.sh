@@ -49,11 +49,11 @@ join() {
   case $said in *"error validating peerURLs"*) return 0 ;; esac
   return 1
 }
-lives() { kill -0 "$etcd" 2>/dev/null || died; }
+require_alive() { kill -0 "$etcd" 2>/dev/null || died; }
 refused() { grep 'rejected connection' ../log | grep -v 'remote error'; }
 wait=15
 join "$peer" "$@" || {
-  lives
+  require_alive
   case $said in *"remote error: tls"*) refused ;; esac
   printf '%s\n' "$said"
   case $said in *"could not retrieve cluster information"*) end 82 ;; esac
@@ -61,7 +61,7 @@ join "$peer" "$@" || {
 }
 said=$(as_client "$pki" "$release/etcdctl" --endpoints="$client" \
   --dial-timeout=5s --command-timeout=5s put tried "$name" 2>&1) || {
-  lives
+  require_alive
   refused || printf '%s\n' "$said"
   end 81
 }

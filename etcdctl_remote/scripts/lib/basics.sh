@@ -8,7 +8,7 @@
 nl='
 '
 # $1 text that another user could forge. It is dropped if it would begin a section.
-theirs() { case $nl$1 in *"$nl@@"*) ;; *) printf '%s\n' "$1" ;; esac; }
+print_safe() { case $nl$1 in *"$nl@@"*) ;; *) printf '%s\n' "$1" ;; esac; }
 # $1 lines, $2 what one of them begins with. Sets `rest` to the rest of it.
 after() {
   rest=
@@ -39,7 +39,7 @@ property() { case $1 in ExecStart*) ;; *) printf '%s\n' "$1" ;; esac; }
 basics() {
   section host; uname -m; date +%s.%N
   section unit; each_line "$unit" property
-  [ "$pid" = 0 ] || { section process; theirs "$program$nl$digest"; }
+  [ "$pid" = 0 ] || { section process; print_safe "$program$nl$digest"; }
   section releases; for f in "$releases"/v*/.complete; do unpacked "${f%/.complete}" && echo "$f"; done
   section data; data_holds
   [ -e "$config/$marker" ] || [ -L "$config/$marker" ] || return 0

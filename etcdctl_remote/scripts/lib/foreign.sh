@@ -19,13 +19,13 @@ running_others() {
     db=$(find "$d/fd" -lname '*/member/snap/db*' -printf '%l\n' -quit 2>/dev/null)
     case $db in ''|"$own"/*) continue ;; esac
     tr '\0' '\n' 2>/dev/null <"$d/environ" | grep -q '^ETCDCTL_REMOTE_DIGEST=' && continue
-    theirs "process=${d#/proc/}"; theirs "data=${db%/member/snap/db*}"
+    print_safe "process=${d#/proc/}"; print_safe "data=${db%/member/snap/db*}"
     echo "size=$(stat -L -c %s -- "$d/root$db" 2>/dev/null)"
-    theirs "unit=$(sed -n 's/.*[/]\([^/]*[.]\(service\|scope\)\).*/\1/p' "$d/cgroup" | head -n 1)"
+    print_safe "unit=$(sed -n 's/.*[/]\([^/]*[.]\(service\|scope\)\).*/\1/p' "$d/cgroup" | head -n 1)"
     grep -q kubepods "$d/cgroup" && echo pod=yes
     [ "$d/root$db" -ef "$db" ] || echo elsewhere=yes
     if [ "$d/root/" -ef / ]; then
-      program=$(readlink "$d/exe"); theirs "program=$program"; version_of "$program"
+      program=$(readlink "$d/exe"); print_safe "program=$program"; version_of "$program"
     else
       echo contained=yes
       sed -n 's/^[ -]*image: .*etcd:v\{0,1\}\([0-9.]*\).*/version=\1/p' /etc/kubernetes/manifests/*.yaml | head -n 1
@@ -45,7 +45,7 @@ data_dir_in() {
 }
 idle() {
   [ -e "$1/member/snap/db" ] || [ -e "$1/member/wal" ] || return
-  theirs "idle=$1"; theirs "unit=$2"; echo "size=$(stat -c %s -- "$1/member/snap/db" 2>/dev/null)"; version_of "$3"
+  print_safe "idle=$1"; print_safe "unit=$2"; echo "size=$(stat -c %s -- "$1/member/snap/db" 2>/dev/null)"; version_of "$3"
 }
 idle_others() {
   for unit in $(cd / && grep -lsE '^[^#]*[/ ]etcd([ :"\\]|$)' etc/systemd/system/*.service run/systemd/system/*.service \

@@ -2,11 +2,11 @@
 # Functions that print what `$data`, and `$wal` if it is set, hold.
 #
 # What cannot be read is unknown, never empty. The log's first bytes are sent only where no etcd runs, or `$config`
-# does not say which member it is. Root reads, since an etcd that ran as root may have left the files; `some`
+# does not say which member it is. Root reads, since an etcd that ran as root may have left the files; `read_bytes`
 # follows no link and waits for no pipe. Every gate runs this, so it starts few programs.
 
 # $1 a file, $2 the offset, $3 the number of bytes. For `$(…)` only: it ends its shell.
-some() { exec dd if="$1" skip="$2" count="$3" bs=32768 iflag=nofollow,nonblock,skip_bytes,count_bytes status=none; }
+read_bytes() { exec dd if="$1" skip="$2" count="$3" bs=32768 iflag=nofollow,nonblock,skip_bytes,count_bytes status=none; }
 holds() {
   [ ! -L "$1" ] || set -- "$1/" "$2"  # a link to nothing is absent
   seen=$(ls -A -- "$1" 2>&1) || {
@@ -35,9 +35,9 @@ data_holds() {
   [ -e "$1" ] || return 0
   # The head of a log (sum, ids, empty snapshot) ends within 80 bytes in 3.4 to 3.7. What cannot be read counts as a record.
   # The shell drops the zeros.
-  if [ $# = 1 ] && [ "$1" = "$log/$first" ] && { records=$(some "$1" 80 4016); } 2>/dev/null && [ -z "$records" ]
+  if [ $# = 1 ] && [ "$1" = "$log/$first" ] && { records=$(read_bytes "$1" 80 4016); } 2>/dev/null && [ -z "$records" ]
   then echo "log bare"; return 0; fi
   echo "log -"
   if [ -n "${places-}" ] || [ "${pid:-0}" = 0 ] || [ ! -L "${config-}/${marker-}" ]
-  then shift $(($# - 1)); echo "begins $(some "$1" 0 256 2>/dev/null | base64 -w0)"; fi
+  then shift $(($# - 1)); echo "begins $(read_bytes "$1" 0 256 2>/dev/null | base64 -w0)"; fi
 }

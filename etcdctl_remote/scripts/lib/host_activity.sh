@@ -6,7 +6,7 @@
 # does not see. An inode number in /proc/locks may belong to another file system, so the process must have this
 # very file open.
 
-around() {
+host_activity() {
   read -r up _ </proc/uptime && printf 'uptime=%s\n' "$up"
   read -r stat </proc/1/stat && printf 'stat=%s\n' "${stat##*) }"
   manager=$(systemctl show -p SystemState -p UserspaceTimestampMonotonic -p Version)

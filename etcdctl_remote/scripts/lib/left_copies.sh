@@ -7,7 +7,7 @@
 
 open=$(cat)
 # $1 the data directory, $2 a function that gets each copy
-left() {
+each_copy() {
   for copy in "$1"/member/snap/db.tmp.*; do
     case $open in *"/${copy##*/}"*) continue ;; esac
     [ ! -f "$copy" ] || [ $(($(date +%s) - $(stat -c %Y -- "$copy"))) -lt 10 ] || "$2" "$copy"

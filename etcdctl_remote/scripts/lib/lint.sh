@@ -3,7 +3,7 @@
 
 # Releases of systemd count lines in three ways. So the linted copy has no comments, empty lines or continued lines, and
 # a number means one line. $1 the unit; the files beside it are copied too.
-plain() {
+lint_copy() {
   mkdir -p -- "${1%/*}/lint"
   for file in "${1%/*}"/*.*; do
     sed '/^[[:space:]]*[#;]/d;/^[[:space:]]*$/d' <"$file" |
@@ -16,7 +16,7 @@ numbered='^[^:]+:[0-9]+: '
 complaints() { printf '%s\n' "$said" | grep -F -e "$1" | grep -E "$numbered" | sed '/: .*[Ii]gnor/b;/: .*[Pp]lease/d'; }
 # $1 a program that may still be missing, or nothing; $2 lines that may be ignored; $3 the unit. Exit 78: it is refused.
 lint() {
-  plain "$3" || exit
+  lint_copy "$3" || exit
   unit=${3%/*}/lint/${3##*/}
   said=$(SYSTEMD_LOG_LEVEL=warning systemd-analyze verify --man=no "$unit" 2>&1) || {
     missing="Command $1 is not executable" why=$said

@@ -5,7 +5,7 @@
 # keep the ids of processes that have ended.
 
 # $1 the lock: names its holder, and exits with 75
-whose() {
+exit_locked() {
   tries=10
   while
     { read -r holder; read -r process; } <"$1"

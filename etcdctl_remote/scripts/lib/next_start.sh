@@ -13,7 +13,7 @@ next_start() {
   f=$unit_file; each_line "$installed" limit
   for f in $dropins; do each_line "$(cat -- "$f")" limit; done
   each_line "$unit" needed
-  [ ! -s "$data/member/snap/db" ] || bolt 0 || bolt 4096 || bolt 16384 || bolt 65536 || echo database=damaged
+  [ ! -s "$data/member/snap/db" ] || meta_at 0 || meta_at 4096 || meta_at 16384 || meta_at 65536 || echo database=damaged
 }
 accounts() {
   absent=
@@ -53,7 +53,7 @@ needed() {
 }
 # $1 an offset in the database: whether one of its two meta pages begins there, in either byte order, or that
 # cannot be read
-bolt() {
-  magic=$(some "$data/member/snap/db" $(($1 + 16)) 4) || return 0
+meta_at() {
+  magic=$(read_bytes "$data/member/snap/db" $(($1 + 16)) 4) || return 0
   [ "$magic" = "$(printf '\355\332\014\355')" ] || [ "$magic" = "$(printf '\355\014\332\355')" ]
 }

@@ -12,7 +12,7 @@ place() {
   case "$nl$places$nl" in *"$nl$1|$2$nl"*) ;; *) places=$places${places:+$nl}$1\|$2 ;; esac
 }
 # $1 a drop-in: the directories that its own command line gives etcd
-sends() {
+dropin_dirs() {
   over=$(cat -- "$1" 2>/dev/null)
   case $over in *ExecStart*--data-dir=*) ;; *) return ;; esac
   by=$1 data='' wal=''

@@ -1,5 +1,5 @@
 #!/bin/sh
-# A function that prints what sudo records, for a command that is `telling`. `ssh/boot.sh` sets its variables.
+# A function that prints what sudo records, for a command with `detects_log`. `ssh/boot.sh` sets its variables.
 
 # shellcheck disable=SC2154
 recorded() {

@@ -51,7 +51,7 @@ receive() {
   with aside= unpack "$@"
   with file= verify "$@"
   for entry do
-    case $entry in owner=*) owner=${entry#*=}; with "$owner=" give "$@" ;; esac
+    case $entry in owner=*) owner=${entry#*=}; with "$owner=" set_owner "$@" ;; esac
   done
   with file= to_disk "$@"
 }
@@ -89,7 +89,7 @@ verify() {
   [ "${got%% *}" = "$sum" ] || { echo "the upload arrived with a wrong checksum" >&2; exit 65; }
 }
 
-give() { chown -h -- "$owner" "$@"; }
+set_owner() { chown -h -- "$owner" "$@"; }
 to_disk() { sync -- "$@"; }
 move() { mv -f -t "${aside%/*}/" -- "$@"; }
 relabel() { restorecon -- "$@"; }

@@ -13,7 +13,7 @@
 open_both "$1" "$2"
 flock -n 9
 alone=$?
-flock -n 8 || whose "$2"
+flock -n 8 || exit_locked "$2"
 exec 8>&-
 [ $alone = 0 ] || tell "$1"
 printf '%s %s %s\n' "$self" "$self" "$3" >"$1"

@@ -7,7 +7,7 @@
 #
 # Our installed unit says where things are; the arguments count only without one. Only the endpoint is taken from
 # the process, which may not have been restarted yet. An intruder in etcd could forge what the process says, so
-# that never names what root runs or removes, and it goes through `theirs`.
+# that never names what root runs or removes, and it goes through `print_safe`.
 #
 # etcd answers nothing before it is ready, so only a ready one is asked, in parallel with the rest. The first call
 # has standard error to itself, and the others wait in a pipe: output written at once would mix. etcd 3.4 lists
@@ -67,7 +67,7 @@ done
 places='' by=''
 if [ -n "$installed" ]; then
   of_unit=$data of_unit_wal=$wal
-  each_line "$dropins" sends
+  each_line "$dropins" dropin_dirs
   place "$data" "$wal"; place "$of_unit" "$of_unit_wal"; place "$put" "$putwal"
   case $guard in
     */member) place "${guard%/member}" '' ;;
@@ -92,32 +92,32 @@ case $installed in '') section foreign; others_etcd 2>/dev/null ;; *)
   done
   section start; next_start 2>/dev/null ;;
 esac
-section around; around 2>/dev/null
+section around; host_activity 2>/dev/null
 [ -z "$places" ] || places_hold
 disks
 section unmounted; unmounted
 case $unit in *ActiveState=activating*) section takes; stat -c %s -- "$data"/member/snap/* 2>/dev/null ;; esac
 if [ "$pid" != 0 ]; then
-  section state; { read -r stat </proc/"$pid"/stat && stat=${stat##*) } && theirs "${stat%% *}"; } 2>/dev/null
-  section flags; theirs "$flags"
+  section state; { read -r stat </proc/"$pid"/stat && stat=${stat##*) } && print_safe "${stat%% *}"; } 2>/dev/null
+  section flags; print_safe "$flags"
 fi
 section dropins; each_line "$dropins" sum
-section emptied; each_line "$dropins" empties
+section emptied; each_line "$dropins" cleared_keys
 section commanded; each_line "$dropins" commands
 [ $# = 0 ] || paths "$@"
 }
-whole() { sed -e ':a' -e '/\\$/{N;s/\\\n/ /;ba' -e '}' -- "$1"; }
+joined_lines() { sed -e ':a' -e '/\\$/{N;s/\\\n/ /;ba' -e '}' -- "$1"; }
 sum() { sha256sum -- "$1"; }
-empties() {
-  whole "$1" | grep -oE '^[[:space:]]*(ExecStartPre|ExecStartPost|EnvironmentFile|Assert[A-Za-z]*)[[:space:]]*=[[:space:]]*$' |
+cleared_keys() {
+  joined_lines "$1" | grep -oE '^[[:space:]]*(ExecStartPre|ExecStartPost|EnvironmentFile|Assert[A-Za-z]*)[[:space:]]*=[[:space:]]*$' |
     while IFS= read -r line; do printf '%s:%s\n' "$1" "$line"; done
 }
-commands() { whole "$1" | grep -qE '^[[:space:]]*ExecStart[[:space:]]*=' && printf '%s\n' "$1"; }
+commands() { joined_lines "$1" | grep -qE '^[[:space:]]*ExecStart[[:space:]]*=' && printf '%s\n' "$1"; }
 # $1 a directory. Prints one name in it that none of our tasks or etcd creates; other directories are not searched.
-crowded() {
+other_entry() {
   case $1 in
     "$releases"|*/"$pki"|*/.) ;;
-    "$config") [ -z "$(crowded "$1/$pki")" ] || { theirs "$1|$pki"; return; } ;;
+    "$config") [ -z "$(other_entry "$1/$pki")" ] || { print_safe "$1|$pki"; return; } ;;
     *) return ;;
   esac
   for f in "$1"/* "$1"/.[!.]*; do
@@ -125,8 +125,8 @@ crowded() {
     case $name in
       '*'|'.[!.]*'|pki|current|identity|member|before-restore|etcdctl.env|backup.sh|v[0-9]*|etcd-v[0-9]*) ;;
       lost+found|.etcdctl-remote.*|wal|wal.tmp|.touch|moved-aside.*|restored|restored.new|etcdctl-remote.identity) ;;
-      ????????????????) case $name in *[!0-9a-f]*) theirs "$1|$name"; return ;; esac ;;
-      *) theirs "$1|$name"; return ;;
+      ????????????????) case $name in *[!0-9a-f]*) print_safe "$1|$name"; return ;; esac ;;
+      *) print_safe "$1|$name"; return ;;
     esac
   done
 }
@@ -134,30 +134,30 @@ text() { printf '%s|' "$1"; $pack <"$1" | base64 -w0; echo; }
 paths() {
 section user; getent group "$user" >/dev/null && id -u "$user" 2>/dev/null
 section stat; stat -c '%n|%F|%a|%U|%G' -- "$@" 2>/dev/null
-section others; for p do crowded "$p"; done
+section others; for p do other_entry "$p"; done
 section links; find "$@" -maxdepth 0 -type l ! -lname "*$nl@@*" -printf '%p|%l\n' 2>/dev/null
 section sums
-his='' parent=''
+user_files='' parent=''
 for p do
   if [ -f "$p" ] && [ ! -L "$p" ]; then
     [ "${p%/*}" = "$parent" ] || { parent=${p%/*}; others "$parent"; }
-    if [ -z "$at" ]; then set -- "$@" "$p"; else his=$his$p$nl; fi
+    if [ -z "$at" ]; then set -- "$@" "$p"; else user_files=$user_files$p$nl; fi
   fi
   shift
 done
 [ $# -gt 0 ] && sha256sum -- "$@"
 # $1 a shell program. Runs it for each file in another user's directory, as that user.
-his() {
-  [ -z "$his" ] || printf %s "$his" | while IFS= read -r p; do
+each_as_owner() {
+  [ -z "$user_files" ] || printf %s "$user_files" | while IFS= read -r p; do
     as_owner "${p%/*}" sh -c "[ -r \"\$1\" ] && $1" sh "$p"
   done
 }
 # shellcheck disable=SC2016 # the inner shell expands it
-his 'printf "%s  %s\n" "$(head -c 67108864 -- "$1" | sha256sum | head -c 64)" "$1"'
+each_as_owner 'printf "%s  %s\n" "$(head -c 67108864 -- "$1" | sha256sum | head -c 64)" "$1"'
 section texts
 [ $# = 0 ] || each_line "$(find "$@" -maxdepth 0 -size -65537c ! -name '*.key' ! -name '*.crt' ! -name '*.crl')" text
 # shellcheck disable=SC2016 # the inner shell expands it
-his 'case $1 in *.key|*.crt|*.crl) ;; *)
+each_as_owner 'case $1 in *.key|*.crt|*.crl) ;; *)
   [ "$(stat -c %s "$1")" -le 65536 ] && printf "%s|%s\n" "$1" "$(head -c 65536 -- "$1" | base64 -w0)" ;;
 esac'
 section lists

@@ -13,7 +13,7 @@ need=$(((size * 2 + margin) / 1024))
 trap 'rm -rf -- "$new" $log' EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
 mkdir -- "$new" ${wal:+"$log"} && cat >"$new/snapshot" || exit 28
-bad() {
+failed() {
   code=$?
   [ "$code" -lt 129 ] || { echo "the restore was killed by signal $((code - 128)), possibly for lack of memory" >&2; exit 1; }
   printf '%s\n' "$said" >&2
@@ -24,7 +24,7 @@ for word do
   shift
   case $word in --raise-revision=*)
     above=${word#*:} by=${word#*=} by=${by%:*}
-    said=$("$tool" snapshot status "$new/snapshot" -w json 2>&1) || bad
+    said=$("$tool" snapshot status "$new/snapshot" -w json 2>&1) || failed
     revision=$(printf '%s\n' "$said" | tr ',{}' '\n' | sed -n 's/^"revision"://p')
     [ "$revision" -ge 0 ] 2>/dev/null || { echo "$tool does not report the revision of the snapshot: $said" >&2; exit 1; }
     [ $((above - revision)) -le "$by" ] || by=$((above - revision))
@@ -32,7 +32,7 @@ for word do
   esac
   set -- "$@" "$word"
 done
-said=$("$@" "$new/snapshot" --data-dir="$new/data" ${wal:+"--wal-dir=$log/wal"} 2>&1) || bad
+said=$("$@" "$new/snapshot" --data-dir="$new/data" ${wal:+"--wal-dir=$log/wal"} 2>&1) || failed
 rm -f -- "$new/snapshot"
 mv -T -- "$new/data/member" "$new/member" && rmdir -- "$new/data" && sync -f -- "$new" || exit 1
 [ -z "$wal" ] || mv -T -- "$log" "$wal/restored" || exit 1

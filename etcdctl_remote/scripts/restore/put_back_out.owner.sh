@@ -7,4 +7,4 @@
 . lib/stopped.sh
 
 require_unlocked "$1"
-[ ! -e "$data/$kept/whole" ] || clear_to "$made"
+[ ! -e "$data/$kept/whole" ] || move_data_to "$made"

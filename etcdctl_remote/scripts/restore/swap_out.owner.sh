@@ -11,10 +11,10 @@ log=$data/restored/member; [ -z "$wal" ] || log=$wal/restored
 { [ -d "$data/restored/member" ] && [ -d "$log/wal" ]; } ||
   { echo "$data/restored is missing: no restored data was prepared" >&2; exit 1; }
 if [ -e "$data/$kept/whole" ]; then
-  clear_to "$made"
+  move_data_to "$made"
 else
   whose=$data/$kept/etcdctl-remote.identity
   { mkdir -p -- "$data/$kept" && rm -rf -- "$whose" && cat >"$whose"; } || exit 1
-  clear_to "$kept"
+  move_data_to "$kept"
   : >"$data/$kept/whole" || exit 1
 fi

@@ -169,7 +169,7 @@ def lines_of_locks() -> list[str]:
 def test_the_shell_tells_since_when_this_machine_is_up() -> None:
     """From /proc alone, whether or not a systemd answers."""
     done = subprocess.run(
-        sh(scripts.load("lib/host_activity") + "around"), capture_output=True, text=True, check=False
+        sh(scripts.load("lib/host_activity") + "host_activity"), capture_output=True, text=True, check=False
     )
     up = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
     booted = read_activity(done.stdout.splitlines()).booted

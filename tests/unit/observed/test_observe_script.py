@@ -289,5 +289,5 @@ def test_one_df_gives_the_free_space_and_the_free_inodes(tmp_path):
 def test_a_meta_page_is_known_in_both_byte_orders(tmp_path, magic, found):
     (tmp_path / "member/snap").mkdir(parents=True)
     (tmp_path / "member/snap/db").write_bytes(bytes(16) + magic)
-    text = scripts.load("lib/holds") + scripts.load("lib/next_start") + "data=$1; bolt 0"
+    text = scripts.load("lib/holds") + scripts.load("lib/next_start") + "data=$1; meta_at 0"
     assert (subprocess.run(sh(text, tmp_path), capture_output=True, check=False).returncode == 0) is found
