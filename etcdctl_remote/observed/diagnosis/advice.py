@@ -38,7 +38,7 @@ def advise(
     `pending` are the nodes of an unfinished removal or replacement. Any other task for them could undo it.
     """
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
-    mute = {row.node for row in expired} & {*now.stalled}
+    skipped = {row.node for row in expired} & {*now.stalled}
     found = [each for each in diagnose(cluster, now) if each.row.node not in pending]
     return (
         *coded("certificate-expired", _certificates(expired)),
@@ -52,7 +52,7 @@ def advise(
         ),
         *coded("not-in-inventory", _unlisted(now, rows)),
         *coded("auth-denied", _denied(cluster, now)),
-        *_advice_for([each for each in found if each.row.node not in mute], Fault.DOWN),
+        *_advice_for([each for each in found if each.row.node not in skipped], Fault.DOWN),
         *(_upkeep(cluster, now, rows, found) if now.has_quorum or now.denied else ()),
         *_advice_for(found, Fault.RISK),
         *coded("even-voters", _even(cluster, now) if (now.has_quorum or now.denied) and not pending else ()),
@@ -102,10 +102,10 @@ def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[Co
     if served:
         said = f"no host shows that it was ever a member, but certs/{cluster.name} records {served}"
         yield Coded("hosts-blank", f"{said}. {data_loss.BLANK}")
-    elif strays := data_loss.unowned_data(now):
+    elif unowned := data_loss.unowned_data(now):
         yield Coded(
             "unknown-data",
-            f"{cluster.paths.data} on {' '.join(strays)} holds the data of an unknown etcd cluster. It may be the last "
+            f"{cluster.paths.data} on {' '.join(unowned)} holds the data of an unknown etcd cluster. It may be the last "
             "copy, so leave it untouched. For a new cluster, list other hosts in `nodes`",
         )
     elif now.hosts and len(data_loss.never_deployed(now)) == len(now.hosts):

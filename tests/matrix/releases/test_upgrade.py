@@ -84,7 +84,7 @@ exec "$0.real" "$@"
 EOF
 touch .complete
 """
-MENDED = "cd /opt/etcd/v3.6.18 && mv -T etcd.real etcd"
+REPAIR = "cd /opt/etcd/v3.6.18 && mv -T etcd.real etcd"
 LAME = r"""
 cd /opt/etcd/v3.6.18 && mv etcd etcd.real && printf '#!/bin/sh\nexit 3\n' >etcd && chmod 755 etcd
 touch .complete
@@ -121,7 +121,7 @@ def test_a_release_that_fails_is_taken_back(
         drive.fails(lab, 4, "upgrade --to", task="deploy")
         execute(lab.nodes[1], LAME)
         refused(lab, 4, "n2: etcd 3.6.18 would not start", *words)
-        execute(lab.nodes[1], f"{MENDED}; {BROKEN}")
+        execute(lab.nodes[1], f"{REPAIR}; {BROKEN}")
         done = drive.run(lab, *words, "-y")
         assert done.code == 1, done
         assert (
@@ -129,7 +129,7 @@ def test_a_release_that_fails_is_taken_back(
         ), done
         assert invariants.running_releases(lab)["n2"] == "3.5.37"
         assert 'version: "3.5.37"' in lab.inventory.read_text(encoding="utf-8")
-        execute(lab.nodes[1], MENDED)
+        execute(lab.nodes[1], REPAIR)
         drive.must(lab, *words, "-y")
     invariants.nothing_lost(lab, found)
     invariants.same_everywhere(lab)
@@ -155,7 +155,7 @@ def test_a_member_that_a_killed_run_left_down(
         assert done.code == 4, done
         assert f"`replace-node --name {node.name}`" in done.err, done
         drive.must(lab, "replace-node", "--name", node.name, "-y")
-        execute(node, MENDED)
+        execute(node, REPAIR)
         drive.must(lab, *up, "-y")
         assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
 
@@ -168,7 +168,7 @@ def test_a_member_that_a_killed_run_left_down(
         assert (
             "was rolled back to 3.6.18 and is healthy. It did not come back with etcd 3.5.37" in done.err
         ), done
-        execute(node, MENDED.replace("3.6.18", "3.5.37"))
+        execute(node, REPAIR.replace("3.6.18", "3.5.37"))
         drive.must(lab, *down, "-y")
         assert set(invariants.running_releases(lab).values()) == {"3.5.37"}
     invariants.nothing_lost(lab, found)
