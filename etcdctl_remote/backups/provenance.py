@@ -28,7 +28,7 @@ class Provenance:
     """The checksums of the manifests in the journal."""
     made: tuple[str, ...] = ()
     """The names of the backups that were made here, in their order."""
-    why_not: str = f"this computer has no {backup_key.FILE} to check the signature"
+    lack: str = f"this computer has no {backup_key.FILE} to check the signature"
     """Why no signature can be checked, where there is no key."""
 
     @property
@@ -47,9 +47,7 @@ class Provenance:
         if not found.signature:
             return "it is not signed"
         return (
-            "it is not signed with this cluster's key"
-            if self.has_key
-            else f"it is signed, but {self.why_not}"
+            "it is not signed with this cluster's key" if self.has_key else f"it is signed, but {self.lack}"
         )
 
 
@@ -62,7 +60,7 @@ def read_provenance(cluster: ClusterSpec) -> Provenance:
     try:
         return replace(journal, signer=backup_key.read(Store.beside(cluster).root))
     except UsageError as problem:
-        return replace(journal, why_not=problem.message)
+        return replace(journal, lack=problem.message)
 
 
 def signed(found: Manifest, signer: Signer) -> Manifest:

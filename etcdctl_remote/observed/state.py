@@ -180,6 +180,11 @@ class ClusterState:
         return {name: host for name, host in self.hosts.items() if host.health.serves_reads}
 
     @property
+    def installed(self) -> dict[str, UnitConfig]:
+        """What the unit says on each host where our etcd is installed."""
+        return {name: host.installed for name, host in self.hosts.items() if host.installed}
+
+    @property
     def stalled(self) -> tuple[str, ...]:
         return tuple(name for name, host in sorted(self.hosts.items()) if host.health.stalled)
 
@@ -206,9 +211,7 @@ class ClusterState:
         The inventory's count, `nodes`, is the last resort: a node is in the inventory before it joins.
         """
         sizes = [
-            len(host.installed.listed)
-            for host in self.hosts.values()
-            if host.installed and host.data is Data.MEMBER
+            len(unit.listed) for name, unit in self.installed.items() if self.hosts[name].data is Data.MEMBER
         ]
         # A member that could not be asked may have a newer list than those that were.
         unasked = self.unreachable or any(h.data is Data.MEMBER and h.unit.idle for h in self.hosts.values())

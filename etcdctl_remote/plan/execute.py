@@ -212,7 +212,7 @@ class Executor:
         began = self.clock()
         end = began + stage.deadline
         gone: dict[str, float] = {}
-        at_first: dict[str, int] = {}
+        before: dict[str, int] = {}
         while True:
             now = self.observe(AllLinks(self.fleet.hosts, stage.dials) if whole else stage.dials)
             reason = gate(now)
@@ -231,10 +231,8 @@ class Executor:
                     rerun=True,
                 )
             crashes = {node: now.hosts[node].unit.crashes for node in stage.hosts if node in now.hosts}
-            at_first = crashes | at_first
-            if looping := sorted(
-                node for node, count in crashes.items() if count - at_first[node] >= CRASHES
-            ):
+            before = crashes | before
+            if looping := sorted(node for node, count in crashes.items() if count - before[node] >= CRASHES):
                 raise self.explain(now, f"{stage.title}: etcd keeps crashing on {', '.join(looping)}")
             if crashed or self.clock() > end:
                 raise self.explain(now, f"{stage.title}: {reason}")

@@ -43,12 +43,8 @@ NOT_OURS = (
 
 def data_paths(cluster: ClusterSpec, host: HostState) -> tuple[tuple[str, Data], ...]:
     """Return each data directory with its state: those of the installed etcd, or else of the inventory."""
-    data, wal = (
-        (host.installed.data, host.installed.wal)
-        if host.installed
-        else (cluster.paths.data, cluster.paths.wal or "")
-    )
-    return ((data, host.data), (wal, host.wal)) if wal else ((data, host.data),)
+    paths = host.installed or cluster.paths
+    return ((paths.data, host.data), (paths.wal, host.wal)) if paths.wal else ((paths.data, host.data),)
 
 
 def describe_missing(cluster: ClusterSpec, host: HostState) -> str:

@@ -73,12 +73,7 @@ def diagnose(cluster: ClusterSpec, now: ClusterState) -> tuple[Diagnosis, ...]:
 
 def has_data_only(host: HostState) -> bool:
     """Whether a host has a member's data but nothing else of etcd, as after a reinstall of the system."""
-    return (
-        host.installed is None
-        and host.marker is not None
-        and host.data is Data.MEMBER
-        and not host.unit.running
-    )
+    return host.marker is not None and host.data is Data.MEMBER and not (host.installed or host.unit.running)
 
 
 def listed(now: ClusterState, row: StatusRow) -> Member | None:

@@ -101,12 +101,7 @@ def _members(cluster: ClusterSpec, now: ClusterState) -> tuple[NodeSpec, ...]:
     """Choose the nodes that are members. Other nodes can join afterwards."""
     if now.has_quorum:
         return tuple(node for node in cluster.nodes if member_of(cluster, now, node))
-    listed = {
-        pair.partition("=")[0]
-        for host in now.hosts.values()
-        if host.installed
-        for pair in host.installed.listed
-    }
+    listed = {pair.partition("=")[0] for config in now.installed.values() for pair in config.listed}
     data = {name for name, host in now.hosts.items() if host.data is Data.MEMBER}
     return tuple(node for node in cluster.nodes if node.name in listed | data)
 

@@ -19,11 +19,7 @@ from ..session import Session
 def _unlisted(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
     """Return the members that the units or the last member list have and the inventory does not: names by peer URL."""
     nodes = {peer_url(cluster, node) for node in cluster.nodes}
-    here = {
-        name: host.installed
-        for name, host in now.hosts.items()
-        if host.installed and host.data is Data.MEMBER
-    }
+    here = {name: config for name, config in now.installed.items() if now.hosts[name].data is Data.MEMBER}
     pairs = sorted(pair.partition("=") for config in here.values() for pair in config.listed)
     pairs += [(each.name or f"{each.id:x}", "=", url) for each in now.last_members for url in each.peer_urls]
     return {url: name for name, _, url in pairs if name not in here and url not in nodes}

@@ -64,9 +64,7 @@ def data_to_recover(session: Session, now: ClusterState) -> tuple[RestoreNote | 
         return None, now
     before = with_old_data(now, note, moved_aside(session.cluster, note, session.observe))
     # A host without a unit cannot have started its new member.
-    swapped = {
-        name: host for name, host in now.hosts.items() if host.installed and host != before.hosts[name]
-    }
+    swapped = {name: now.hosts[name] for name in now.installed if now.hosts[name] != before.hosts[name]}
     logs = read_logs(session, replace(now, hosts=swapped))
     refuse_unread(replace(now, hosts=swapped), logs)
     return (None, now) if any(log.had_leader for log in logs.values()) else (note, before)

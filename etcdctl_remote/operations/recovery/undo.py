@@ -174,11 +174,7 @@ def _take_out_furthest(
 
 def _refuse_unread(cluster: ClusterSpec, before: ClusterState, logs: Mapping[str, Survivor]) -> None:
     """Refuse to choose unless a majority of the logs could be read: fewer may lack acknowledged writes."""
-    unread = {
-        name: host.installed.data
-        for name, host in before.hosts.items()
-        if name not in logs and host.installed
-    }
+    unread = {name: config.data for name, config in before.installed.items() if name not in logs}
     if len(logs) >= quorum(len(cluster.nodes)):
         return
     raise Refused(

@@ -19,7 +19,7 @@ from ..session import Session
 def refuse_status_denied(session: Session, now: ClusterState, stops: Collection[Version]) -> None:
     """Refuse a version on the path that would deny us the status: we could not observe its first member."""
     hiding = [version for version in stops if advisories.hides_status(version)]
-    configs = {name: host.installed for name, host in now.hosts.items() if host.installed}
+    configs = now.installed
     if not hiding or not configs:
         return
     said = session.fleet.each(

@@ -75,13 +75,9 @@ def observe_databases(
             "cluster still works",
             removed,
         )
-    data_dirs = {
-        name: host.installed.data
-        for name, host in now.hosts.items()
-        if host.installed and host.health.ok and name in nodes
-    }
+    asked = tuple(name for name in now.installed if now.hosts[name].health.ok and name in nodes)
     found = session.fleet.each(
-        lambda host: look(host, data_dirs[host.name]), tuple(data_dirs), doing="checking free space"
+        lambda host: look(host, now.installed[host.name].data), asked, doing="checking free space"
     )
     return DefragState(now, found, known)
 
@@ -123,13 +119,11 @@ def step(host: HostState, known: DefragLimits) -> Defragment:
     """Build the step for one member, with its estimated downtime."""
     if host.endpoint is None or host.installed is None:
         raise Failed(f"{host.node} does not report the size of its database", "see `status`")
-    used = host.endpoint.db_in_use
+    size, used = host.endpoint.db_size, host.endpoint.db_in_use
     stalls = defrag_time.estimate(host.node, used, known.seen).seconds
     version = host.endpoint.version
     sync = not version or advisories.has(advisories.UNSYNCED, Version.leading(version))
-    return Defragment(
-        host.node, host.installed.argv, host.installed.data, host.endpoint.db_size, used, stalls, sync
-    )
+    return Defragment(host.node, host.installed.argv, host.installed.data, size, used, stalls, sync)
 
 
 def steps(todo: Plan) -> list[Defragment]:
