@@ -69,8 +69,7 @@ class Bucket:
             import obstore.exceptions
         except ImportError as error:
             raise UsageError(
-                f"{self.url}: the library for {self.place.kind}:// is not installed",
-                adding("offsite"),
+                f"{self.url}: the library for {self.place.kind}:// is not installed", adding("offsite")
             ) from error
         drop_empty_variables()
         self._options = options(self.place)

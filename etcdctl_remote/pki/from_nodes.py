@@ -27,11 +27,7 @@ Files = Mapping[str, bytes]
 """The content of a node's `Layout.certificates`, by file name."""
 BUNDLES = ("ca.crt", "peer-ca.crt")
 """The CAs that a node trusts for clients and for peers."""
-NAMES = (
-    *BUNDLES,
-    *crl.FILES.values(),
-    *(f"{kind.stem}.{end}" for kind in Kind for end in ("crt", "key")),
-)
+NAMES = (*BUNDLES, *crl.FILES.values(), *(f"{kind.stem}.{end}" for kind in Kind for end in ("crt", "key")))
 """All files that are read from a node."""
 
 

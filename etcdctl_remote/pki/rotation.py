@@ -136,8 +136,7 @@ def _successors(
     coming = made = new_authorities(cluster, now)
     if held.own_peer is not None:
         coming = Authorities(
-            made.client if "client" in which else held.client,
-            made.peer if "peer" in which else held.own_peer,
+            made.client if "client" in which else held.client, made.peer if "peer" in which else held.own_peer
         )
     if not _new(held, coming):
         raise Refused(

@@ -122,7 +122,7 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
             DATA_SPACE,
             quota + GIB // 2,
             f"for a database of {size(quota)} (quota-backend-bytes) and the log",
-        ),
+        )
     ]
     if not host.facts.installed:
         wanted.insert(0, (Layout.RELEASES, INSTALL_SPACE, INSTALL_SPACE, "to install etcd"))

@@ -18,17 +18,7 @@ from . import fitness
 from .fitness import BUNDLES, DEPLOY, ROTATE, ROTATE_CA, bundle, held_bundle
 from .intermediates import intermediates
 from .on_node import File, NodeCertificates
-from .verdicts import (
-    APPLICATION,
-    DISK,
-    LAPTOP,
-    WIRE,
-    Flaw,
-    Row,
-    Survey,
-    Validity,
-    worst_first,
-)
+from .verdicts import APPLICATION, DISK, LAPTOP, WIRE, Flaw, Row, Survey, Validity, worst_first
 
 _OPEN = 0o007
 _OWNERS = "ask the owner of the CA for a new intermediate, then run `rotate-certs --force`"

@@ -173,8 +173,7 @@ def _repair(
         *(switch_certificates.shows(want, name) for name in awaited), conditions.all_serve(awaited)
     )
     write = Stage(
-        "Install certificates on unhealthy members",
-        tuple(step for steps in todo.values() for step in steps),
+        "Install certificates on unhealthy members", tuple(step for steps in todo.values() for step in steps)
     )
     start = Stage(
         "Start the members that are down",

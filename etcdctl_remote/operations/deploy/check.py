@@ -35,10 +35,7 @@ def check(session: Session) -> tuple[Finding, ...]:
     fleet = beside(seen.fleet, f"a check by {operator()}")
     part = partial(StageReporter(session, PARTS).stage, things=True)
     scope = checks.Scope(
-        disk=True,
-        units=tuple(fleet.hosts),
-        cache=cache_dir(),
-        part=lambda what, size: part(what, size=size),
+        disk=True, units=tuple(fleet.hosts), cache=cache_dir(), part=lambda what, size: part(what, size=size)
     )
     return (*said, *lost, *checks.run(seen.cluster, seen.prepare(), fleet, scope), *_members(seen))
 

@@ -239,8 +239,7 @@ def as_installed(now: ClusterState, releases: Iterable[Version]) -> ClusterState
     """Return the state as if every host had these versions installed."""
     there = frozenset(map(str, releases))
     return replace(
-        now,
-        hosts={name: replace(host, releases=host.releases | there) for name, host in now.hosts.items()},
+        now, hosts={name: replace(host, releases=host.releases | there) for name, host in now.hosts.items()}
     )
 
 

@@ -149,12 +149,5 @@ def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, s
     }
 
 
-SETUP = (
-    unfit_link,
-    digest_cleared,
-    guard_cleared,
-    masked,
-    log_directory_unwritable,
-    shared_directory_unfit,
-)
+SETUP = (unfit_link, digest_cleared, guard_cleared, masked, log_directory_unwritable, shared_directory_unfit)
 """What every host has to pass before etcd is installed or started there."""

@@ -130,8 +130,7 @@ def voter_to_ask(now: ClusterState, but: Collection[str] = ()) -> tuple[str, tup
     config = now.hosts[able[0]].installed if able else None
     if config is None:
         raise Refused(
-            "no other member responds, so the request cannot be sent; nothing was changed",
-            "see `status`",
+            "no other member responds, so the request cannot be sent; nothing was changed", "see `status`"
         )
     return able[0], config.argv
 

@@ -24,10 +24,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd, StopEtcd
 from .data_stayed import data_stayed
 from .desired_state import DesiredState
-from .first_start import (
-    as_stopped,
-    bootstrap,
-)
+from .first_start import as_stopped, bootstrap
 from .install import deploy_plan, installing, start_or_restart
 from .misplaced_data import deferred, retrying_elsewhere, without
 from .quorum_refusals import lost_quorum, stop_by_hand

@@ -50,11 +50,7 @@ def refuse_different(session: Session, consent: Consent, now: ClusterState) -> s
 
 
 def _refuse(
-    session: Session,
-    consent: Consent,
-    now: ClusterState,
-    differ: Sequence[str],
-    found: Mapping[str, Hash],
+    session: Session, consent: Consent, now: ClusterState, differ: Sequence[str], found: Mapping[str, Hash]
 ) -> None:
     """Raise an alarm for the member that differs, if needed, and refuse."""
     differ = sorted(differ, key=lambda name: name != now.leader)  # a new member copies the leader's data
