@@ -6,6 +6,7 @@ names the host. Text that is only shown to a person is shortened and cleaned ins
 
 from __future__ import annotations
 
+import base64
 import ipaddress
 import re
 import zlib
@@ -80,6 +81,14 @@ def url(value: object) -> str:
 def seconds(text: str) -> float | None:
     """Parse seconds since 1970; None if the text is not valid."""
     return float(text) if MOMENT.fullmatch(text) else None
+
+
+def decoded(text: str | None) -> bytes | None:
+    """Decode base64; None if it is absent or broken."""
+    try:
+        return None if text is None else base64.b64decode(text, validate=True)
+    except ValueError:
+        return None
 
 
 def unpacked(data: bytes, most: int = 16 << 20) -> bytes:

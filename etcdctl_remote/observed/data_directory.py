@@ -7,9 +7,9 @@ that lost its log. The marker on the host distinguishes the two.
 
 from __future__ import annotations
 
-import base64
 from collections.abc import Sequence
 
+from .. import untrusted
 from . import wal
 from .state import Data
 
@@ -33,15 +33,8 @@ def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
 def log_ids(lines: Sequence[str]) -> tuple[int, int] | None:
     """Read the cluster id and member id from a log. None if the host did not send the start of its log."""
     said = dict(line.split(" ", 1) for line in lines if " " in line)
-    return wal.read_ids(_bytes(said.get("begins", "")))
+    return wal.read_ids(untrusted.decoded(said.get("begins")) or b"")
 
 
 def _word(word: str) -> Data:
     return Data(word) if word in set(Data) else Data.UNKNOWN
-
-
-def _bytes(text: str) -> bytes:
-    try:
-        return base64.b64decode(text, validate=True)
-    except ValueError:
-        return b""

@@ -5,7 +5,6 @@ The output is untrusted, so it is checked here. What cannot be read is unknown.
 
 from __future__ import annotations
 
-import base64
 import hashlib
 import re
 from collections.abc import Callable, Iterable, Mapping
@@ -235,7 +234,7 @@ def _paths(said: Mapping[str, list[str]]) -> dict[str, PathState]:
             sha256=untrusted.matching(untrusted.SHA256, sums.get(path)) or None,
             text=_text(texts.get(path)),
             target=untrusted.clean(links[path]) if path in links else None,
-            content=_content(lists.get(path)),
+            content=untrusted.decoded(lists.get(path)),
             others=(untrusted.clean(others[path]),) if path in others else (),
         )
     return found
@@ -246,15 +245,8 @@ def _pairs(lines: Iterable[str]) -> dict[str, str]:
 
 
 def _text(encoded: str | None) -> str | None:
-    content = _content(encoded)
+    content = untrusted.decoded(encoded)
     return None if content is None else untrusted.unpacked(content).decode("utf-8", "replace")
-
-
-def _content(encoded: str | None) -> bytes | None:
-    try:
-        return None if encoded is None else base64.b64decode(encoded, validate=True)
-    except ValueError:
-        return None
 
 
 def _kind(described: str) -> str:

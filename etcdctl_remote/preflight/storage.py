@@ -202,7 +202,7 @@ def _mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:
     if "noexec" in place.options and place.path == paths.bin:
         text = f"{place.mount} is mounted noexec, so etcdctl.sh in {paths.bin} cannot run: choose another `paths.bin`"
         yield host.says("mounts", Grade.WARN, text)
-    if place.path in (paths.data, paths.wal):
+    if place.path in paths.directories:
         if place.type in ("tmpfs", "ramfs"):
             text = f"{place.path} is in memory ({place.type}): this member loses its data at every reboot"
             yield host.says("mounts", Grade.WARN, text)

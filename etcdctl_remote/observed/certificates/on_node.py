@@ -5,7 +5,6 @@ A private key never leaves the host; only its digest, owner and mode do.
 
 from __future__ import annotations
 
-import base64
 import re
 import time
 from collections.abc import Iterator, Mapping
@@ -112,12 +111,5 @@ def _files(said: Mapping[str, list[str]]) -> Iterator[tuple[str, File]]:
         fields = line.rsplit("|", 3)
         if len(fields) == 4 and re.fullmatch(r"[0-7]{1,5}", fields[1], re.ASCII):
             name, mode, owner, group = map(untrusted.clean, fields)
-            pem = _decoded(contents.get(name))
+            pem = untrusted.decoded(contents.get(name))
             yield name, File(int(mode, 8), owner, group, pem, sums.get(name, ""))
-
-
-def _decoded(coded: str | None) -> bytes | None:
-    try:
-        return None if coded is None else base64.b64decode(coded, validate=True)
-    except ValueError:
-        return None

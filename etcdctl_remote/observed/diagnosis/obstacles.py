@@ -170,11 +170,11 @@ def _permissions(host: HostState) -> Iterator[Obstacle]:
     elif _below(path, Layout.RELEASES):
         yield Obstacle(seen, f"run `sudo chmod -R a+rX {Layout.RELEASES}` on {host.node}")
     elif host.next_start.in_data:
-        places = " ".join(f"{place}/" for place in (config.data, config.wal) if place)
+        places = " ".join(f"{place}/" for place in config.paths.directories)
         fix = (
             f"run `sudo chown -Rh {user}: {places} && sudo -u {user} chmod -R u+rwX {places}` on {host.node}"
         )
-        yield Obstacle(seen, fix, by_deploy=path in (config.data, config.wal))
+        yield Obstacle(seen, fix, by_deploy=path in config.paths.directories)
     else:
         yield Obstacle(seen, f"run `sudo chmod a+x {shlex.quote(path)}` on {host.node}")
 
@@ -217,7 +217,7 @@ def missing_files(host: HostState) -> Obstacle:
     """Describe the missing binaries and certificates of an installed etcd, or its wrong data directory."""
     wrong_dir, config = host.wrong_dir, host.installed
     if wrong_dir and config:
-        place = " and ".join(filter(None, (config.data, config.wal)))
+        place = " and ".join(config.paths.directories)
         seen = f"{wrong_dir.by or 'etcd.service'} points etcd to {wrong_dir.sent}, but its data is in {place}"
         if wrong_dir.by:
             return Obstacle(seen, f"correct the directories in that file, or {_disable(host, wrong_dir.by)}")

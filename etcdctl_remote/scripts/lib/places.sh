@@ -1,6 +1,5 @@
 #!/bin/sh
-# Functions that print what each of `$places` holds; etcd starts with the first. Need `lib/holds.sh` and
-# `lib/section.sh`.
+# Functions that print what each of `$places` holds; etcd starts with the first. Need `lib/basics.sh`.
 
 # $1 a data directory, $2 that of the log. Adds them to the places, unless they are there already; the first
 # place is also `data` and `wal`. A link or a bind mount can give the inventory's directories, `$put` and `$putwal`,
@@ -27,10 +26,7 @@ dropin_dirs() {
   done
   set +f
 }
-places_hold() {
-  number=0
-  printf '%s\n' "$places" | while IFS= read -r each; do
-    data=${each%%|*} wal=${each#*|} number=$((number + 1))
-    section "place $number"; printf '%s\n' "data=$data" "wal=$wal"; data_holds
-  done
+place_holds() {
+  data=${1%%|*} wal=${1#*|} number=$((number + 1))
+  section "place $number"; printf '%s\n' "data=$data" "wal=$wal"; data_holds
 }

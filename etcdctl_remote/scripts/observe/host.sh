@@ -93,7 +93,7 @@ case $installed in '') section foreign; others_etcd 2>/dev/null ;; *)
   section start; next_start 2>/dev/null ;;
 esac
 section around; host_activity 2>/dev/null
-[ -z "$places" ] || places_hold
+[ -z "$places" ] || (number=0; each_line "$places" place_holds)
 disks
 section unmounted; unmounted
 case $unit in *ActiveState=activating*) section takes; stat -c %s -- "$data"/member/snap/* 2>/dev/null ;; esac
