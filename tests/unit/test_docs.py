@@ -179,3 +179,21 @@ def test_relative_links_resolve(path: Path) -> None:
         assert place.exists(), f"{path.name} links to {target}"
         if anchor:
             assert anchor in anchors(place), f"{path.name} links to {target}"
+
+
+def test_no_module_is_longer_than_contributing_allows():
+    """A longer one has more than one job."""
+    (limit,) = re.findall(r"at most (\d+) lines", (ROOT / "CONTRIBUTING.md").read_text("utf-8"))
+    modules = (ROOT / "etcdctl_remote").rglob("*.py")
+    assert [path.name for path in modules if len(path.read_text("utf-8").splitlines()) > int(limit)] == []
+
+
+def test_paths_that_the_guides_name_exist():
+    """Files move; the pages for contributors must follow."""
+    tracked = [
+        str(path) for folder in ("etcdctl_remote", "tests", "scripts") for path in (ROOT / folder).rglob("*")
+    ]
+    text = (ROOT / "CONTRIBUTING.md").read_text("utf-8") + manual("architecture.md")
+    named = set(re.findall(r"`([a-z_][a-z_/]*\.(?:py|sh))`", text)) - {"tasks.py", "etcdctl.sh"}
+    assert len(named) > 20
+    assert [name for name in named if not any(path.endswith(f"/{name}") for path in tracked)] == []
