@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication, MotoRequestHandler, create_backend_app
-from werkzeug.health.serves_reads import run_simple
+from werkzeug.serving import run_simple
 
 LOCKED = "locked"
 """The bucket that locks whatever comes into it for a day."""

@@ -245,4 +245,4 @@ def test_they_are_listed_with_what_to_do(make_deployment: DeploymentFactory) -> 
     ]
     assert all("`alarms.resolve`" in each.fix for each in seen.standing)
     world.stop_all()
-    assert not replace(alarms(database_session(deployment))).messages
+    assert not replace(alarms(database_session(deployment))).known
