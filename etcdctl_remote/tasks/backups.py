@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
+from pathlib import Path
+
 from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
@@ -120,9 +123,6 @@ def backup_list(
 
     Example: `etcdctl-remote backup.list --check`
     """
-    from datetime import UTC, datetime
-    from pathlib import Path
-
     from ..backups.open import opened
     from ..console.backup_list import BackupsView, document
     from ..desired.inventory.reader import load
@@ -155,8 +155,6 @@ def backup_prune(
 
     Example: `etcdctl-remote backup.prune --dry-run`
     """
-    from datetime import UTC, datetime
-
     from ..backups.open import opened
     from ..console.ask import TerminalAsker
     from ..console.backup_list import BackupsView, pruned, question

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
+from ..errors import UsageError
 from .flags import helps, inventory_path
 from .running import changing_without_question, screen, user_interface
 
@@ -84,10 +88,6 @@ def certs_backup(
 
     Example: `etcdctl-remote certs.backup --out demo-certs.tar.age`
     """
-    from datetime import UTC, datetime
-    from pathlib import Path
-
-    from ..errors import UsageError
     from ..open_session import offline
     from ..operations.certificates.backup import backup as operation
     from ..pki.store import Store
@@ -136,12 +136,7 @@ def certs_restore(
 
     Example: `etcdctl-remote certs.restore --from demo-certs.tar.age`
     """
-    from dataclasses import replace
-    from datetime import UTC, datetime
-    from pathlib import Path
-
     from ..backups.manifest import PKI
-    from ..errors import UsageError
     from ..open_session import offline
     from ..operations.certificates.backup import restore as operation
     from ..pki.store import Store
@@ -170,8 +165,6 @@ def certs_restore(
 
 
 def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
-    from datetime import UTC, datetime
-
     from ..open_session import session
     from ..operations.certificates.from_hosts import restore_from_hosts
 
@@ -195,7 +188,6 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
 def _passphrase(source: str, ask: Ask | None) -> Passphrase:
     """Parse the source of a passphrase. The passphrase itself is never an argument."""
     from ..desired.inventory import words
-    from ..errors import UsageError
     from ..pki.keyring import Passphrase
 
     try:

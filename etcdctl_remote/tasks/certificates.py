@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import functools
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from invoke.collection import Collection
@@ -15,9 +17,6 @@ from .flags import command, helps, inventory_path
 from .running import ChangeFlags, change, changing, changing_without_question, look, screen, user_interface
 
 if TYPE_CHECKING:
-    from datetime import timedelta
-    from pathlib import Path
-
     from ..desired.inventory.model import ClusterSpec
     from ..operations.certificates.issue import Issuance
     from ..operations.session import UserInterface
@@ -68,8 +67,6 @@ def _monitoring(
     within: str | None, fail_within: str | None, metrics: str
 ) -> tuple[timedelta | None, timedelta | None, Path | None]:
     """Parse the flags of `certs`, and report all mistakes at once."""
-    from pathlib import Path
-
     from ..desired.inventory.durations import parse_duration
     from ..operations.prometheus import writable
 
@@ -122,8 +119,6 @@ def certs_issue(
 
     Example: `etcdctl-remote certs.issue --name billing --out billing-certs`
     """
-    from datetime import UTC, datetime
-
     from ..console import applications
     from ..open_session import offline
     from ..operations.certificates.issue import issue as operation
@@ -162,8 +157,6 @@ def certs_export(
 
     Example: `etcdctl-remote certs.export --out client`
     """
-    from datetime import UTC, datetime
-
     from ..console import applications
     from ..open_session import addressed, offline
     from ..operations.certificates.export import export as operation

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import os
+from importlib.util import find_spec
+from pathlib import Path
+from types import ModuleType
 from typing import TYPE_CHECKING
 
 from invoke.collection import Collection
@@ -13,9 +17,6 @@ from .flags import command, helps
 from .running import changing_without_question, screen
 
 if TYPE_CHECKING:
-    from pathlib import Path
-    from types import ModuleType
-
     from ..lab.nodes import Lab
 
 
@@ -88,8 +89,6 @@ def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
 
 def _lab_nodes() -> ModuleType:
     """Import the lab, which is an extra: an operator of real hosts does not need it."""
-    from importlib.util import find_spec
-
     if find_spec("docker") is None:
         raise UsageError("the lab needs the docker package", adding("lab"))
     from ..lab import nodes
@@ -99,8 +98,6 @@ def _lab_nodes() -> ModuleType:
 
 def _writable(folder: Path) -> None:
     """Refuse before anything is created if the folder for the lab's files is not writable."""
-    import os
-
     place = folder if folder.exists() else folder.absolute().parent
     if not os.access(place, os.W_OK | os.X_OK):
         raise UsageError(

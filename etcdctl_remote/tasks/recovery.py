@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
@@ -13,8 +14,6 @@ from .flags import helps, inventory_path
 from .running import ChangeFlags, change, changing, consent_on, screen, user_interface
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from ..operations.backups.fetch import FetchedBackup
     from ..plan.step import Plan
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
@@ -12,8 +13,6 @@ from .flags import helps, inventory_path
 from .running import ChangeFlags, change, changing
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
     from ..operations.certificates.replace_ca import CaRequest
     from ..pki.generation import Due
 

@@ -5,6 +5,7 @@ Heavy modules are imported inside the functions, so that `--help` stays fast.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import wraps
@@ -12,13 +13,12 @@ from inspect import Parameter, Signature, signature
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from invoke.context import Context
+from invoke.exceptions import Exit
 
 from .flags import ShortFlagTask, command, inventory_path
 from .printed_commands import commands
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator, Mapping
-
     from ..console.output import Output
     from ..open_session import Mode
     from ..operations.consent import Consent
@@ -186,8 +186,6 @@ def finish(
     out: Output, todo: Plan, done: str, seen: CanaryReport | None = None, stopped: Collection[str] = ()
 ) -> None:
     """Show the result and the canary's report. Exit 1 if the plan was incomplete or the canary saw harm."""
-    from invoke.exceptions import Exit
-
     from ..console import canary
     from ..console.plans import document
     from ..plan.step import Fact
@@ -232,8 +230,6 @@ def consent_on(out: Output, *, yes: bool, dry_run: bool, journal: Journal | None
 
 def show_plan(out: Output, todo: Plan) -> None:
     """Show a whole plan with its diffs. Exit 1 if the plan would leave a member out or unhealthy."""
-    from invoke.exceptions import Exit
-
     from ..console.plans import PlanView, document
 
     out.result(PlanView(todo), document(todo))

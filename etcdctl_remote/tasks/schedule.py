@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
@@ -11,8 +13,6 @@ from .flags import command, helps, inventory_path
 from .running import ChangeFlags, change, look, screen
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from ..operations.consent import Consent
     from ..operations.session import Session
     from ..plan.step import Plan
@@ -91,8 +91,5 @@ def _show(inventory: str, output: str) -> None:
 
 def _program() -> Path:
     """Return this program's full path if it is beside its Python, because cron has a short PATH."""
-    import sys
-    from pathlib import Path
-
     found = Path(sys.executable).with_name("etcdctl-remote")
     return found if found.is_file() else Path(found.name)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+
 from invoke.context import Context
 from invoke.exceptions import Exit
 
@@ -91,8 +93,6 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
 
     Example: `etcdctl-remote etcdctl -c 'member list -w table'`
     """
-    import sys
-
     from ..console.passthrough import passthrough
     from ..open_session import session
     from ..operations.status.etcdctl import run_etcdctl as operation

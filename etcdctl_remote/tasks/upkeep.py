@@ -8,6 +8,7 @@ from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..errors import UsageError
 from .flags import command, helps, inventory_path
 from .running import ChangeFlags, change, changing, look, screen
 
@@ -36,7 +37,6 @@ def defrag(
 
     Example: `etcdctl-remote defrag --node n2 --budget 30`
     """
-    from ..errors import UsageError
     from ..operations.members import arguments
     from ..operations.upkeep.defrag import Thresholds
     from ..operations.upkeep.defrag import defrag as operation
@@ -69,7 +69,6 @@ def compact(context: Context, asked: ChangeFlags, revision: int = 0, older_than:
     Example: `etcdctl-remote compact --older-than 24h`
     """
     from ..desired.inventory.durations import parse_duration
-    from ..errors import UsageError
     from ..operations.upkeep.compact import CompactRequest
     from ..operations.upkeep.compact import compact as operation
 
