@@ -40,11 +40,6 @@ def ordered(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     return tuple(sorted(findings, key=lambda finding: _SEVERITY[finding.result]))
 
 
-def worst(findings: Iterable[Finding]) -> Grade:
-    """Return the worst result; PASS if nothing was checked."""
-    return max((finding.result for finding in findings), key=_SEVERITY.__getitem__, default=Grade.PASS)
-
-
 def document(findings: Iterable[Finding]) -> dict[str, object]:
     """Return the JSON shape: `{"result": [{"node", "check", "result", "message"}]}`; some have `lines`, too."""
     return {

@@ -17,7 +17,17 @@ from typing import TYPE_CHECKING
 
 from ..desired.inventory.model import ClusterSpec, url
 from ..desired.layout import Layout
-from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, UsageError, answered, bare
+from ..errors import (
+    Failed,
+    HostKeyRefused,
+    LoginFailed,
+    NotOurs,
+    Problem,
+    UsageError,
+    answered,
+    bare,
+    none_reached,
+)
 from ..observed.diagnosis.other_clusters import inventory_cluster_id
 from ..observed.matching import case_matched
 from ..observed.observe import Question, observe
@@ -93,6 +103,11 @@ class Session:
             yield from entries(lines(beside(self.cluster.source)), self.ui.tell)
         except UsageError as problem:
             self.ui.tell(problem.message)
+
+    def require_a_host(self) -> None:
+        """Raise Unreachable, with the reason of each host, if none is connected."""
+        if not self.fleet.hosts:
+            raise none_reached(self.unreachable)
 
     def without(self, left_out: Mapping[str, Problem]) -> Session:
         """Return the session without these hosts; they count as unreachable, for these reasons."""
@@ -279,10 +294,8 @@ class Session:
             return now
         from ..observed.diagnosis.examine import examine
 
-        held, hosts = (
-            self.readable(),
-            {name: host for name, host in self.fleet.hosts.items() if name in names},
-        )
+        held = self.readable()
+        hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
         found = self.fleet.spread(hosts, lambda host: examine(self.running(host.name), held, now, host))
         return case_matched(self.cluster, replace(now, hosts={**now.hosts, **answered(found, "examine")[0]}))
 

@@ -74,7 +74,7 @@ class Authority:
         key, serial = new_key(key_type), x509.random_serial_number()
         subject = named(f"{name[:_CA_NAME]} {serial % 16**8:08x}")
         start = _seconds(now) - BACKDATE
-        usage = _key_usage(digital_signature=True, key_cert_sign=True, crl_sign=True)
+        usage = _key_usage(key_cert_sign=True, crl_sign=True)
         identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
         builder = (
             x509.CertificateBuilder(subject, subject, key.public_key(), serial)
@@ -244,7 +244,7 @@ def requested_extensions(profile: Profile, key: PublicKey) -> list[tuple[x509.Ex
     rsa_key = isinstance(key, rsa.RSAPublicKey)
     return [
         (x509.BasicConstraints(ca=False, path_length=None), True),
-        (_key_usage(digital_signature=True, key_encipherment=rsa_key), True),
+        (_key_usage(key_encipherment=rsa_key), True),
         (x509.ExtendedKeyUsage([USAGES[usage] for usage in profile.usages]), False),
         (
             x509.SubjectAlternativeName(alternative_names(profile)),
@@ -317,14 +317,10 @@ def _authority_key(identifier: x509.SubjectKeyIdentifier) -> x509.AuthorityKeyId
 
 
 def _key_usage(
-    *,
-    digital_signature: bool = False,
-    key_encipherment: bool = False,
-    key_cert_sign: bool = False,
-    crl_sign: bool = False,
+    *, key_encipherment: bool = False, key_cert_sign: bool = False, crl_sign: bool = False
 ) -> x509.KeyUsage:
     return x509.KeyUsage(
-        digital_signature=digital_signature,
+        digital_signature=True,
         content_commitment=False,
         key_encipherment=key_encipherment,
         data_encipherment=False,

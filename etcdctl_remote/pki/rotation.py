@@ -112,10 +112,8 @@ def expired(authorities: Authorities, now: datetime) -> frozenset[Which]:
 
 def under_way(held: Generation) -> frozenset[Which]:
     """Name the CAs that are being replaced; nothing outside of a rotation."""
-    here, other = (
-        held.authorities.by_port,
-        (held.rotation.other if held.rotation else held.authorities).by_port,
-    )
+    here = held.authorities.by_port
+    other = (held.rotation.other if held.rotation else held.authorities).by_port
     return frozenset(which for which in BOTH if here[which].certificate != other[which].certificate)
 
 

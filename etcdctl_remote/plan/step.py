@@ -17,6 +17,18 @@ Gate = Callable[[ClusterState], str | None]
 """A condition on a fresh observation: None if it holds, else the reason why it does not."""
 
 
+def adding_up(progress: Progress, total: int) -> Callable[[int], None]:
+    """Return a callback for the size of each piece of a transfer, which reports their sum so far."""
+    done = 0
+
+    def sent(count: int) -> None:
+        nonlocal done
+        done += count
+        progress(done, total)
+
+    return sent
+
+
 class Transient(str):
     """A reason that goes away by itself."""
 

@@ -32,10 +32,8 @@ def _unusable(held: Generation | None, seen: NodeCertificates) -> Iterator[str]:
         if (pem := seen.pem(name)) and not bundle(pem):
             yield f"{seen.place}/{name}"
     for kind in kinds:
-        own, key = (
-            held.credentials.get((seen.node, kind)) if held else None,
-            seen.files.get(f"{kind.stem}.key"),
-        )
+        own = held.credentials.get((seen.node, kind)) if held else None
+        key = seen.files.get(f"{kind.stem}.key")
         if not (own and key and key.sha256 and seen.pem(f"{kind.stem}.crt") == own.certificate_pem):
             continue
         if hashlib.sha256(own.key_pem.reveal).hexdigest() != key.sha256:

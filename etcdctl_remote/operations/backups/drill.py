@@ -91,10 +91,8 @@ def compared(at: DrillSite, source: HostState, snapshot: Path, sent: Sent) -> tu
         why = f"{source.node} has {describe(theirs)}, but the restored snapshot has {describe(mine)}"
     before = source.endpoint.revision if source.endpoint else 0
     if mine.revision < before:
-        same, why = (
-            False,
-            f"{source.node} was at revision {before} before the backup, but the restored snapshot is at {mine.revision}",
-        )
+        same = False
+        why = f"{source.node} was at revision {before} before the backup, but the restored snapshot is at {mine.revision}"
     return restored, Drill(
         datetime.now(UTC).replace(microsecond=0), restored.where, same, restored.seconds, why
     )

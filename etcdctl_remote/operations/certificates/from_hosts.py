@@ -20,7 +20,7 @@ from datetime import datetime
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...errors import Failed, Problem, Refused, UsageError, bare, gather, none_reached
+from ...errors import Failed, Problem, Refused, UsageError, bare, gather
 from ...observed.state import HostState
 from ...pki import from_nodes
 from ...pki.archive import StoreArchive, write
@@ -45,8 +45,7 @@ class Recovered:
 
 def restore_from_hosts(session: Session, now: datetime) -> Recovered:
     """Rebuild the certificate store from the hosts' files; an existing store is moved aside."""
-    if not session.fleet.hosts:
-        raise none_reached(session.unreachable)
+    session.require_a_host()
     cluster, store = session.cluster, session.store()
     seen = session.observe({node.name: (cluster.paths.identity,) for node in cluster.nodes})
     hosts = {

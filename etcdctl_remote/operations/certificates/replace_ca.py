@@ -131,7 +131,7 @@ def _refuse(session: Session, want: DesiredState, now: ClusterState) -> None:
         raise Refused(
             "the hosts must match the inventory before a CA is replaced", "run `deploy` first", lacking
         )
-    apply.refuse(session, want, now)
+    apply.refuse(want, now)
     if not now.has_quorum:
         raise Refused(
             f"{cluster.name} has no quorum, so its CA cannot be replaced",

@@ -60,7 +60,7 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     later = replace(held, revocations=revocations, issued=(*held.issued, *_lines(held, revocations)))
     want = DesiredState(cluster, later)
     now = apply.observe(session, want, DesiredState(cluster, held))
-    apply.refuse(session, want, now)
+    apply.refuse(want, now)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     todo = with_unsigned(plan(want, now, held, targets), want)

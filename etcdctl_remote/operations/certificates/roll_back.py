@@ -13,7 +13,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...errors import none_reached
 from ...pki import chain
 from ...pki.authority import plain_name
 from ...pki.generation import Generation
@@ -34,8 +33,7 @@ from . import expired_ca, rotate
 def roll_back(session: Session, consent: Consent) -> Plan:
     """Install the generation before the current one; return the plan that was carried out (or would be)."""
     cluster, clock = resolved(session.cluster), datetime.now(UTC)
-    if not session.fleet.hosts:
-        raise none_reached(session.unreachable)
+    session.require_a_host()
     held = require_certificates(session)
     want = DesiredState(cluster, session.store().former())
     now = apply.observe(session, want)

@@ -19,7 +19,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Failed, Refused, UsageError, none_reached
+from ...errors import Failed, Refused, UsageError
 from ...observed.state import ClusterState, Data, HostState
 from ...pki import rotation
 from ...pki.generation import Due, Generation
@@ -47,8 +47,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     """Renew the leaves that are due; return the plan that was carried out (or would be)."""
     cluster, clock = resolved(session.cluster), datetime.now(UTC)
     refuse_unknown(due.only or (), cluster)
-    if not session.fleet.hosts:
-        raise none_reached(session.unreachable)
+    session.require_a_host()
     held = require_certificates(session)
     if rotation.expired(held.authorities, clock):
         return expired_ca.replace_expired_ca(session, consent, held)

@@ -31,7 +31,7 @@ def deploy(session: Session, consent: Consent) -> Plan:
     want = DesiredState(resolved(session.cluster), session.prepare(), defer_replacements=True)
     now = apply.observe(session, want)
 
-    apply.refuse(session, want, now)
+    apply.refuse(want, now)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     todo = _plan(session, want, now)

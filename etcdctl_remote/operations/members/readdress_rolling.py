@@ -149,7 +149,7 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     moving = replace(session, cluster=move.during)
     want = DesiredState(move.during, moving.prepare(), {}, move.going)
     now = apply.observe(moving, want)
-    apply.refuse(moving, want, now)
+    apply.refuse(want, now)
 
     want = apply.with_archives(moving, want, now, dry_run=consent.dry_run)
     todo = _plan(moving, want, now, move)

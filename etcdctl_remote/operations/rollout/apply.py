@@ -44,7 +44,7 @@ def observe(
     return session.examined(settled(lambda: session.observe(asked, dials), len(want.cluster.nodes)))
 
 
-def refuse(session: Session, want: DesiredState, now: ClusterState) -> None:
+def refuse(want: DesiredState, now: ClusterState) -> None:
     """Refuse hosts, data and members that `want` cannot safely be applied to."""
     refuse_unsafe(want, now)
     refuse_lost_revocations(want, now)

@@ -25,10 +25,8 @@ def unfit_link(want: DesiredState, now: ClusterState) -> dict[str, str]:
     user, found = want.cluster.user, {}
     for name, host in now.hosts.items():
         for path in (path for path in want.cluster.paths.directories if is_link(host, path)):
-            link, there = (
-                f"{path} is a symbolic link to {host.paths[path].target}",
-                host.paths.get(f"{path}/."),
-            )
+            link = f"{path} is a symbolic link to {host.paths[path].target}"
+            there = host.paths.get(f"{path}/.")
             if there is None:
                 found[name] = (
                     f"{link}, but there is no such directory: mount its disk. If the disk is lost, run "

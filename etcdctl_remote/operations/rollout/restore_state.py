@@ -266,10 +266,8 @@ def ended_by(session: Session, now: ClusterState, start: Plan) -> Plan:
     if swapped and not (marked_back(note, now) or note.undone in in_use):
         end, origin = mark_done(cluster, began), f"the data on {', '.join(swapped)} is from {began}"
     else:
-        end, origin = (
-            delete_notes(cluster, note, f"Delete the record of {began}"),
-            f"the data is from before {began}",
-        )
+        end = delete_notes(cluster, note, f"Delete the record of {began}")
+        origin = f"the data is from before {began}"
     others = [name for name, id in mixed(cluster, now).items() if id not in in_use]
     joining = [
         f"{name} is not in the running cluster: run `sudo systemctl stop etcd` on {name}, then "

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ...errors import none_reached
 from ...observed.alarms import Alarm, standing
 from ...observed.rows import endpoints, rows
 from ..session import Session
@@ -22,8 +21,7 @@ class Alarms:
 
 def alarms(session: Session) -> Alarms:
     """Ask all members. Each one knows the alarms of the whole cluster."""
-    if not session.fleet.hosts:
-        raise none_reached(session.unreachable)
+    session.require_a_host()
     now = session.observe()
     found = tuple(standing(now, rows(session.cluster, now, {})))
     return Alarms(session.cluster.name, found, bool(endpoints(now)))

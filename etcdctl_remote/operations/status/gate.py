@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ...codes import coded
 from ...desired.inventory import reader
-from ...errors import UsageError, none_reached, refuse_mistakes
+from ...errors import UsageError, refuse_mistakes
 from ...observed.health import MemberView
 from ...plan import conditions
 from ...plan import quorum_gate as gate
@@ -50,8 +50,7 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
 
     Wait for an election to end first: no member responds during one, so any action would look harmless.
     """
-    if not session.fleet.hosts:
-        raise none_reached(session.unreachable)
+    session.require_a_host()
     everyone = tuple(session.fleet.hosts)
     now = settled(lambda: session.observe(dials=everyone), len(session.cluster.nodes))
     now = session.with_unusable(now)

@@ -26,8 +26,7 @@ _STATUS = "\n@@status\n"
 
 def health(session: Session) -> HealthReport:
     """Check every member of the inventory; an unreachable node is unhealthy, never left out."""
-    if not session.fleet.hosts:
-        raise none_reached(session.unreachable)
+    session.require_a_host()
     asked, silent = answered(session.fleet.spread(session.fleet.hosts, partial(_ask, session)), "health")
     lost = {**session.unreachable, **silent}
     if not asked:

@@ -8,7 +8,6 @@ from typing import Literal
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...errors import none_reached
 from ...observed.diagnosis.faults import diagnose, listed
 from ...observed.health import StatusRow
 from ...observed.matching import peer_url
@@ -49,8 +48,7 @@ class Members:
 
 def members(session: Session) -> Members:
     """Ask all nodes, and compare."""
-    if not session.fleet.hosts:
-        raise none_reached(session.unreachable)
+    session.require_a_host()
     now = session.examined(session.observe(dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))))
     found = tuple(_pending_first(session.cluster, now) if now.members else _unconfirmed(session.cluster, now))
     return Members(session.cluster.name, found, bool(now.members), tuple(sorted(now.unreachable)))

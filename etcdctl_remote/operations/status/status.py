@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 
 from ...codes import Coded, coded
 from ...desired.layout import Layout
-from ...errors import NotOurs, none_reached
+from ...errors import NotOurs
 from ...observed.certificates.fitness import bundle
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.unusable import with_unusable
@@ -35,18 +35,15 @@ _LEAVES = frozenset(f"{kind.stem}.crt" for kind in Kind)
 
 def status(session: Session) -> Status:
     """Describe every member; unreachable nodes and members of no inventory are in it too."""
-    if not session.fleet.hosts:
-        raise none_reached(session.unreachable)
+    session.require_a_host()
     cluster = session.cluster
     paths = {node.name: (cluster.paths.restore_note, Layout.PENDING_CHANGE) for node in cluster.nodes}
     held = session.readable()
     dials = tuple(session.fleet.hosts) if held else ()
     now = session.examined(settled(lambda: session.observe(paths, dials), len(cluster.nodes), SHORT_SETTLE))
     certificates = session.certificates()
-    now, days = (
-        with_unusable(now, held, certificates),
-        {name: _days(seen) for name, seen in certificates.items()},
-    )
+    now = with_unusable(now, held, certificates)
+    days = {name: _days(seen) for name, seen in certificates.items()}
     pending = pending_change.advice(cluster, now)
     found = report(cluster, now, days, _served(held, now), pending)
     if found.tolerates is not None:

@@ -9,7 +9,7 @@ from ...codes import Coded, coded
 from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.etcd.advisories import Hit
 from ...desired.inventory.model import ClusterSpec, Version
-from ...errors import Refused, none_reached
+from ...errors import Refused
 from ...observed.diagnosis.advice import advise_one_version, downgrade_notes
 from ...observed.state import ClusterState
 from ..rollout.release_checks import release_of, unreleased_advice, version_of
@@ -54,8 +54,7 @@ class Versions:
 
 def looked_up(session: Session) -> Versions:
     """Look at every reachable node. Nothing is claimed about the others."""
-    if not session.fleet.hosts:
-        raise none_reached(session.unreachable)
+    session.require_a_host()
     cluster = session.cluster
     link = cluster.paths.etcd
     now = session.observe({node.name: (link,) for node in cluster.nodes})

@@ -17,7 +17,7 @@ from ...observed.data_directory import read_contents
 from ...observed.state import Data
 from ...remote import files, units
 from ...remote.host import Command, Host
-from ..step import Progress
+from ..step import Progress, adding_up
 
 if TYPE_CHECKING:
     from ...pki.authority import Credential
@@ -70,13 +70,7 @@ class InstallRelease:
 
     def run(self, host: Host, progress: Progress) -> None:
         release, archive = Layout.release(self.version), f"{Layout.RELEASES}/{self.archive.name}"
-        done = 0
-
-        def sent(size: int) -> None:
-            nonlocal done
-            done += size
-            progress(done, self.size)
-
+        sent = adding_up(progress, self.size)
         files.upload(host, self.archive, archive, self.sha256, sent=sent)
         try:
             host.run(

@@ -12,7 +12,7 @@ from ...errors import Failed
 from ...observed.diagnosis.log_patterns import DAMAGED
 from ...observed.wal import Tail
 from ...remote.host import Command, Host
-from ..step import Progress
+from ..step import Progress, adding_up
 from .snapshot import Incomplete, received
 
 _UNDECODABLE = r"proto:\s"
@@ -42,13 +42,7 @@ class SnapshotFromData:
         return f"copy {self.data}/member, start a temporary etcd on the copy, and save a snapshot of it"
 
     def run(self, host: Host, progress: Progress) -> None:
-        done = 0
-
-        def sent(count: int) -> None:
-            nonlocal done
-            done += count
-            progress(done, 0)
-
+        sent = adding_up(progress, 0)
         record = base64.b64encode(self.tail.committing).decode()
         places = (self.data, self.wal, self.programs, self.pki)
         self.into.unlink(missing_ok=True)

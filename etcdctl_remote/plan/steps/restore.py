@@ -19,7 +19,7 @@ from ... import scripts
 from ...desired.layout import Layout
 from ...errors import CommandFailed, Failed, Refused
 from ...remote.host import Command, Host
-from ..step import Progress
+from ..step import Progress, adding_up
 from .node import ASIDE, IN_USE
 
 BAD, NO_ROOM = 65, 28
@@ -58,13 +58,7 @@ class PrepareData:
 
     def run(self, host: Host, progress: Progress) -> None:
         size = self.snapshot.stat().st_size
-        done = 0
-
-        def sent(count: int) -> None:
-            nonlocal done
-            done += count
-            progress(done, size)
-
+        sent = adding_up(progress, size)
         values = (self.data, self.wal, self.user, str(size), str(MARGIN), *self.words)
         with self.snapshot.open("rb") as file:
             try:

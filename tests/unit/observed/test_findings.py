@@ -1,6 +1,6 @@
 """What a preflight found."""
 
-from etcdctl_remote.observed.findings import Finding, Grade, document, ordered, worst
+from etcdctl_remote.observed.findings import Finding, Grade, document, ordered
 
 FOUND = (
     Finding("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
@@ -17,16 +17,6 @@ def test_failures_come_last() -> None:
         ("n2", "ssh"),
         ("n2", "clock"),
         ("n1", "disk"),
-    ]
-
-
-def test_the_worst_decides() -> None:
-    """Failure over warning over pass; nothing checked is a pass."""
-    assert [worst(FOUND), worst(FOUND[1:]), worst(FOUND[1:2]), worst(())] == [
-        Grade.FAIL,
-        Grade.WARN,
-        Grade.PASS,
-        Grade.PASS,
     ]
 
 
