@@ -96,7 +96,9 @@ def bucket(kind: str, request: pytest.FixtureRequest, monkeypatch: pytest.Monkey
 
 
 @EACH
-def test_there_and_back(server: int, bucket: Open, source: Path, tmp_path: Path) -> None:
+def test_large_small_and_empty_objects_round_trip(
+    server: int, bucket: Open, source: Path, tmp_path: Path
+) -> None:
     """In parts, in one request, and empty."""
     store = bucket(server)
     assert store.sizes() == {}
@@ -123,7 +125,9 @@ def test_there_and_back(server: int, bucket: Open, source: Path, tmp_path: Path)
 
 
 @EACH
-def test_never_over_another_object(server: int, bucket: Open, source: Path, tmp_path: Path) -> None:
+def test_upload_refuses_to_overwrite_a_different_object(
+    server: int, bucket: Open, source: Path, tmp_path: Path
+) -> None:
     """The same again is fine, also where it came in other parts."""
     store, other = bucket(server), tmp_path / "other"
     other.write_bytes(os.urandom(SIZE))
@@ -138,7 +142,7 @@ def test_never_over_another_object(server: int, bucket: Open, source: Path, tmp_
 
 
 @pytest.mark.parametrize("large", [True, False])
-def test_a_bucket_that_locks_what_it_gets(
+def test_upload_works_on_a_bucket_with_object_lock(
     server: int, bucket: Open, source: Path, tmp_path: Path, *, large: bool
 ) -> None:
     """Amazon takes nothing there without a sum: neither an object nor a part; the progress counts each byte once."""
@@ -156,7 +160,9 @@ def test_a_bucket_that_locks_what_it_gets(
 
 
 @EACH
-def test_cuts_are_got_over(server: int, bucket: Open, source: Path, tmp_path: Path) -> None:
+def test_transfers_survive_dropped_connections(
+    server: int, bucket: Open, source: Path, tmp_path: Path
+) -> None:
     """Three on the way there, three on the way back."""
     there = Relay(server, cuts=[PART // 2, 2 * PART, 4 * PART])
     bucket(there.port).put(NAME, source, nothing)
@@ -167,7 +173,9 @@ def test_cuts_are_got_over(server: int, bucket: Open, source: Path, tmp_path: Pa
 
 
 @EACH
-def test_a_store_that_dies_for_good(server: int, bucket: Open, source: Path, tmp_path: Path) -> None:
+def test_store_outage_leaves_no_partial_file_and_a_retry_succeeds(
+    server: int, bucket: Open, source: Path, tmp_path: Path
+) -> None:
     """Given up after a while; nothing has the name there, or here, and running again completes it."""
     with pytest.raises(Unreachable, match=r"cannot be .*: Connection refused"):
         bucket(Relay(server, dies=2 * PART).port, patience=QUICK).put(NAME, source, nothing)
@@ -181,7 +189,9 @@ def test_a_store_that_dies_for_good(server: int, bucket: Open, source: Path, tmp
     assert sorted(path.name for path in tmp_path.glob("*back*")) == []
 
 
-def test_what_was_spoilt_on_the_way_is_no_backup(server: int, bucket: Open, source: Path) -> None:
+def test_upload_corrupted_in_transit_fails_and_leaves_no_object(
+    server: int, bucket: Open, source: Path
+) -> None:
     """This server does not hold what comes against its signature; we hold what it has against ours."""
     store = bucket(Relay(server, spoils=3 * PART).port)
     with pytest.raises(Failed, match=f"the stored copy of {NAME} differs from the uploaded file"):
@@ -202,7 +212,9 @@ print(next(line.split()[1] for line in open("/proc/self/status") if line.startsw
 """Prints the most memory that was in use, in KiB."""
 
 
-def test_memory_is_bounded(server: int, bucket: Open, tmp_path: Path) -> None:
+def test_transfer_of_200_mib_uses_less_than_150_mib_of_memory(
+    server: int, bucket: Open, tmp_path: Path
+) -> None:
     """200 MiB come and go in less than 150."""
     large = tmp_path / "large"
     with large.open("wb") as file:
@@ -212,7 +224,7 @@ def test_memory_is_bounded(server: int, bucket: Open, tmp_path: Path) -> None:
     assert int(done.stdout) < 150 << 10
 
 
-def test_it_hears_an_interrupt(source: Path) -> None:
+def test_ctrl_c_interrupts_a_request_to_a_silent_store(source: Path) -> None:
     """While a store says nothing at all, and the library would wait for an hour."""
     patient = "from datetime import timedelta\nfrom etcdctl_remote.backups import cloud\ncloud.WORD = timedelta(hours=1)\n"
     with socket.create_server(("127.0.0.1", 0)) as silent:

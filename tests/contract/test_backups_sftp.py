@@ -55,7 +55,7 @@ def there(server: Sshd, where: str = "backups") -> list[str]:
 
 
 @pytest.mark.parametrize("options", [(), (NO_SHELL,)], ids=["shell", "no shell"])
-def test_there_and_back(
+def test_file_round_trips_with_mode_600_and_full_progress(
     start: Start, ssh_config: Path, source: Path, tmp_path: Path, options: tuple[str, ...]
 ) -> None:
     """The server hashes what it got, or gives it back where it runs no commands."""
@@ -78,7 +78,7 @@ def test_there_and_back(
     assert there(server) == []
 
 
-def test_never_over_another_file(start: Start, ssh_config: Path, tmp_path: Path) -> None:
+def test_upload_refuses_to_overwrite_a_different_file(start: Start, ssh_config: Path, tmp_path: Path) -> None:
     """The same again is fine; an empty one is a file, too."""
     server = start("nas", SUBSYSTEM)
     known(ssh_config, server)
@@ -111,7 +111,9 @@ class Cutting:
                 signal_all(pid, signal.SIGKILL)
 
 
-def test_cuts_are_got_over(start: Start, ssh_config: Path, source: Path, tmp_path: Path) -> None:
+def test_transfers_resume_after_dropped_connections(
+    start: Start, ssh_config: Path, source: Path, tmp_path: Path
+) -> None:
     """Three on the way there, three on the way back: it goes on where it was, and every byte is right."""
     server = start("nas", SUBSYSTEM)
     known(ssh_config, server)
@@ -125,7 +127,9 @@ def test_cuts_are_got_over(start: Start, ssh_config: Path, source: Path, tmp_pat
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
 
 
-def test_a_server_that_dies_for_good(start: Start, ssh_config: Path, source: Path, tmp_path: Path) -> None:
+def test_server_outage_leaves_no_final_file_and_a_retry_succeeds(
+    start: Start, ssh_config: Path, source: Path, tmp_path: Path
+) -> None:
     """Given up after a few tries; nothing has the final name, and running again completes it."""
     server = start("nas", SUBSYSTEM)
     known(ssh_config, server)
@@ -147,7 +151,7 @@ def test_a_server_that_dies_for_good(start: Start, ssh_config: Path, source: Pat
     server.start()
 
 
-def test_halves_are_swept_once_nobody_writes_them(start: Start, ssh_config: Path, tmp_path: Path) -> None:
+def test_upload_removes_only_stale_partial_backups(start: Start, ssh_config: Path, tmp_path: Path) -> None:
     """A day later; no stranger's file is touched."""
     server = start("nas", SUBSYSTEM)
     known(ssh_config, server)
@@ -171,7 +175,7 @@ def test_an_unknown_host_key_is_refused(start: Start, ssh_config: Path, tmp_path
         folder_on(server).sizes()
 
 
-def test_through_a_jump_host(start: Start, ssh_config: Path, tmp_path: Path) -> None:
+def test_store_is_reached_through_proxy_jump(start: Start, ssh_config: Path, tmp_path: Path) -> None:
     """The operator's own ProxyJump leads to a store, too."""
     server, bastion = start("nas", SUBSYSTEM), start("bastion")
     share_keys(server, bastion)
@@ -185,7 +189,9 @@ def test_through_a_jump_host(start: Start, ssh_config: Path, tmp_path: Path) -> 
     assert len(bastion.sessions()) == 1
 
 
-def test_what_a_server_refuses_is_told(start: Start, ssh_config: Path, tmp_path: Path) -> None:
+def test_missing_sftp_subsystem_or_parent_folder_is_reported(
+    start: Start, ssh_config: Path, tmp_path: Path
+) -> None:
     """No SFTP, no folder to lie in, a full disk: where, what, and a way out."""
     (tmp_path / "one").write_bytes(b"one")
     server = start("plain")
@@ -199,7 +205,7 @@ def test_what_a_server_refuses_is_told(start: Start, ssh_config: Path, tmp_path:
         folder_on(server, "disk/backups").put(NAME, tmp_path / "one", nothing)
 
 
-def test_many_manifests_are_read_side_by_side(start: Start, ssh_config: Path) -> None:
+def test_all_manifests_are_read_despite_a_low_max_sessions(start: Start, ssh_config: Path) -> None:
     """More at a time than a server opens sessions (MaxSessions): none of them is taken for a damaged one."""
     server = start("nas", SUBSYSTEM, "MaxSessions 3")
     known(ssh_config, server)

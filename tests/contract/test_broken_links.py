@@ -65,13 +65,13 @@ def test_frozen_peer_is_noticed_in_time(server: Sshd, host: SshHost, when: str) 
     assert time.monotonic() - began < PATIENCE
 
 
-def test_default_patience_is_fifteen_seconds() -> None:
+def test_default_timeout_detects_a_frozen_peer_before_the_lock_expires() -> None:
     """A frozen peer is noticed in about fifteen seconds without any option, long before the lock on it is free."""
     patience = Timeouts()
     assert patience.lost_after + patience.ask_after / 3 <= SILENCE - 10
 
 
-def test_silent_command_on_a_living_peer_is_left_alone(server: Sshd, connect: Connect) -> None:
+def test_silent_command_on_a_responsive_peer_completes(server: Sshd, connect: Connect) -> None:
     """Silence of the command is not silence of the peer: it answers, on a busy machine within some seconds."""
 
     def answers(seconds: float) -> bool:
@@ -84,7 +84,7 @@ def test_silent_command_on_a_living_peer_is_left_alone(server: Sshd, connect: Co
     assert answers(QUICK.lost_after) or answers(20.0)
 
 
-def test_cut_link_during_a_command(server: Sshd, host: SshHost) -> None:
+def test_cut_link_during_a_command_raises_connection_lost(server: Sshd, host: SshHost) -> None:
     """The session's process dies: ConnectionLost at once, with the step's name, not an exit code."""
     step = under_way(lambda: signal_sessions(server, signal.SIGKILL))
     with pytest.raises(ConnectionLost, match="during: a long step") as caught:
@@ -92,7 +92,7 @@ def test_cut_link_during_a_command(server: Sshd, host: SshHost) -> None:
     assert "no response for" not in caught.value.message
 
 
-def test_commands_after_a_cut_link(server: Sshd, host: SshHost) -> None:
+def test_every_call_after_a_cut_link_raises_connection_lost(server: Sshd, host: SshHost) -> None:
     """Everything on a dead connection says that it is dead."""
     signal_sessions(server, signal.SIGKILL)
     for attempt in (
@@ -114,7 +114,7 @@ def test_cut_link_ends_a_stream(server: Sshd, host: SshHost) -> None:
         next(stream)
 
 
-def test_nothing_listens(server: Sshd, connect: Connect) -> None:
+def test_refused_connection_names_the_port_and_sshd(server: Sshd, connect: Connect) -> None:
     """A refused connection names the address, the port and what to look at."""
     server.stop()
     with pytest.raises(
@@ -125,7 +125,7 @@ def test_nothing_listens(server: Sshd, connect: Connect) -> None:
     server.start()
 
 
-def test_server_that_says_nothing(server: Sshd, connect: Connect) -> None:
+def test_silent_server_fails_at_the_connect_timeout(server: Sshd, connect: Connect) -> None:
     """A port that accepts and stays silent ends within the connect timeout, and is told so."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         began = time.monotonic()
@@ -141,7 +141,9 @@ def test_server_that_says_nothing(server: Sshd, connect: Connect) -> None:
         (b"SSH-2.0-OpenSSH_9.2\r\n", "sshd sent its banner, then did not respond for 2 s"),
     ],
 )
-def test_server_that_stops_speaking(server: Sshd, connect: Connect, said: bytes, seen: str) -> None:
+def test_stalled_handshake_reports_the_stage_reached(
+    server: Sshd, connect: Connect, said: bytes, seen: str
+) -> None:
     """How far it came is told in our words, not in a library's."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         open_ones: list[socket.socket] = []
@@ -175,7 +177,7 @@ def test_connections_dropped_at_random_are_tried_again(start: Start) -> None:
 
 
 @pytest.mark.parametrize("late", ["end of input", "input"])
-def test_what_comes_too_late_for_a_command_harms_nobody(
+def test_late_message_for_a_finished_command_keeps_the_connection_open(
     host: SshHost, monkeypatch: pytest.MonkeyPatch, late: str
 ) -> None:
     """A thread that loses the processor between making a message and sending it: OpenSSH would end the connection."""

@@ -72,7 +72,7 @@ def so_far(canary: Canary) -> CanaryReport:
 
 
 @pytest.mark.usefixtures("long_timeouts")
-def test_a_quiet_run(etcd: TlsMember) -> None:
+def test_healthy_member_loses_no_writes_and_canary_keys_are_removed(etcd: TlsMember) -> None:
     """Every write is found again, nothing stopped, and no key and no lease is left."""
     etcd.etcdctl("put", "mine", "stays")
     heard: list[Event] = []
@@ -88,7 +88,7 @@ def test_a_quiet_run(etcd: TlsMember) -> None:
     assert etcd.left() == ["mine"]
 
 
-def test_all_are_read_back_page_by_page(etcd: TlsMember, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_writes_are_read_back_across_pages(etcd: TlsMember, monkeypatch: pytest.MonkeyPatch) -> None:
     """Those of the last page as those of the first."""
     monkeypatch.setattr(operation, "PAGE", 3)
     heard: list[Event] = []
@@ -97,7 +97,7 @@ def test_all_are_read_back_page_by_page(etcd: TlsMember, monkeypatch: pytest.Mon
     assert seen(heard).lost == 0
 
 
-def test_a_lost_write_is_told(etcd: TlsMember) -> None:
+def test_deleted_and_changed_keys_count_as_lost_writes(etcd: TlsMember) -> None:
     """A key that is gone, and one that has another value; the reader finds those that go in front of it."""
     heard: list[Event] = []
     with with_canary(etcd.session(heard), RESTARTS) as canary:
@@ -109,7 +109,7 @@ def test_a_lost_write_is_told(etcd: TlsMember) -> None:
     assert seen(heard).lost == 2
 
 
-def test_a_process_that_hangs(etcd: TlsMember) -> None:
+def test_paused_member_is_measured_as_a_gap_without_lost_writes(etcd: TlsMember) -> None:
     """The gap, and the stop of the member, are as long as that took; then it goes on."""
     heard: list[Event] = []
     began = time.monotonic()
@@ -128,7 +128,9 @@ def test_a_process_that_hangs(etcd: TlsMember) -> None:
     assert 1.2 <= (found.stops["n1"] or 0) < took
 
 
-def test_a_gap_that_lasts_to_the_end(etcd: TlsMember, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_member_paused_until_the_end_leaves_lost_writes_unknown(
+    etcd: TlsMember, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It counts; what cannot be read back is not called lost, and nobody is waited for longer than is set."""
     monkeypatch.setattr(operation, "END", 0.5)
     heard: list[Event] = []
@@ -147,7 +149,7 @@ def test_a_gap_that_lasts_to_the_end(etcd: TlsMember, monkeypatch: pytest.Monkey
     until(lambda: etcd.etcdctl("endpoint", "status"))
 
 
-def test_what_the_cluster_does_not_let_us(etcd: TlsMember) -> None:
+def test_canary_reports_enabled_auth_and_writes_nothing(etcd: TlsMember) -> None:
     """With etcd's auth on the gateway is nobody: it is said why, and nothing is written."""
     for words in ("user add root:x", "user grant-role root root", "auth enable"):
         assert etcd.etcdctl(*words.split())
@@ -160,7 +162,7 @@ def test_what_the_cluster_does_not_let_us(etcd: TlsMember) -> None:
     assert seen(heard).acknowledged == 0
 
 
-def test_a_member_stops_as_quickly_as_without_it(
+def test_canary_does_not_delay_the_shutdown_of_a_member(
     programs: Release, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """etcd waits five seconds for connections on which nothing was asked yet: the canary keeps none.
@@ -188,7 +190,7 @@ def test_a_member_stops_as_quickly_as_without_it(
     assert any(quickly(tmp_path / attempt) for attempt in ("one", "two", "three"))
 
 
-def test_a_gateway_that_is_off(programs: Release, tmp_path: Path) -> None:
+def test_canary_names_the_setting_when_the_gateway_is_disabled(programs: Release, tmp_path: Path) -> None:
     """The setting is named."""
     version = FOR_TESTS[0]
     with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as found:
@@ -198,7 +200,9 @@ def test_a_gateway_that_is_off(programs: Release, tmp_path: Path) -> None:
         assert seen(heard).why == "n1: the member's JSON gateway is disabled (`enable-grpc-gateway`)"
 
 
-def test_nobody_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_canary_reports_a_refused_connection_without_waiting(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """No member, no certificates: a word about it, and no time."""
     cluster = ClusterSpec("demo", Version(3, 6, 14), NODES, tmp_path / "inventory.yaml")
     heard: list[Event] = []

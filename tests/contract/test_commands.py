@@ -56,7 +56,7 @@ def test_input_is_binary_safe(host: SshHost) -> None:
         assert host.run(command("cat"), io.BytesIO(data)).stdout == data
 
 
-def test_progress_of_the_input(host: SshHost) -> None:
+def test_progress_callback_counts_every_input_byte(host: SshHost) -> None:
     """`sent` hears of every byte."""
     sizes: list[int] = []
     host.run(command("sha256sum"), b"x" * 1_000_000, sent=sizes.append)
@@ -64,7 +64,7 @@ def test_progress_of_the_input(host: SshHost) -> None:
     assert len(sizes) > 2
 
 
-def test_command_that_does_not_read_its_input(host: SshHost) -> None:
+def test_unread_input_does_not_block_the_command(host: SshHost) -> None:
     """Input nobody reads blocks nothing; the exit code tells."""
     result = host.run(command("exit 7"), b"x" * 9_000_000, check=False)
     assert result.exit == 7
@@ -89,7 +89,7 @@ def test_arguments_are_never_read_by_a_shell(host: SshHost) -> None:
 
 
 @pytest.mark.parametrize("shell", ["sh", "bash", "dash", "zsh", "tcsh", "fish"])
-def test_any_login_shell(start: Start, connect: Connect, shell: str) -> None:
+def test_command_runs_the_same_in_every_login_shell(start: Start, connect: Connect, shell: str) -> None:
     """The line means the same to each shell, though it chatters at login."""
     path = shutil.which(shell)
     if path is None:
@@ -100,7 +100,7 @@ def test_any_login_shell(start: Start, connect: Connect, shell: str) -> None:
     assert (result.exit, result.text) == (9, ODD + "0022\n")
 
 
-def test_environment_is_ours(start: Start, connect: Connect) -> None:
+def test_command_does_not_inherit_the_login_environment(start: Start, connect: Connect) -> None:
     """No proxy, no locale, no PATH, no umask of the login is seen by a command."""
     server = start("env", "SetEnv http_proxy=http://x LANG=de_DE.UTF-8 LC_ALL=de_DE.UTF-8 PATH=/nowhere")
     text = connect(server).hosts["n1"].run(command("env | sort; umask; pwd")).text
@@ -118,7 +118,7 @@ def test_killed_process_has_128_plus_n(host: SshHost, signal: str, code: int) ->
     assert host.run(command(f"exec sh -c 'kill -{signal} $$'"), check=False).exit == code
 
 
-def test_failure_says_host_command_code_and_message(host: SshHost) -> None:
+def test_failure_reports_host_command_code_and_message(host: SshHost) -> None:
     """CommandFailed carries all four."""
     with pytest.raises(CommandFailed) as caught:
         host.run(command("echo alas >&2; exit 5"))
@@ -135,7 +135,7 @@ def test_timeout_ends_the_remote_process_too(host: SshHost, monkeypatch: pytest.
     until(lambda: not is_sleeping(long))
 
 
-def test_background_child_that_keeps_the_output_open(host: SshHost) -> None:
+def test_background_child_with_open_output_does_not_block_the_command(host: SshHost) -> None:
     """A daemon started by a command does not hold us up."""
     daemon = int(host.run(command(f"{long_sleep(2)} & echo $!")).text)
     assert is_sleeping(long_sleep(2))
@@ -175,7 +175,7 @@ def test_closed_stream_ends_its_command(host: SshHost) -> None:
     until(lambda: not is_sleeping(long_sleep(3)))
 
 
-def test_stream_that_fails_says_so(host: SshHost) -> None:
+def test_failed_stream_raises_with_the_exit_code(host: SshHost) -> None:
     """A stream's exit code is not lost."""
     stream = host.lines(command("echo one; echo alas >&2; exit 4"))
     assert next(stream) == "one"
@@ -183,7 +183,7 @@ def test_stream_that_fails_says_so(host: SshHost) -> None:
         next(stream)
 
 
-def test_outputs_are_handed_on_as_they_come(host: SshHost, tmp_path: Path) -> None:
+def test_stream_delivers_stdout_and_stderr_as_they_arrive(host: SshHost, tmp_path: Path) -> None:
     """Both of them, with the exit code, and the input where there is any; however long it takes."""
     out, err, heard = bytearray(), bytearray(), tmp_path / "heard"
     script = f"echo a; echo alas >&2; {WAIT}; sleep 0.5; cat; exit 7"
@@ -199,7 +199,7 @@ def test_outputs_are_handed_on_as_they_come(host: SshHost, tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("given", ["nothing", "an end", "no end"])
-def test_a_stream_that_is_left_ends_its_command(host: SshHost, given: str) -> None:
+def test_ctrl_c_during_a_stream_ends_the_remote_command(host: SshHost, given: str) -> None:
     """Ctrl-C on a watch leaves nothing running, whatever our own input is."""
     reading, writing = os.pipe()
     with os.fdopen(reading, "rb", buffering=0) as pipe, os.fdopen(writing, "wb", buffering=0) as end:
@@ -236,16 +236,14 @@ def test_a_stream_takes_input_of_any_size(host: SshHost) -> None:
     assert got == data
 
 
-def test_login_shell_that_refuses(start: Start, connect: Connect) -> None:
+def test_account_without_a_shell_is_a_login_failure(start: Start, connect: Connect) -> None:
     """An account without a usable shell is a login failure that quotes what it said."""
     server = start("nologin", "ForceCommand echo This account is not available; exit 1")
     with pytest.raises(LoginFailed, match="This account is not available"):
         connect(server).hosts["n1"].run(command("true"))
 
 
-def test_a_refusal_whose_reason_another_thread_took_is_tried_again(
-    host: SshHost, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_channel_refused_without_a_reason_is_retried(host: SshHost, monkeypatch: pytest.MonkeyPatch) -> None:
     """Two channels are refused at once, and paramiko tells one thread only why."""
     transport = host.link.transport
     for name in ("open_session", "open_channel"):
@@ -265,7 +263,7 @@ def test_a_refusal_whose_reason_another_thread_took_is_tried_again(
         monkeypatch.undo()
 
 
-def test_many_commands_at_once_on_one_connection(host: SshHost) -> None:
+def test_parallel_commands_share_one_connection(host: SshHost) -> None:
     """Threads may share a host."""
     from concurrent.futures import ThreadPoolExecutor
 

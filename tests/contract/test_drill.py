@@ -95,7 +95,7 @@ def saved(made: Saved, tmp_path: Path) -> Saved:
 newest = pytest.mark.parametrize("made", [NEWEST], indirect=True)
 
 
-def test_what_a_snapshot_holds(saved: Saved) -> None:
+def test_drill_reports_revision_key_count_and_hash(saved: Saved) -> None:
     """Its revision, its keys, and another hash where more is compacted."""
     found = saved.drill()
     assert (found.content.revision, found.content.compacted, found.content.keys) == (6, 3, 3)
@@ -107,7 +107,7 @@ def test_what_a_snapshot_holds(saved: Saved) -> None:
     assert saved.left() == []
 
 
-def test_what_etcd_does_not_take(saved: Saved) -> None:
+def test_snapshot_with_invalid_pages_is_unrestorable(saved: Saved) -> None:
     """Though its sum is right: pages that are none."""
     body = b"\1" * 8192
     saved.snapshot.write_bytes(body + hashlib.sha256(body).digest())
@@ -123,7 +123,9 @@ def program(folder: Path, name: str, text: str) -> None:
 
 
 @newest
-def test_no_room(saved: Saved, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_disk_is_reported_as_no_room(
+    saved: Saved, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Known before, or found out half-way: says nothing about the snapshot."""
     own = tmp_path / "bin"
     monkeypatch.setenv("PATH", str(own), prepend=":")
@@ -143,7 +145,9 @@ def test_no_room(saved: Saved, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
 
 @newest
 @pytest.mark.parametrize("killed", ["etcdutl", "etcd"])
-def test_killed_for_want_of_memory(saved: Saved, tmp_path: Path, killed: str) -> None:
+def test_killed_process_does_not_mark_the_snapshot_unrestorable(
+    saved: Saved, tmp_path: Path, killed: str
+) -> None:
     """By the kernel, or by anybody: that says nothing about the snapshot."""
     own = tmp_path / "bin"
     program(own, killed, "kill -9 $$")
@@ -156,7 +160,7 @@ def test_killed_for_want_of_memory(saved: Saved, tmp_path: Path, killed: str) ->
 
 
 @newest
-def test_certificates_that_have_expired(saved: Saved, tmp_path: Path) -> None:
+def test_drill_fails_on_expired_certificates(saved: Saved, tmp_path: Path) -> None:
     """The copy and we do not take each other's: that is told, instead of asking for ever."""
     old = issue_node_files(tmp_path / "old", datetime.now(UTC) - timedelta(days=4000))
     with pytest.raises(Failed, match="certificate has expired"):
@@ -191,7 +195,9 @@ def under_way(saved: Saved, tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]
 
 
 @newest
-def test_interrupted(saved: Saved, under_way: subprocess.Popen[bytes]) -> None:
+def test_interrupted_drill_leaves_no_files_or_processes(
+    saved: Saved, under_way: subprocess.Popen[bytes]
+) -> None:
     """Only we are told, and not what we have started: nothing stays behind, no process either."""
     under_way.send_signal(signal.SIGINT)
     under_way.wait(PATIENCE)
@@ -199,7 +205,7 @@ def test_interrupted(saved: Saved, under_way: subprocess.Popen[bytes]) -> None:
 
 
 @newest
-def test_killed(saved: Saved, under_way: subprocess.Popen[bytes]) -> None:
+def test_next_drill_cleans_up_after_a_killed_drill(saved: Saved, under_way: subprocess.Popen[bytes]) -> None:
     """The run, and the shell that would clear up: the next drill finds their etcd, and ends it."""
     (folder,) = saved.place.glob("drill.*")
     under_way.kill()

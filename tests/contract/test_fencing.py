@@ -73,7 +73,9 @@ def connect(hosts: list[Sshd]) -> Iterator[Callable[[], Fleet]]:
         yield begin
 
 
-def test_of_twenty_runs_one_proceeds(connect: Callable[[], Fleet], hosts: list[Sshd]) -> None:
+def test_only_one_of_twenty_concurrent_runs_gets_the_lock(
+    connect: Callable[[], Fleet], hosts: list[Sshd]
+) -> None:
     """The others exit 4 and name it, its task and since when; nobody waits for another."""
     fleets = [connect() for _ in range(RUNS)]
     together, ended = threading.Barrier(RUNS), threading.Semaphore(0)
@@ -193,7 +195,7 @@ def is_free(host: Sshd) -> bool:
     return False
 
 
-def test_a_laptop_that_slept_while_another_took_the_lock(
+def test_suspended_run_is_refused_after_another_run_takes_the_lock(
     laptop: Laptop, connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
     """Its connections stand, and its next step is refused on each host, which names the other."""
@@ -211,7 +213,7 @@ def test_a_laptop_that_slept_while_another_took_the_lock(
     assert not (hosts[1].folder / "made").exists()
 
 
-def test_a_laptop_that_slept_while_its_lock_was_freed(laptop: Laptop, hosts: list[Sshd]) -> None:
+def test_suspended_run_is_refused_on_a_host_that_freed_its_lock(laptop: Laptop, hosts: list[Sshd]) -> None:
     """Nobody else has come yet: it does nothing all the same where the lock is gone."""
     laptop.process.send_signal(signal.SIGSTOP)
     free(hosts[1])
@@ -223,7 +225,7 @@ def test_a_laptop_that_slept_while_its_lock_was_freed(laptop: Laptop, hosts: lis
     assert not (hosts[1].folder / "made").exists()
 
 
-def test_a_laptop_that_slept_until_its_connections_were_closed(
+def test_suspended_run_with_closed_connections_changes_no_host(
     laptop: Laptop, connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
     """As sshd does with ClientAliveInterval: the next run gets the lock, and the woken one reaches no host."""
@@ -240,7 +242,9 @@ def test_a_laptop_that_slept_until_its_connections_were_closed(
             assert not (host.folder / "made").exists()
 
 
-def test_a_run_is_told_from_its_twin(connect: Callable[[], Fleet], hosts: list[Sshd]) -> None:
+def test_stale_run_is_refused_despite_same_user_task_and_start_time(
+    connect: Callable[[], Fleet], hosts: list[Sshd]
+) -> None:
     """The same operator begins the same task in the same second: the random name alone stops the former run."""
     fleet, make = connect(), Command('touch "$1"', ("@/made",))
     with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as former:
@@ -254,7 +258,7 @@ def test_a_run_is_told_from_its_twin(connect: Callable[[], Fleet], hosts: list[S
             assert (host.folder / "made").exists()
 
 
-def test_what_a_link_held_up_for_too_long_does_nothing(
+def test_command_is_not_run_after_its_safety_check_expired(
     connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
     """By its host's own clock; what a step does after its first command is not late for that."""

@@ -79,7 +79,7 @@ def test_many_files_dirs_and_links_in_one_round_trip(host: SshHost, tmp_path: Pa
     assert left_over(root) == []
 
 
-def test_odd_paths(host: SshHost, tmp_path: Path) -> None:
+def test_paths_with_special_characters_are_written_literally(host: SshHost, tmp_path: Path) -> None:
     """Quotes, dollars, spaces, backslashes, a leading dash and a newline are only names."""
     for name in (ODD, "-rf", "two\nlines", "end\n", " "):
         place = f"{tmp_path}/{name}"
@@ -91,7 +91,7 @@ def test_odd_paths(host: SshHost, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", ["relative", "/ends/", "/nul\0"])
-def test_paths_that_cannot_be(host: SshHost, path: str) -> None:
+def test_invalid_paths_are_refused(host: SshHost, path: str) -> None:
     """A path that is no absolute path of a file is refused before anything is sent."""
     with pytest.raises(UsageError):
         files.write(host, [FileSpec(path, b"x")])
@@ -114,7 +114,7 @@ def test_existing_entries_are_replaced_not_followed(host: SshHost, tmp_path: Pat
     assert not (tmp_path / "file").is_symlink()
 
 
-def test_directory_in_the_way_is_not_entered(host: SshHost, tmp_path: Path) -> None:
+def test_file_or_link_over_a_directory_fails(host: SshHost, tmp_path: Path) -> None:
     """A file or link where a directory stands fails; the directory stays as it was."""
     (tmp_path / "dir").mkdir()
     with pytest.raises(CommandFailed):
@@ -298,7 +298,7 @@ def test_memory_is_flat_for_200_megabytes(server: Sshd, tmp_path: Path) -> None:
 
 
 @needs_root
-def test_a_directory_changes_hands_with_all_that_was_its_owners(host: SshHost, tmp_path: Path) -> None:
+def test_new_directory_owner_also_gets_the_files_of_the_old_owner(host: SshHost, tmp_path: Path) -> None:
     """A user who was deleted and made anew has another number; what is root's there, or behind a link, stays."""
     data, outside = tmp_path / "data", tmp_path / "outside"
     for folder in (data, data / "member", outside):

@@ -95,7 +95,9 @@ def member(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("seen", ["member/snap/db", "member/wal"])
-def test_a_first_start_killed_on_its_way_is_known_for_one(member: tuple[Path, Path], seen: str) -> None:
+def test_killed_first_start_is_recognised_and_etcd_starts_after_cleanup(
+    member: tuple[Path, Path], seen: str
+) -> None:
     """Killed once this is there: never taken for somebody's data; cleared, etcd forms its cluster."""
     programs, data = member
     with running_etcd(programs, data):
@@ -106,7 +108,7 @@ def test_a_first_start_killed_on_its_way_is_known_for_one(member: tuple[Path, Pa
     assert comes_up(programs, data)
 
 
-def test_what_an_etcd_has_open_stays_where_it_is(member: tuple[Path, Path]) -> None:
+def test_data_directory_in_use_by_etcd_is_not_moved_aside(member: tuple[Path, Path]) -> None:
     """Started by hand, so systemd knows of none; nor is it moved while systemd starts it again and again."""
     programs, data = member
     with running_etcd(programs, data):

@@ -116,7 +116,7 @@ def test_each_keeps_every_failure_and_finishes_the_others(server: Sshd, connect:
         fleet.each(lambda host: host.run(command("exit 1")), hosts=["n1"])
 
 
-def test_hosts_work_side_by_side(server: Sshd, connect: Connect, tmp_path: Path) -> None:
+def test_hosts_run_in_parallel(server: Sshd, connect: Connect, tmp_path: Path) -> None:
     """Six steps, each of which ends only once all of them have begun."""
     fleet = connect(server, *(f"n{number}" for number in range(6)))
     meet = 'cd "$1" && : >"here.$2" && until [ "$(ls here.* | wc -l)" = 6 ]; do sleep 0.05; done'
@@ -124,7 +124,7 @@ def test_hosts_work_side_by_side(server: Sshd, connect: Connect, tmp_path: Path)
     assert exits == {f"n{number}": 0 for number in range(6)}
 
 
-def test_at_most_ten_at_a_time(server: Sshd, connect: Connect) -> None:
+def test_at_most_ten_hosts_run_at_a_time(server: Sshd, connect: Connect) -> None:
     """Fourteen hosts: all are served, never more than ten at once."""
     fleet = connect(server, *(f"n{number}" for number in range(14)))
     running, most, lock = 0, 0, threading.Lock()
@@ -186,7 +186,7 @@ def long(work: str) -> str:
 
 
 @pytest.mark.parametrize("work", WORKS[:-1])
-def test_interrupt_waits_for_no_work(server: Sshd, work: str) -> None:
+def test_ctrl_c_exits_130_without_waiting_for_running_work(server: Sshd, work: str) -> None:
     """Ctrl-C in the middle of anything that goes on for minutes: exit 130, and no traceback.
 
     For how long threads are waited for is in `tests/unit/remote/test_fleet.py`.

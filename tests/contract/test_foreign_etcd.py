@@ -28,7 +28,7 @@ def found(data: Path, wanted: Path) -> Foreign | None:
     return next((each for each in parse("n1", said).foreign if each.data == str(data)), None)
 
 
-def test_who_runs_is_known_by_the_database_it_has_open(programs: Release, tmp_path: Path) -> None:
+def test_foreign_etcd_is_detected_running_or_stopped(programs: Release, tmp_path: Path) -> None:
     """With its version, size and ports, whatever its name and places are; stopped, if it lies where ours would go."""
     data, wanted = tmp_path / "theirs" / "kv", tmp_path / "theirs"
     wanted.mkdir()

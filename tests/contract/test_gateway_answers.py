@@ -48,7 +48,9 @@ def answers_of(etcd: TlsMember) -> Answers:
 
 @pytest.mark.usefixtures("long_timeouts")
 @pytest.mark.parametrize("version", FOR_TESTS)
-def test_the_same_as_by_etcdctl(version: str, programs: Release, tmp_path: Path) -> None:
+def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
+    version: str, programs: Release, tmp_path: Path
+) -> None:
     """Each release, to the last field; over one connection, and over another once etcd has hung."""
     with running_member(programs(version), tmp_path, version) as etcd:
         etcd.etcdctl("put", "a", "b")
@@ -74,14 +76,14 @@ def test_the_same_as_by_etcdctl(version: str, programs: Release, tmp_path: Path)
         until(lambda: asked.ask(here, ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
 
 
-def test_a_gateway_that_is_off(programs: Release, tmp_path: Path) -> None:
+def test_disabled_gateway_gives_no_status(programs: Release, tmp_path: Path) -> None:
     """Then only `etcdctl` can tell."""
     version = FOR_TESTS[0]
     with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as etcd:
         assert lines(etcd).ask(LoopbackHost(), ADDRESS, etcd.cluster.ports.client) is None  # type: ignore[arg-type]
 
 
-def test_auth_that_is_on(programs: Release, tmp_path: Path) -> None:
+def test_gateway_gives_no_status_when_auth_is_enabled(programs: Release, tmp_path: Path) -> None:
     """The gateway takes no user from a certificate, `etcdctl` does."""
     version = FOR_TESTS[0]
     with running_member(programs(version), tmp_path, version) as etcd:
@@ -90,7 +92,7 @@ def test_auth_that_is_on(programs: Release, tmp_path: Path) -> None:
         assert lines(etcd).ask(LoopbackHost(), ADDRESS, etcd.cluster.ports.client) is None  # type: ignore[arg-type]
 
 
-def test_nobody_there() -> None:
+def test_missing_certificates_give_no_status() -> None:
     """No member, or no certificate to show one."""
 
     def nothing(node: str) -> None:

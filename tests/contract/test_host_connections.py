@@ -21,7 +21,7 @@ def way(port: int, host: str = "127.0.0.1") -> Connection:
     return Connection("n1", "n2", "peer", host, port)
 
 
-def test_each_way_is_told(server: Sshd, connect: Connect) -> None:
+def test_open_refused_and_dropped_connections_are_each_reported(server: Sshd, connect: Connect) -> None:
     """All at once: open, refused, a name that nobody knows, and one whose packets are dropped."""
     fleet = connect(server, "n1")
     with (
@@ -47,7 +47,7 @@ def test_each_way_is_told(server: Sshd, connect: Connect) -> None:
     ]
 
 
-def test_what_has_answered_is_told_by_a_busy_host(
+def test_open_connection_counts_as_open_after_the_deadline(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its time was up before it could read: no firewall is blamed for that."""

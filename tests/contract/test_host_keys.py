@@ -20,7 +20,7 @@ def test_known_key_is_accepted(server: Sshd, connect: Connect) -> None:
     assert list(connect(server).hosts) == ["n1"]
 
 
-def test_unknown_key_is_refused_with_fingerprint_and_way_out(server: Sshd, connect: Connect) -> None:
+def test_unknown_key_is_refused_with_fingerprint_and_hint(server: Sshd, connect: Connect) -> None:
     """Nothing known: the offered fingerprint, the file, ssh-keyscan and accept-new are named."""
     server.known_hosts.write_text("")
     with pytest.raises(HostKeyRefused) as caught:
@@ -94,7 +94,9 @@ def test_garbage_lines_are_skipped(server: Sshd, connect: Connect) -> None:
     ("pattern", "known"),
     [("[127.0.0.*]:*", True), ("[127.0.0.?]:{port}", True), ("*,!{name},!127.*", False), ("127.0.0.1", True)],
 )
-def test_patterns(server: Sshd, connect: Connect, pattern: str, known: bool) -> None:
+def test_known_hosts_patterns_match_as_in_openssh(
+    server: Sshd, connect: Connect, pattern: str, known: bool
+) -> None:
     """Wildcards, negation, and a key filed without its port behave as in OpenSSH."""
     names = pattern.format(port=server.port, name=server.name)
     server.known_hosts.write_text(f"{names} {public(server.host_key)}\n")
@@ -105,7 +107,7 @@ def test_patterns(server: Sshd, connect: Connect, pattern: str, known: bool) -> 
             connect(server)
 
 
-def test_accept_new_from_twenty_hosts_loses_none(server: Sshd) -> None:
+def test_accept_new_records_all_of_twenty_parallel_hosts(server: Sshd) -> None:
     """Twenty hosts noted at once: every line is there, the comments too, and a second run is strict-proof."""
     server.known_hosts.write_text("# mine\nelsewhere ssh-ed25519 AAAA # kept as it is")
     addresses = [f"127.0.0.{number}" for number in range(1, 21)]

@@ -41,14 +41,14 @@ def test_two_hops_in_openssh_order(chain: tuple[Sshd, Sshd, Sshd], connect: Conn
     assert fleet.hosts["n1"].run(WHO).text == "here\n"
 
 
-def test_the_reverse_order_fails(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
+def test_hops_in_reverse_order_fail(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
     """The order is proven by its reverse not working; the error names the jump host."""
     first, second, target = chain
     with pytest.raises(Unreachable, match="jump host"):
         connect(target, jump=(jump_address(second), jump_address(first)))
 
 
-def test_proxy_jump_of_the_ssh_config(
+def test_proxy_jump_of_the_ssh_config_is_used(
     chain: tuple[Sshd, Sshd, Sshd], connect: Connect, ssh_config: Path
 ) -> None:
     """The operator's own ProxyJump is honoured, the hops' aliases too."""
@@ -92,7 +92,7 @@ def test_unknown_key_on_the_jump_host_is_refused(chain: tuple[Sshd, Sshd, Sshd],
         connect(target, jump=(jump_address(second),))
 
 
-def test_jump_host_that_does_not_forward(start: Start, connect: Connect) -> None:
+def test_jump_host_without_forwarding_is_named_as_the_cause(start: Start, connect: Connect) -> None:
     """A bastion with forwarding off is named as the cause."""
     target = start("target")
     bastion = start("bastion", "AllowTcpForwarding no")
@@ -101,7 +101,9 @@ def test_jump_host_that_does_not_forward(start: Start, connect: Connect) -> None
         connect(target, jump=(jump_address(bastion),))
 
 
-def test_target_frozen_behind_a_living_jump_host(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
+def test_frozen_target_is_detected_behind_a_responsive_jump_host(
+    chain: tuple[Sshd, Sshd, Sshd], connect: Connect
+) -> None:
     """The bastion's answers do not count as the target's."""
     _, second, target = chain
     host = connect(target, jump=(jump_address(second),)).hosts["n1"]
@@ -111,7 +113,7 @@ def test_target_frozen_behind_a_living_jump_host(chain: tuple[Sshd, Sshd, Sshd],
         host.run(WHO)
 
 
-def test_proxy_command_of_the_ssh_config(server: Sshd, connect: Connect, ssh_config: Path) -> None:
+def test_proxy_command_is_expanded_as_in_openssh(server: Sshd, connect: Connect, ssh_config: Path) -> None:
     """ProxyCommand is run as OpenSSH runs it: its own %h and %p, the user's quotes, once expanded."""
     script = (
         "import socket,sys,threading,os\n"
@@ -131,7 +133,7 @@ def test_proxy_command_of_the_ssh_config(server: Sshd, connect: Connect, ssh_con
     assert not host.link.by_ssh
 
 
-def test_a_proxy_command_that_fails(
+def test_failing_proxy_command_is_retried_a_limited_number_of_times(
     server: Sshd, connect: Connect, ssh_config: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It may ask somebody, so it is not run for as long as we have patience."""

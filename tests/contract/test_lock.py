@@ -47,7 +47,7 @@ def waited_for(path: Path) -> bool:
     return any("->" in line and f":{path.stat().st_ino} " in line for line in lines)
 
 
-def test_second_run_is_told_who_holds_it(server: Sshd, connect: Connect) -> None:
+def test_second_run_is_refused_with_the_name_of_the_lock_holder(server: Sshd, connect: Connect) -> None:
     """Refused names the holder, the task, the time and the way out; then it is free again."""
     ours, theirs = connect(server), connect(server)
     with hold(ours, "ann@laptop", "deploy", SINCE, each_own(server)) as lock:
@@ -65,7 +65,7 @@ def test_second_run_is_told_who_holds_it(server: Sshd, connect: Connect) -> None
         assert lock.alive()
 
 
-def test_who_has_just_taken_it_is_told(server: Sshd, connect: Connect) -> None:
+def test_refusal_names_a_new_holder_not_the_previous_holder(server: Sshd, connect: Connect) -> None:
     """The name of the run before still stands there when we give up: the new holder is waited for a moment."""
     path = Path(each_own(server))
     path.write_text('{"who": "old", "task": "stop", "since": "x"}\n1\n7\n', encoding="utf-8")
@@ -90,7 +90,7 @@ printf '%s\n%s\n' '{"who": "ann", "task": "deploy", "since": "now"}' "$self" 1<>
         holder.communicate(b"\n")
 
 
-def test_two_nodes_that_are_one_host_are_told(server: Sshd, connect: Connect) -> None:
+def test_two_nodes_on_the_same_host_are_a_usage_error(server: Sshd, connect: Connect) -> None:
     """The run meets its own lock: that is a mistake of the inventory, and nobody else is blamed."""
     with pytest.raises(UsageError, match="two nodes in the inventory are one host") as caught:
         hold(connect(server, "n1", "n2"), "ann", "deploy", SINCE, each_own(server)).__enter__()
@@ -98,7 +98,7 @@ def test_two_nodes_that_are_one_host_are_told(server: Sshd, connect: Connect) ->
     taken(server, connect)
 
 
-def test_the_named_process_frees_the_lock(server: Sshd, connect: Connect) -> None:
+def test_killing_the_process_in_the_hint_frees_the_lock(server: Sshd, connect: Connect) -> None:
     """The way out for a laptop that is gone without a goodbye works as printed."""
     with hold(connect(server), "ann", "deploy", SINCE, each_own(server)):
         with pytest.raises(Refused) as caught:
@@ -113,7 +113,7 @@ def notices(lock: Lock) -> None:
     until(lambda: not lock.alive())
 
 
-def test_lock_dies_with_its_connection(server: Sshd, connect: Connect) -> None:
+def test_lock_is_released_when_the_connection_is_cut(server: Sshd, connect: Connect) -> None:
     """The holder's link is cut: it is told so, and the next run gets the lock."""
     with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock:
         for pid in server.sessions():
@@ -145,7 +145,7 @@ def test_ctrl_c_waits_for_no_frozen_host(
     taken(server, connect)
 
 
-def test_a_host_that_hears_nothing_frees_its_lock(
+def test_lock_expires_without_heartbeats(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A cut that its sshd does not notice, or a laptop that sleeps: the next run gets in, and the former is told."""
@@ -158,7 +158,7 @@ def test_a_host_that_hears_nothing_frees_its_lock(
         assert "the host received nothing from this computer for 0.5 s" in caught.value.hosts["n1"]
 
 
-def test_signs_of_life_keep_the_lock(server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_heartbeats_keep_the_lock(server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch) -> None:
     """However long a task takes, or a question stands."""
     monkeypatch.setattr(locks, "BEAT", 0.1)
 
@@ -193,7 +193,7 @@ with hold(fleet, "ann", "deploy", path=path):
 """
 
 
-def test_lock_dies_with_a_killed_program(server: Sshd, connect: Connect) -> None:
+def test_lock_is_released_when_the_program_is_killed(server: Sshd, connect: Connect) -> None:
     """kill -9 of the whole tool frees the lock."""
     words = [
         str(word)
@@ -210,7 +210,7 @@ def test_lock_dies_with_a_killed_program(server: Sshd, connect: Connect) -> None
         taken(server, connect)
 
 
-def test_nobody_else_can_lock_the_files(server: Sshd, connect: Connect) -> None:
+def test_lock_files_have_mode_600(server: Sshd, connect: Connect) -> None:
     """Whoever may read a file may lock it: they are their owner's alone, old ones too; commands make what they made."""
     path, made = Path(each_own(server)), server.folder / "made"
     busy = path.with_suffix(".busy")
@@ -232,7 +232,7 @@ def modes(*paths: Path) -> list[int]:
     return [path.stat().st_mode & 0o777 for path in paths]
 
 
-def test_a_process_that_has_not_the_lock_is_not_named(server: Sshd, connect: Connect) -> None:
+def test_hint_omits_a_recorded_pid_that_does_not_hold_the_lock(server: Sshd, connect: Connect) -> None:
     """The files keep the numbers of processes that are gone, and a number is given again."""
     assert server.process is not None
     other, path = server.process.pid, Path(each_own(server))
@@ -245,7 +245,7 @@ def test_a_process_that_has_not_the_lock_is_not_named(server: Sshd, connect: Con
     assert "grep run/etcdctl-remote'` on n1 to see which process has the lock" in caught.value.hint
 
 
-def test_a_process_that_ended_is_not_named(
+def test_hint_omits_the_reused_pid_of_a_finished_command(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its line stands there until the next run, and another process may have its number."""
@@ -261,7 +261,7 @@ def test_a_process_that_ended_is_not_named(
     assert "grep run/etcdctl-remote'` on n1 to find its process" in caught.value.hint
 
 
-def test_unreadable_holder_is_still_a_lock(server: Sshd, connect: Connect) -> None:
+def test_lock_file_with_garbage_still_blocks_a_second_run(server: Sshd, connect: Connect) -> None:
     """Whatever stands in the file: the kernel's lock decides who gets in."""
     with hold(connect(server), "ann", "deploy", SINCE, each_own(server)):
         Path(each_own(server)).write_text("garbage")
@@ -307,7 +307,9 @@ def finish(pipe: Path) -> None:
         os.close(descriptor)
 
 
-def test_what_a_dead_run_began_is_waited_for(server: Sshd, connect: Connect, work: tuple[Path, int]) -> None:
+def test_new_run_waits_for_the_command_of_a_dead_run(
+    server: Sshd, connect: Connect, work: tuple[Path, int]
+) -> None:
     """The lock is taken once the work has ended, and the operator is told what is waited for."""
     pipe, process = work
     messages: list[str] = []
@@ -325,7 +327,7 @@ def test_what_a_dead_run_began_is_waited_for(server: Sshd, connect: Connect, wor
     )
 
 
-def test_what_a_dead_run_began_is_not_waited_for_for_ever(
+def test_wait_for_the_command_of_a_dead_run_times_out_with_its_pid(
     server: Sshd, connect: Connect, work: tuple[Path, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Refused names it, and the process that ends it: as printed that frees the host."""
@@ -339,7 +341,9 @@ def test_what_a_dead_run_began_is_not_waited_for_for_ever(
     assert not work[0].with_suffix(".done").exists()
 
 
-def test_reading_waits_for_nobody(server: Sshd, connect: Connect, work: tuple[Path, int]) -> None:
+def test_read_only_command_does_not_take_the_busy_lock(
+    server: Sshd, connect: Connect, work: tuple[Path, int]
+) -> None:
     """A command that only reads runs beside the work, and is nothing that others wait for."""
     with hold(connect(server), "bob", "deploy", SINCE, f"{each_own(server)}-other") as lock:
         host = lock.fenced(connect(server)).hosts["n1"]
@@ -348,7 +352,9 @@ def test_reading_waits_for_nobody(server: Sshd, connect: Connect, work: tuple[Pa
 
 
 @pytest.mark.parametrize("check", [True, False])
-def test_what_comes_late_does_nothing(server: Sshd, connect: Connect, check: bool) -> None:
+def test_command_is_refused_after_another_run_took_the_lock(
+    server: Sshd, connect: Connect, check: bool
+) -> None:
     """A command of a run whose lock went to another is refused on the host, naming the other."""
     made = server.folder / "made"
     touch = Command('touch -- "$1"', (str(made),), about="touch")
@@ -363,7 +369,7 @@ def test_what_comes_late_does_nothing(server: Sshd, connect: Connect, check: boo
             assert made.exists()
 
 
-def test_a_check_listens_only_while_nobody_is_at_work(server: Sshd, connect: Connect) -> None:
+def test_preflight_listeners_and_the_lock_exclude_each_other(server: Sshd, connect: Connect) -> None:
     """Its listeners would be in etcd's way: not under a lock, not twice, and whoever takes the lock waits."""
     listen = Command("echo open; exec cat >/dev/null", about="listen on 2380")
     bob, eve = (
@@ -388,7 +394,7 @@ def test_a_check_listens_only_while_nobody_is_at_work(server: Sshd, connect: Con
     assert "waiting for a command of another run: listen on 2380 for a check by bob" in messages[0]
 
 
-def test_a_check_that_takes_a_look_disturbs_nobody(server: Sshd, connect: Connect) -> None:
+def test_command_waits_while_a_check_briefly_holds_the_busy_lock(server: Sshd, connect: Connect) -> None:
     """For a moment it has the file that a command wants: the command waits for it."""
     with (
         hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock,

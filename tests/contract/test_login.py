@@ -39,7 +39,7 @@ def let_in(server: Sshd, key: Path) -> None:
 
 
 @pytest.mark.parametrize("kind", ["ed25519", "ecdsa", "rsa"])
-def test_kinds_of_keys(server: Sshd, connect: Connect, tmp_path: Path, kind: str) -> None:
+def test_every_key_type_logs_in(server: Sshd, connect: Connect, tmp_path: Path, kind: str) -> None:
     """The kinds ssh-keygen makes log in."""
     key = make_key(tmp_path / "key", kind=kind)
     let_in(server, key)
@@ -56,7 +56,7 @@ def test_passphrase_is_asked_once_for_all_hosts(server: Sshd, connect: Connect, 
     assert asked.prompts == [f"passphrase of {key}"]
 
 
-def test_wrong_passphrase(server: Sshd, connect: Connect, tmp_path: Path) -> None:
+def test_wrong_passphrase_fails_before_any_login(server: Sshd, connect: Connect, tmp_path: Path) -> None:
     """A mistyped passphrase is said to be one; the server saw no failed login."""
     key = make_key(tmp_path / "locked", passphrase="open sesame")
     with pytest.raises(LoginFailed, match=f"wrong passphrase for the key {key}"):
@@ -64,7 +64,9 @@ def test_wrong_passphrase(server: Sshd, connect: Connect, tmp_path: Path) -> Non
     assert server.sessions() == []
 
 
-def test_locked_key_and_nobody_to_ask(server: Sshd, connect: Connect, tmp_path: Path) -> None:
+def test_encrypted_key_without_a_terminal_suggests_ssh_add(
+    server: Sshd, connect: Connect, tmp_path: Path
+) -> None:
     """Without a terminal the way out is the agent."""
     key = make_key(tmp_path / "locked", passphrase="open sesame")
     with pytest.raises(LoginFailed, match="needs a passphrase") as caught:
@@ -73,7 +75,7 @@ def test_locked_key_and_nobody_to_ask(server: Sshd, connect: Connect, tmp_path: 
 
 
 @pytest.mark.parametrize("name", ["key.pub", "mine"])
-def test_the_public_half_for_the_private_one(
+def test_public_key_given_as_private_key_is_refused_with_a_hint(
     server: Sshd, connect: Connect, tmp_path: Path, name: str
 ) -> None:
     """It is said to be that, and the other half is named where the name tells it."""
@@ -88,7 +90,9 @@ def test_the_public_half_for_the_private_one(
     )
 
 
-def test_a_file_that_is_no_key(server: Sshd, connect: Connect, tmp_path: Path) -> None:
+def test_garbage_key_file_is_not_mistaken_for_a_public_key(
+    server: Sshd, connect: Connect, tmp_path: Path
+) -> None:
     """It is not taken for a public one, whatever is in it."""
     for content in (b"", b"hello aGVsbG8=\n", b"\xff\x00\n", b"ssh-ed25519 AAAA\n"):
         (tmp_path / "key").write_bytes(content)
@@ -96,7 +100,9 @@ def test_a_file_that_is_no_key(server: Sshd, connect: Connect, tmp_path: Path) -
             connect(server, key=tmp_path / "key")
 
 
-def test_agents_copy_of_a_locked_key(server: Sshd, connect: Connect, tmp_path: Path, agent: Path) -> None:
+def test_encrypted_key_in_the_agent_needs_no_passphrase(
+    server: Sshd, connect: Connect, tmp_path: Path, agent: Path
+) -> None:
     """A locked key that the agent holds is not asked for, even without its .pub file."""
     key = make_key(tmp_path / "locked")
     let_in(server, key)
@@ -112,7 +118,7 @@ def test_agents_copy_of_a_locked_key(server: Sshd, connect: Connect, tmp_path: P
         del os.environ["SSH_AUTH_SOCK"]
 
 
-def test_identity_agent_of_the_ssh_config(
+def test_identity_agent_of_the_ssh_config_is_used(
     server: Sshd, connect: Connect, agent: Path, ssh_config: Path
 ) -> None:
     """IdentityAgent is honoured though SSH_AUTH_SOCK names none; no key file is needed."""
@@ -121,7 +127,7 @@ def test_identity_agent_of_the_ssh_config(
     assert connect(server, key=None).hosts["n1"].run(HELLO).text == "hello\n"
 
 
-def test_full_agent_does_not_burn_the_tries(
+def test_named_key_is_tried_before_the_keys_of_the_agent(
     start: Start, connect: Connect, tmp_path: Path, agent: Path, ssh_config: Path
 ) -> None:
     """Ten keys in the agent and a server that hangs up after two: the named key goes first."""
@@ -148,7 +154,7 @@ def test_key_of_the_inventory_must_exist(server: Sshd, connect: Connect, tmp_pat
         connect(server, key=tmp_path / "nope")
 
 
-def test_file_that_is_no_key(server: Sshd, connect: Connect, tmp_path: Path) -> None:
+def test_text_file_given_as_key_is_refused(server: Sshd, connect: Connect, tmp_path: Path) -> None:
     """Said plainly."""
     (tmp_path / "text").write_text("hello")
     with pytest.raises(LoginFailed, match="not a private key in a supported format"):
@@ -165,7 +171,7 @@ def test_refused_key_is_named(server: Sshd, connect: Connect, tmp_path: Path) ->
     assert by_hand in caught.value.hint
 
 
-def test_certificate_beside_the_key(server: Sshd, connect: Connect, tmp_path: Path) -> None:
+def test_user_certificate_beside_the_key_logs_in(server: Sshd, connect: Connect, tmp_path: Path) -> None:
     """A user certificate `<key>-cert.pub` logs in where only its CA is trusted."""
     ca, key = make_key(tmp_path / "ca"), make_key(tmp_path / "key")
     subprocess.run(
@@ -201,7 +207,9 @@ def test_broken_ssh_config_is_quoted(server: Sshd, connect: Connect, ssh_config:
         connect(server)
 
 
-def test_without_an_openssh_client(server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_login_works_without_an_openssh_client(
+    server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The inventory alone is enough where there is no ssh program."""
     monkeypatch.setenv("PATH", "/no/where")
     assert list(connect(server).hosts) == ["n1"]

@@ -63,7 +63,7 @@ def signed(ca, key, *options):
     subprocess.run(["ssh-keygen", "-q", "-s", str(ca), "-I", "it", *options, f"{key}.pub"], check=True)
 
 
-def test_public_file_private_key_in_the_agent(server, connect, ssh_config, agent, tmp_path):
+def test_public_identity_file_selects_the_key_in_the_agent(server, connect, ssh_config, agent, tmp_path):
     """As with hardware tokens and password managers: the file only says which of the agent's keys."""
     key = make_key(tmp_path / "id")
     let_in(server, public(key))
@@ -75,7 +75,9 @@ def test_public_file_private_key_in_the_agent(server, connect, ssh_config, agent
 
 @pytest.mark.parametrize("kind", ["rsa", "ed25519"])
 @pytest.mark.parametrize("trusted", ["key", "certificate"])
-def test_a_key_and_its_certificate_in_the_agent(server, connect, ssh_config, agent, tmp_path, kind, trusted):
+def test_agent_with_key_and_certificate_logs_in_with_either(
+    server, connect, ssh_config, agent, tmp_path, kind, trusted
+):
     """Neither hides the other, whichever the host trusts."""
     ca, key = make_key(tmp_path / "ca"), make_key(tmp_path / "id", kind=kind)
     signed(ca, key, "-n", USER)
@@ -85,7 +87,7 @@ def test_a_key_and_its_certificate_in_the_agent(server, connect, ssh_config, age
     as_ssh_does(server, connect)
 
 
-def test_keys_that_cannot_be_used_come_before_a_good_one(server, connect, ssh_config, tmp_path):
+def test_unusable_keys_before_a_good_key_are_skipped(server, connect, ssh_config, tmp_path):
     """They are passed over: nobody is there to be asked for a passphrase."""
     locked = make_key(tmp_path / "locked", passphrase="secret", kind="rsa")
     garbage = tmp_path / "token"
@@ -107,7 +109,7 @@ def test_a_passphrase_is_not_asked_for_without_need(server, connect, ssh_config,
     as_ssh_does(server, connect, password=ask)
 
 
-def test_all_keys_that_could_not_be_used_are_named(server, connect, ssh_config, tmp_path):
+def test_failed_login_names_every_unusable_key(server, connect, ssh_config, tmp_path):
     """Once none has logged in."""
     locked, other = make_key(tmp_path / "locked", passphrase="secret"), make_key(tmp_path / "other")
     server.key.chmod(0o644)
@@ -130,7 +132,7 @@ def test_all_keys_that_could_not_be_used_are_named(server, connect, ssh_config, 
         "AuthenticationMethods publickey,publickey",
     ],
 )
-def test_hardened_servers(start, connect, ssh_config, tmp_path, option):
+def test_login_works_on_hardened_servers(start, connect, ssh_config, tmp_path, option):
     """Whatever a guide has its readers write."""
     server, second = start("hardened", option), make_key(tmp_path / "second")
     let_in(server, public(server.key), public(second))
@@ -138,7 +140,7 @@ def test_hardened_servers(start, connect, ssh_config, tmp_path, option):
     as_ssh_does(server, connect)
 
 
-def test_a_changed_host_key_that_only_ssh_sees(start, connect, tmp_path):
+def test_changed_host_key_is_refused_when_falling_back_to_openssh(start, connect, tmp_path):
     """It is said to be that, and no advice leads past it."""
     server = start("hardened", "Ciphers chacha20-poly1305@openssh.com")
     server.known_hosts.write_text(f"{server.name} {public(make_key(tmp_path / 'evil'))}\n")
@@ -146,7 +148,9 @@ def test_a_changed_host_key_that_only_ssh_sees(start, connect, tmp_path):
         connect(server)
 
 
-def test_nothing_in_common_and_no_ssh(start, connect, ssh_config, monkeypatch):
+def test_cipher_mismatch_without_openssh_names_the_ciphers_of_both_sides(
+    start, connect, ssh_config, monkeypatch
+):
     """The message names what the server offers, what we have, and where to put it."""
     server = start("hardened", "Ciphers chacha20-poly1305@openssh.com")
     ssh_config.write_text("Ciphers aes256-ctr\n")
@@ -162,7 +166,7 @@ def test_nothing_in_common_and_no_ssh(start, connect, ssh_config, monkeypatch):
     assert "aes256-gcm@openssh.com" in caught.value.hint
 
 
-def test_host_known_by_its_authority_only(start, connect, ssh_config, tmp_path):
+def test_host_certificate_is_accepted_only_from_a_known_ca(start, connect, ssh_config, tmp_path):
     """`@cert-authority` in known_hosts; another authority's host stays unknown."""
     server, ca = (
         start("certified", f"HostCertificate {tmp_path}/certified/host-cert.pub"),
@@ -179,7 +183,9 @@ def test_host_known_by_its_authority_only(start, connect, ssh_config, tmp_path):
         connect(server)
 
 
-def test_files_with_tokens_variables_and_spaces(server, connect, ssh_config, tmp_path, monkeypatch):
+def test_ssh_config_paths_may_have_tokens_variables_and_spaces(
+    server, connect, ssh_config, tmp_path, monkeypatch
+):
     """As ssh_config(5) has them, in each option that names a file."""
     monkeypatch.setenv("KEYS", str(tmp_path / "my keys"))
     (tmp_path / "my keys").mkdir()
@@ -193,7 +199,7 @@ def test_files_with_tokens_variables_and_spaces(server, connect, ssh_config, tmp
     as_ssh_does(server, connect)
 
 
-def test_new_hosts_are_noted_where_the_configuration_says_so(server, connect, ssh_config):
+def test_accept_new_in_ssh_config_records_the_host_key(server, connect, ssh_config):
     """StrictHostKeyChecking counts unless the inventory has a word of its own; a run that only looks notes nothing."""
     configured(server, ssh_config, f"IdentityFile {server.key}", "StrictHostKeyChecking accept-new")
     server.known_hosts.write_text("")
@@ -206,7 +212,7 @@ def test_new_hosts_are_noted_where_the_configuration_says_so(server, connect, ss
     assert public(server.host_key) in server.known_hosts.read_text()
 
 
-def test_a_changed_host_key_is_refused_by_either(server, connect, ssh_config, tmp_path):
+def test_changed_host_key_is_refused_even_without_strict_checking(server, connect, ssh_config, tmp_path):
     """Whatever the configuration allows ssh: a second file with a relative name hides none."""
     lines = (f"IdentityFile {server.key}", "StrictHostKeyChecking no")
     server.known_hosts.write_text(f"{server.name} {public(make_key(tmp_path / 'evil'))}\n")
@@ -219,7 +225,7 @@ def test_a_changed_host_key_is_refused_by_either(server, connect, ssh_config, tm
     assert len(server.known_hosts.read_text().splitlines()) == 1
 
 
-def test_a_host_key_that_a_file_of_its_own_revokes(server, connect, ssh_config, tmp_path):
+def test_host_key_listed_in_revoked_host_keys_is_refused(server, connect, ssh_config, tmp_path):
     """RevokedHostKeys counts, in whatever form ssh reads."""
     revoked = tmp_path / "revoked"
     revoked.write_text(f"{public(server.key)}\n")
@@ -230,7 +236,7 @@ def test_a_host_key_that_a_file_of_its_own_revokes(server, connect, ssh_config, 
         connect(server)
 
 
-def test_a_login_that_is_shared_already(server, connect, ssh_config, tmp_path):
+def test_control_master_is_reused_and_a_frozen_peer_is_detected(server, connect, ssh_config, tmp_path):
     """Who has typed a code once and shares that connection is not asked again; a silent peer is noticed there, too."""
     configured(
         server,
@@ -247,14 +253,14 @@ def test_a_login_that_is_shared_already(server, connect, ssh_config, tmp_path):
         host.run(HELLO)
 
 
-def test_an_address_to_dial_from(start, connect, ssh_config):
+def test_bind_address_sets_the_source_address(start, connect, ssh_config):
     """BindAddress: where a firewall, or sshd, lets in that one only."""
     server = start("picky", f"AllowUsers {USER}@127.0.0.2")
     configured(server, ssh_config, f"IdentityFile {server.key}", "BindAddress 127.0.0.2")
     assert not as_ssh_does(server, connect).link.by_ssh
 
 
-def test_a_slow_proxy(server, connect, ssh_config):
+def test_slow_proxy_command_may_exceed_the_connect_timeout(server, connect, ssh_config):
     """One that logs in somewhere first takes as long as it takes; it ends with the connection."""
     way = f"-F none -i {server.key} -p {server.port} -o UserKnownHostsFile={server.known_hosts} {USER}@127.0.0.1"
     slow = f"sleep 3; exec ssh -W 127.0.0.1:{server.port} {way}"
@@ -262,7 +268,7 @@ def test_a_slow_proxy(server, connect, ssh_config):
     as_ssh_does(server, connect, patience=replace(PATIENT, connect=2.0))
 
 
-def test_host_keys_that_nobody_keeps(server, connect, ssh_config):
+def test_known_hosts_set_to_dev_null_connects_with_a_warning(server, connect, ssh_config):
     """They are taken, as by ssh, and it is said what that means."""
     lines = (f"IdentityFile {server.key}", "StrictHostKeyChecking no", "UserKnownHostsFile /dev/null")
     configured(server, ssh_config, *lines)
@@ -276,7 +282,7 @@ def test_host_keys_that_nobody_keeps(server, connect, ssh_config):
     assert len(said) == 1
 
 
-def test_a_long_name_for_temporary_files(start, connect, monkeypatch, tmp_path):
+def test_openssh_fallback_works_with_a_long_temp_directory(start, connect, monkeypatch, tmp_path):
     """As macOS has: the socket by which ssh shares its connection lies elsewhere."""
     (long := tmp_path / ("long" * 25)).mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(long))
@@ -284,14 +290,14 @@ def test_a_long_name_for_temporary_files(start, connect, monkeypatch, tmp_path):
     assert connect(server).hosts["n1"].run(HELLO).text == "hello\n"
 
 
-def test_a_key_of_the_inventory_with_a_space(start, connect, tmp_path):
+def test_openssh_fallback_accepts_a_key_path_with_a_space(start, connect, tmp_path):
     """By ssh, too."""
     server = start("hardened", "Ciphers chacha20-poly1305@openssh.com")
     key = server.key.rename(tmp_path / "my key")
     assert connect(server, key=key).hosts["n1"].run(HELLO).text == "hello\n"
 
 
-def test_behind_a_jump_host(start, connect, tmp_path):
+def test_openssh_fallback_works_through_a_jump_host(start, connect, tmp_path):
     """The inventory's key and known hosts count on the whole way, whoever logs in."""
     bastion, server = start("bastion"), start("hardened", "Ciphers chacha20-poly1305@openssh.com")
     (bastion.folder / "authorized_keys").write_text(f"{public(server.key)}\n")
@@ -302,7 +308,7 @@ def test_behind_a_jump_host(start, connect, tmp_path):
     assert host.link.by_ssh
 
 
-def test_an_agent_that_does_not_sign(server, connect, ssh_config, agent, tmp_path):
+def test_key_that_the_agent_refuses_to_sign_with_is_skipped(server, connect, ssh_config, agent, tmp_path):
     """A key that is bound to another host makes way for a good one."""
     bound, other = make_key(tmp_path / "bound"), tmp_path / "other"
     let_in(server, public(bound), public(server.key))
@@ -325,7 +331,7 @@ def by_ssh(start, connect):
     return server, host
 
 
-def test_much_both_ways(by_ssh):
+def test_openssh_fallback_carries_large_data_but_cannot_listen_on_the_host(by_ssh):
     """Megabytes in and out of a command, and a connection from the host; the host cannot listen for us."""
     server, host = by_ssh
     data = os.urandom(3 << 20)
@@ -336,7 +342,7 @@ def test_much_both_ways(by_ssh):
     assert host.run(HELLO).text == "hello\n"
 
 
-def test_a_silent_peer_is_noticed(by_ssh):
+def test_openssh_fallback_detects_a_frozen_peer(by_ssh):
     """As on a connection of our own."""
     server, host = by_ssh
     freeze(server, host)
@@ -344,7 +350,7 @@ def test_a_silent_peer_is_noticed(by_ssh):
         host.run(HELLO)
 
 
-def test_nothing_stays_once_we_are_gone(by_ssh):
+def test_closing_the_openssh_fallback_ends_its_session(by_ssh):
     """The ssh that logged in ends at once, also while a command runs on the host."""
     server, host = by_ssh
     with ThreadPoolExecutor(1) as beside:

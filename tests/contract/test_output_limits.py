@@ -33,7 +33,7 @@ def endless(script: str) -> Command:
 
 
 @pytest.mark.parametrize("script", ANSWERS)
-def test_an_answer_without_an_end_is_ended(host: SshHost, script: str) -> None:
+def test_endless_command_output_is_stopped_at_16_mib(host: SshHost, script: str) -> None:
     """It is an error that names the host, and nothing of it goes on there."""
     with pytest.raises(Failed, match="n1: the test: stopped after more than 16 MiB") as caught:
         host.run(endless(script))
@@ -41,7 +41,7 @@ def test_an_answer_without_an_end_is_ended(host: SshHost, script: str) -> None:
     until(lambda: not still_running(MARK))
 
 
-def test_a_line_without_an_end_is_ended(host: SshHost) -> None:
+def test_stream_limits_the_line_length_but_not_the_total(host: SshHost) -> None:
     """Lines that come one by one have no limit together; one line has."""
     with pytest.raises(Failed, match="more than 16 MiB"):
         next(host.lines(endless("cat /dev/zero")))
@@ -51,7 +51,7 @@ def test_a_line_without_an_end_is_ended(host: SshHost) -> None:
 
 
 @pytest.mark.parametrize("script", ANSWERS)
-def test_a_first_line_without_an_end_is_ended(host: SshHost, script: str) -> None:
+def test_endless_first_line_of_a_held_command_is_stopped(host: SshHost, script: str) -> None:
     """What is held open says one line first, and that has an end, too."""
     if script == "yes":
         held = host.hold(endless(script))
@@ -94,7 +94,9 @@ def announce(caller: socket.socket) -> None:
     ("say", "seen"),
     [(greet, "the server sends an endless banner"), (announce, "an oversized packet of 42949672")],
 )
-def test_a_server_that_is_none(server: Sshd, say: Callable[[socket.socket], None], seen: str) -> None:
+def test_server_that_does_not_speak_ssh_fails_before_the_timeout(
+    server: Sshd, say: Callable[[socket.socket], None], seen: str
+) -> None:
     """It is told as soon as little of it was read, and not when we have lost our patience."""
     began = time.monotonic()
     with talking(say) as port, pytest.raises(Unreachable, match=seen):
@@ -102,7 +104,7 @@ def test_a_server_that_is_none(server: Sshd, say: Callable[[socket.socket], None
     assert time.monotonic() - began < PATIENT.connect
 
 
-def test_what_nobody_asked_for_ends_the_connection(
+def test_too_much_unread_data_closes_the_connection(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The watchdog counts what has come and was not read: sshd keeps to its window, so here the limit is below that."""

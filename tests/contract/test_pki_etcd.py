@@ -213,14 +213,14 @@ def test_patroni_logs_in_where_auth_is_enabled(member: Member) -> None:
         assert asked(kind, "/v3/kv/put", put)[0] in (400, 403), "nobody without a login"
 
 
-def test_a_peer_at_its_address_is_let_in(member: Member) -> None:
+def test_peer_connecting_from_its_own_address_is_accepted(member: Member) -> None:
     """The source address is among the names; that the DNS name beside it is unknown does not matter."""
     own = member.generation.credential("n1", Kind.PEER)
     status, answer = member.ask(member.peer_port, "/members", own, member.generation.peer_ca_bundle)
     assert (status, [one["name"] for one in json.loads(answer)]) == (200, ["n1"])
 
 
-def test_a_peer_from_a_strange_address_is_refused(member: Member) -> None:
+def test_peer_certificate_of_another_node_is_refused(member: Member) -> None:
     """A certificate of the right CA, but of another node: stolen, it opens nothing from here."""
     own = member.generation.credential("n2", Kind.PEER)
     with pytest.raises((ssl.SSLError, ConnectionError, http.client.RemoteDisconnected)):
@@ -258,7 +258,7 @@ dd if=/dev/zero of="$file" bs=4096 seek=2 count=9 conv=notrunc status=none
 """
 
 
-def test_a_snapshot_is_opened_before_it_is_sent(member: Member, tmp_path: Path) -> None:
+def test_snapshot_is_verified_before_download(member: Member, tmp_path: Path) -> None:
     """By the release's own tool: a sound one arrives as it was saved, one with damaged pages is told."""
     host: Any = LocalHost("n1")
     flags = (

@@ -136,7 +136,7 @@ def survivor(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) 
         yield Survivor(release, data, pki)
 
 
-def test_what_nobody_said_to_be_committed_is_taken_out(survivor: Survivor) -> None:
+def test_recovery_includes_log_entries_not_marked_committed(survivor: Survivor) -> None:
     """All entries with the record that says so; without it etcd drops what was acknowledged."""
     _, end = row(survivor.log)
     survivor.cut(survivor.log[:end])
@@ -147,7 +147,7 @@ def test_what_nobody_said_to_be_committed_is_taken_out(survivor: Survivor) -> No
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
-def test_only_a_learner_is_left(version: str, programs: Release, tmp_path: Path) -> None:
+def test_recovery_from_a_learner_has_all_writes(version: str, programs: Release, tmp_path: Path) -> None:
     """It had no vote, and has the data."""
     release = programs(version)
     with in_memory(tmp_path) as place:
@@ -186,7 +186,7 @@ def listening(peer: str) -> tuple[str, str]:
     return f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}"
 
 
-def test_the_power_went_before_all_was_on_the_disk(survivor: Survivor) -> None:
+def test_recovery_keeps_all_entries_before_a_hole_in_the_log(survivor: Survivor) -> None:
     """A sector is missing, and what was written behind it is there: all before that is taken out, committed or not."""
     begins, end = row(survivor.log)
     hole = (begins + end) // 2 // 512 * 512
@@ -197,7 +197,7 @@ def test_the_power_went_before_all_was_on_the_disk(survivor: Survivor) -> None:
     assert survivor.taken(tail) == all_
 
 
-def test_a_member_that_was_sent_a_snapshot(survivor: Survivor) -> None:
+def test_recovery_works_from_a_log_with_a_snapshot_and_no_entries(survivor: Survivor) -> None:
     """It was added, or far behind, and nothing was written since: its log has that snapshot, and no entry."""
     all_ = survivor.taken(survivor.tail)
     shutil.rmtree(survivor.data)
@@ -219,7 +219,7 @@ newest = pytest.mark.parametrize("survivor", [NEWEST], indirect=True)
 
 @newest
 @runs("restore/revive", "restore/revive.owner")
-def test_a_log_on_a_disk_of_its_own(survivor: Survivor) -> None:
+def test_recovery_reads_a_wal_on_a_separate_disk(survivor: Survivor) -> None:
     """It goes into the copy, and stays where it is."""
     survivor.apart = survivor.data.with_name("disk")
     survivor.apart.mkdir()
@@ -228,7 +228,7 @@ def test_a_log_on_a_disk_of_its_own(survivor: Survivor) -> None:
 
 
 @newest
-def test_a_copy_that_falls_says_why(survivor: Survivor) -> None:
+def test_damaged_database_is_reported_with_the_etcd_error(survivor: Survivor) -> None:
     """In etcd's own words, not by the last lines of a stack; nothing is left of it."""
     database = survivor.data / "member/snap/db"
     whole = database.read_bytes()
@@ -238,7 +238,7 @@ def test_a_copy_that_falls_says_why(survivor: Survivor) -> None:
             survivor.taken(survivor.tail)
 
 
-def test_a_log_that_is_damaged(survivor: Survivor) -> None:
+def test_damaged_log_is_reported_with_the_etcd_error(survivor: Survivor) -> None:
     """One bit of a written value, then the first byte of its record: each release says so in its own way."""
     tail, whole = survivor.tail, survivor.log
     value = whole.index(b"fresh/", tail.end // 2)
@@ -250,7 +250,7 @@ def test_a_log_that_is_damaged(survivor: Survivor) -> None:
 
 
 @newest
-def test_a_database_beyond_the_quota_that_etcd_has_unless_told(survivor: Survivor) -> None:
+def test_database_above_the_default_quota_is_recovered_without_an_alarm(survivor: Survivor) -> None:
     """What is read from the log raises no alarm, which would come along and keep everybody from writing."""
     own = survivor.data.with_name("programs")
     own.mkdir()
@@ -269,7 +269,7 @@ def test_a_database_beyond_the_quota_that_etcd_has_unless_told(survivor: Survivo
 
 
 @newest
-def test_certificates_that_have_expired(survivor: Survivor) -> None:
+def test_recovery_fails_on_expired_certificates(survivor: Survivor) -> None:
     """The copy does not take ours: that is told, instead of asking for ever."""
     survivor.pki = survivor.pki.with_name("expired")
     lay(
@@ -281,7 +281,7 @@ def test_certificates_that_have_expired(survivor: Survivor) -> None:
 
 
 @newest
-def test_a_copy_of_a_run_that_was_killed(survivor: Survivor) -> None:
+def test_recovery_kills_the_process_left_by_a_killed_run(survivor: Survivor) -> None:
     """With the shell that would have ended it: the next run does, before it makes its own."""
     left = survivor.data / "restored.new"
     left.mkdir()

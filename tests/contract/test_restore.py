@@ -29,7 +29,9 @@ def quiet(done: int, total: int) -> None:
 
 
 @pytest.mark.parametrize("version", ["3.4.23", "3.7.5"])
-def test_a_log_on_a_disk_of_its_own(version: str, programs: Release, tmp_path: Path) -> None:
+def test_restore_and_undo_work_with_a_wal_on_a_separate_disk(
+    version: str, programs: Release, tmp_path: Path
+) -> None:
     """What the snapshot has is there, and what came later after an undo."""
     release, data, log, config = programs(version), *(tmp_path / name for name in ("data", "disk", "config"))
     for folder in (data, log, config, tmp_path / "stubs"):
@@ -93,7 +95,9 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
 
 @raising
 @pytest.mark.parametrize("keys", [0, 1])
-def test_where_a_restored_cluster_begins(version: str, keys: int, programs: Release, tmp_path: Path) -> None:
+def test_restored_cluster_starts_at_the_predicted_revision(
+    version: str, keys: int, programs: Release, tmp_path: Path
+) -> None:
     """Also one to which nobody has ever written: a new cluster's first backup."""
     release, found = programs(version), []
     for name in ("before", "after"):

@@ -163,7 +163,7 @@ def flags(member: Member) -> list[str]:
     ]
 
 
-def test_an_application_is_refused_from_the_next_connection_on(member: Member) -> None:
+def test_revoked_client_certificate_is_refused_without_a_restart(member: Member) -> None:
     """In gRPC and in HTTP, without a restart; others are not."""
     one = issue(member.cluster, IssueOptions("app"), datetime.now(UTC)).certificate
     assert one.credential
@@ -174,7 +174,7 @@ def test_an_application_is_refused_from_the_next_connection_on(member: Member) -
     assert member.accepts("peer", member.held.credential("n1", Kind.PEER)) == {True}
 
 
-def test_a_peer_is_refused_as_well(member: Member) -> None:
+def test_revoked_peer_certificate_is_refused_on_the_peer_port(member: Member) -> None:
     """By the list of the peer port, and there only: the certificate of another node's."""
     good = member.held.credential("n1", Kind.PEER)
     stolen = member.held.authorities.peer.issue(
@@ -187,7 +187,7 @@ def test_a_peer_is_refused_as_well(member: Member) -> None:
     assert member.accepts("client", member.held.client("n1")) == {True}
 
 
-def test_while_the_list_is_unreadable_everybody_is_refused(member: Member) -> None:
+def test_unreadable_crl_makes_etcd_refuse_a_valid_client(member: Member) -> None:
     """So it must never be; and the dial tells a refusal from silence."""
     kept = (member.pki / "ca.crl").read_bytes()
     (member.pki / "ca.crl").write_bytes(b"garbage")

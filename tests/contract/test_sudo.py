@@ -105,7 +105,7 @@ def tries(tmp_path: Path) -> int:
 CAT = Command("cat; env", about="the step")
 
 
-def test_free_sudo_asks_nobody_and_is_probed_by_the_first_command(prepare: Prepare, tmp_path: Path) -> None:
+def test_passwordless_sudo_is_called_once_per_command(prepare: Prepare, tmp_path: Path) -> None:
     """Without a password every command is one sudo call, the first too; proxies sudo keeps are dropped."""
     (host,) = prepare("free")
     for _ in range(3):
@@ -129,7 +129,7 @@ def test_password_is_asked_once_for_all_hosts(prepare: Prepare, tmp_path: Path) 
 
 
 @pytest.mark.parametrize("mode", ["password", "rs"])
-def test_what_sudo_says_is_not_the_commands_own(prepare: Prepare, mode: str) -> None:
+def test_sudo_lecture_and_prompt_are_removed_from_stderr(prepare: Prepare, mode: str) -> None:
     """Its lecture, and its prompt, which sudo-rs puts into one of its own; also where output is handed on as it comes."""
     (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
     said: list[bytes] = []
@@ -139,14 +139,14 @@ def test_what_sudo_says_is_not_the_commands_own(prepare: Prepare, mode: str) -> 
     assert b"".join(said) == b"oops\n" * 2
 
 
-def test_a_wrong_password_for_sudo_rs(prepare: Prepare) -> None:
+def test_wrong_password_is_detected_with_sudo_rs(prepare: Prepare) -> None:
     """It is known as such, by the second prompt."""
     (host,) = prepare("rs", password=RecordingPrompt("wrong"))
     with pytest.raises(LoginFailed, match="sudo rejected the password"):
         host.run(CAT)
 
 
-def test_no_secret_goes_through_a_sudo_that_records(prepare: Prepare, tmp_path: Path) -> None:
+def test_secret_is_refused_when_sudo_logs_input(prepare: Prepare, tmp_path: Path) -> None:
     """Everything else does; the way out is a line for this user, whose sudo asks for no password."""
     (host,) = prepare("records")
     assert host.run(Command("cat"), b"plain").text == "plain"
@@ -175,7 +175,7 @@ def test_a_plan_with_keys_is_refused_before_its_first_step(prepare: Prepare) -> 
 
 
 @pytest.mark.parametrize("mode", ["free", "password", "records-output"])
-def test_a_secret_goes_where_its_input_is_not_recorded(prepare: Prepare, mode: str) -> None:
+def test_secret_is_sent_when_sudo_does_not_log_input(prepare: Prepare, mode: str) -> None:
     """Looked at once: the second secret costs nothing."""
     (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
     for _ in range(2):
@@ -208,7 +208,7 @@ def test_wrong_password_is_tried_once_in_all(prepare: Prepare, tmp_path: Path) -
     assert len(asked.prompts) == 1
 
 
-def test_a_wrong_password_is_told_host_by_host(prepare: Prepare, tmp_path: Path) -> None:
+def test_wrong_password_is_reported_per_host_with_one_hint(prepare: Prepare, tmp_path: Path) -> None:
     """Each line names its own host first, one says where it was tried, and what to do is said once."""
     hosts = {
         host.name: host for host in prepare("password", "n1", "n2", "n3", password=RecordingPrompt("wrong"))
@@ -243,7 +243,7 @@ def test_sudo_that_ends_after_the_password_is_quoted_for_every_host(
     assert tries(tmp_path) == tried
 
 
-def test_password_wanted_and_nobody_to_ask(prepare: Prepare, tmp_path: Path) -> None:
+def test_password_needed_without_a_terminal_is_a_login_failure(prepare: Prepare, tmp_path: Path) -> None:
     """Without a terminal: a plain error, and nothing was typed."""
     (host,) = prepare("password")
     with pytest.raises(LoginFailed, match="n1: sudo needs a password, but this run cannot ask for it"):
@@ -268,7 +268,9 @@ def test_sudo_that_refuses_is_quoted_with_the_fix(prepare: Prepare, mode: str, s
     assert "!requiretty" in caught.value.hint
 
 
-def test_no_sudo_at_all(prepare: Prepare, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_sudo_is_reported_as_not_installed(
+    prepare: Prepare, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A host without sudo is told from one that refuses."""
     (host,) = prepare("free")
     (tmp_path / "bin" / "sudo").unlink()
@@ -279,7 +281,7 @@ def test_no_sudo_at_all(prepare: Prepare, tmp_path: Path, monkeypatch: pytest.Mo
         host.run(CAT)
 
 
-def test_sudo_taken_away_in_the_middle(prepare: Prepare, tmp_path: Path) -> None:
+def test_sudo_rights_revoked_during_a_run_fail_the_next_command(prepare: Prepare, tmp_path: Path) -> None:
     """sudo worked and then does not: nothing runs, and the error says so."""
     (host,) = prepare("free")
     host.run(CAT)

@@ -69,7 +69,9 @@ def trial(
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
-def test_what_each_line_takes(tmp_path: Path, programs: Release, version: str) -> None:
+def test_trial_start_succeeds_with_quiet_logs_and_slow_elections(
+    tmp_path: Path, programs: Release, version: str
+) -> None:
     """However little it is to log, and however slow its elections are to be."""
     wanted = {"log-level": "error", "election-timeout": "50000", "heartbeat-interval": "5000"}
     assert trial(tmp_path, programs(version), version, wanted) == (0, "\n")
@@ -104,7 +106,7 @@ def test_what_each_line_takes(tmp_path: Path, programs: Release, version: str) -
         ("3.6.18", {"auth-token": "jwt,pub-key=/nowhere,sign-method=RS256"}, 1, "/nowhere: no such file"),
     ],
 )
-def test_what_it_dies_of(
+def test_trial_start_with_bad_settings_reports_the_cause(
     tmp_path: Path, programs: Release, version: str, wanted: Mapping[str, str], code: int, why: str
 ) -> None:
     """Or lives with, and nobody can talk to it."""
@@ -113,7 +115,9 @@ def test_what_it_dies_of(
 
 
 @runs("install/trial_etcd")
-def test_members_that_run_with_other_terms(tmp_path: Path, programs: Release) -> None:
+def test_trial_start_detects_a_tls_version_mismatch_with_other_members(
+    tmp_path: Path, programs: Release
+) -> None:
     """One of them takes nothing newer than TLS 1.2; who is not there says nothing of settings."""
     with socket.create_server(("127.0.0.1", 0)) as door:
         asked = threading.Thread(target=_old, args=(door, tmp_path), daemon=True)

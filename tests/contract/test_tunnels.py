@@ -64,14 +64,14 @@ def test_dial_carries_bytes_both_ways(host: SshHost, echo: int) -> None:
     tunnel.close()
 
 
-def test_dial_to_a_closed_port(host: SshHost) -> None:
+def test_dial_to_a_closed_port_raises_connection_refused(host: SshHost) -> None:
     """Nobody listens: ConnectionRefusedError with host and port."""
     port = free_port()
     with pytest.raises(ConnectionRefusedError, match=f"to 127.0.0.1 port {port}"):
         host.dial("127.0.0.1", port, PATIENCE)
 
 
-def test_tls_through_a_tunnel(host: SshHost, echo: int) -> None:
+def test_tunnel_carries_tls_records_through_memory_bio(host: SshHost, echo: int) -> None:
     """A tunnel feeds ssl.MemoryBIO: it needs no file descriptor."""
     tunnel = host.dial("127.0.0.1", echo, PATIENCE)
     tunnel.settimeout(PATIENCE)
@@ -108,7 +108,7 @@ def test_listen_back_carries_bytes_both_ways(host: SshHost) -> None:
     listeners[1].close()
 
 
-def test_nobody_comes(host: SshHost) -> None:
+def test_accept_times_out_without_a_connection(host: SshHost) -> None:
     """accept ends with TimeoutError."""
     listener = host.listen_back()
     with pytest.raises(TimeoutError, match="no connection arrived"):
@@ -127,7 +127,7 @@ def test_forbidden_forwarding_is_named(start: Start, connect: Connect) -> None:
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "tcsh", "fish"])
-def test_a_relay_carries_what_forwarding_may_not(
+def test_relay_carries_bytes_when_sshd_forbids_forwarding(
     start: Start, connect: Connect, echo: int, shell: str
 ) -> None:
     """In any login shell, even one that prints: bytes go both ways, a closed port is an end, and nothing stays behind."""

@@ -133,7 +133,7 @@ def test_members_that_hold_different_data_are_found(begin: Callable[..., Alone],
     assert refused["n1"] == refused["n2"] != refused["n3"]
 
 
-def test_what_cannot_be_compared_is_told(begin: Callable[..., Alone]) -> None:
+def test_data_that_cannot_be_compared_gives_a_warning_not_a_refusal(begin: Callable[..., Alone]) -> None:
     """One has compacted further than the others are: nobody is kept from going on by that."""
     members = {f"n{i}": begin("3.6.18", f"n{i}") for i in (1, 2)}
     for value in "abc":

@@ -13,7 +13,7 @@ from tests.cluster import clients, drive, invariants
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
-def test_back_forth_and_onto_blank_hosts(lab3: Lab, tmp_path: Path) -> None:
+def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_path: Path) -> None:
     """What the backup has is there, what came later is not, and an undo brings that back."""
     drive.deploy(lab3)
     clients.equip(lab3, tmp_path)

@@ -13,7 +13,7 @@ from tests.cluster.rotation_checks import new_ca, served_serials
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
-def test_new_leaves_and_new_cas(lab3: Lab, tmp_path: Path) -> None:
+def test_leaves_and_cas_are_replaced_while_applications_write(lab3: Lab, tmp_path: Path) -> None:
     """Leaves change under the processes that run; CAs in three states, and the old ones' clients are then refused."""
     drive.deploy(lab3)
     new_leaves(lab3, tmp_path / "leaves")

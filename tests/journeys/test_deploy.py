@@ -15,7 +15,7 @@ from tests.cluster.killing import last_plan, restarts_in
 pytestmark = pytest.mark.cluster
 
 
-def test_from_blank_hosts_to_another_setting(lab3: Lab, tmp_path: Path) -> None:
+def test_blank_hosts_are_deployed_and_a_setting_is_rolled_out(lab3: Lab, tmp_path: Path) -> None:
     """Checked, planned, deployed; a second deploy does nothing; a changed setting restarts one member at a time."""
     drive.must(lab3, "check")
     with drive.untouched(lab3):

@@ -13,7 +13,7 @@ from tests.cluster.killing import CUT, KILLED, converges, killed_once_all_did, l
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
-def test_the_next_run_goes_on(lab3: Lab) -> None:
+def test_killed_deploy_is_finished_by_the_next_run(lab3: Lab) -> None:
     """With the first start, with a rolling change, and after Ctrl-C; one run at a time."""
     first_start(lab3)
     rolling_change(lab3)

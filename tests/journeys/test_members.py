@@ -17,7 +17,9 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 WIPE = "systemctl stop etcd && rm -rf /var/lib/etcd/*"
 
 
-def test_one_becomes_three_and_two_are_replaced(lab_factory: drive.Factory, tmp_path: Path) -> None:
+def test_cluster_grows_and_replaces_two_members_without_lost_writes(
+    lab_factory: drive.Factory, tmp_path: Path
+) -> None:
     """No acknowledged write is lost from the first member to the last."""
     lab = lab_factory(4)
     drive.shorten_connect_timeout(lab)

@@ -17,7 +17,7 @@ LOGGED = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cu
 """Which writes are in a member's log, by its bytes."""
 
 
-def test_from_one_survivor(lab3: Lab, tmp_path: Path) -> None:
+def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Path) -> None:
     """What its log has is all there, acknowledged or not."""
     drive.deploy(lab3)
     survivor, *others = lab3.nodes

@@ -51,7 +51,7 @@ def test_every_task_flag_and_key_is_still_offered(former: released.Installed) ->
 
 @pytest.mark.preinstalled
 @pytest.mark.parametrize("former", released.COMMITS, indirect=True)
-def test_its_cluster_needs_no_restart(
+def test_cluster_deployed_by_the_released_commit_needs_no_restart(
     lab_factory: drive.Factory, former: released.Installed, tmp_path: Path
 ) -> None:
     """Its `tasks.py` still works and no member restarts; the documents of the latest version keep their fields."""

@@ -18,7 +18,7 @@ KEY, SUDO = r"passphrase of \S+: ", r"sudo password[^:\n]*: "
 QUESTION = r"Run these \d+ steps\? \[y/N\]: "
 
 
-def test_by_hand_with_passwords(lab3: Lab) -> None:
+def test_passwords_are_asked_for_once_and_never_shown_or_stored(lab3: Lab) -> None:
     """Each is asked for once for all hosts, a wrong one is tried once in all, and none is ever shown or kept."""
     terminal.login(lab3, "admin", terminal.encrypted(lab3))
     password = access.give_password(lab3)

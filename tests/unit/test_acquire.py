@@ -102,7 +102,7 @@ def look(release: ReleaseSpec, tmp_path: Path) -> str:
     return module.look(release, VERSION, "amd64", tmp_path / "cache", lambda line: None)
 
 
-def test_a_look_fetches_the_sums_only(secure: Mirror, get: Get, tmp_path: Path) -> None:
+def test_availability_check_downloads_only_the_checksums(secure: Mirror, get: Get, tmp_path: Path) -> None:
     """That the archive could be had is known by the answer's head; once it is there, by its sum."""
     release = ReleaseSpec(secure.url)
     assert look(release, tmp_path) == f"{secure.url}/v3.6.14/{NAME} can be downloaded"
@@ -114,7 +114,9 @@ def test_a_look_fetches_the_sums_only(secure: Mirror, get: Get, tmp_path: Path) 
     assert look(release, tmp_path).endswith("can be downloaded")
 
 
-def test_a_look_says_what_a_deploy_would(mirror: Mirror, secure: Mirror, get: Get, tmp_path: Path) -> None:
+def test_availability_check_fails_with_the_same_error_as_the_download(
+    mirror: Mirror, secure: Mirror, get: Get, tmp_path: Path
+) -> None:
     """The same words: sums over plain http, an archive that is not published, nobody answers."""
     for release in (
         ReleaseSpec(mirror.url),
@@ -128,13 +130,13 @@ def test_a_look_says_what_a_deploy_would(mirror: Mirror, secure: Mirror, get: Ge
         assert str(looks.value) == str(deploys.value)
 
 
-def test_a_look_leaves_a_pinned_sum_to_the_download(secure: Mirror, tmp_path: Path) -> None:
+def test_availability_check_skips_checksums_when_the_sum_is_pinned(secure: Mirror, tmp_path: Path) -> None:
     """The mirror's own sums are not asked for."""
     assert look(pinned(secure), tmp_path).endswith("can be downloaded")
     assert secure.asked == [NAME]
 
 
-def test_names_of_the_official_layout() -> None:
+def test_urls_follow_the_official_release_layout() -> None:
     """One folder a release, one archive an architecture, one file of sums."""
     release = ReleaseSpec("https://mirror/etcd/")
     assert names.archive_url(release, VERSION, "arm64") == (
@@ -148,7 +150,7 @@ def test_names_of_the_official_layout() -> None:
     ]
 
 
-def test_sums_in_every_usual_spelling() -> None:
+def test_checksum_file_is_parsed_in_every_usual_format() -> None:
     """Text and binary mode, paths, upper case; anything else is skipped."""
     text = f"{'a' * 64}  one\n{'B' * 64} *dir/two\n# no sum\n{'c' * 63}  short\n\n"
     assert names.parse_sums(text) == {"one": "a" * 64, "two": "b" * 64}
@@ -163,7 +165,7 @@ def test_a_download_is_cached_and_verified_again(mirror: Mirror, get: Get) -> No
     assert len(mirror.asked) == 1
 
 
-def test_a_rotten_cache_is_not_trusted(mirror: Mirror, get: Get) -> None:
+def test_corrupted_cached_archive_is_downloaded_again(mirror: Mirror, get: Get) -> None:
     """One changed byte in the cache, and it is fetched again."""
     path = get(pinned(mirror)).path
     path.write_bytes(b"x" + CONTENT[1:])
@@ -171,7 +173,7 @@ def test_a_rotten_cache_is_not_trusted(mirror: Mirror, get: Get) -> None:
     assert len(mirror.asked) == 2
 
 
-def test_a_wrong_sum_is_said_with_both_sums_and_the_size(mirror: Mirror, get: Get) -> None:
+def test_checksum_mismatch_reports_both_sums_and_the_size(mirror: Mirror, get: Get) -> None:
     """Nothing lands in the cache; the next run starts from nothing."""
     with pytest.raises(Failed) as caught:
         get(pinned(mirror, "0" * 64))
@@ -189,7 +191,7 @@ def test_a_cut_transfer_is_resumed(mirror: Mirror, secure: Mirror, get: Get, res
     assert secure.starts == starts
 
 
-def test_a_transfer_that_gets_further_is_not_given_up(mirror: Mirror, get: Get, pauses) -> None:
+def test_download_keeps_retrying_while_it_makes_progress(mirror: Mirror, get: Get, pauses) -> None:
     """More cuts than there are retries."""
     mirror.cut_at = [1000] * 8
     assert get(pinned(mirror)).sha256 == SUM
@@ -205,7 +207,9 @@ def test_a_busy_server_is_asked_again(secure: Mirror, tmp_path: Path, pauses) ->
     assert lines[0].endswith("SHA256SUMS: the server answered 429 Too Many Requests; trying again in 1 s")
 
 
-def test_the_pause_that_a_server_asks_for_is_kept(mirror: Mirror, get: Get, tmp_path: Path, pauses) -> None:
+def test_retry_after_is_honoured_unless_it_is_too_long(
+    mirror: Mirror, get: Get, tmp_path: Path, pauses
+) -> None:
     """One of an hour is reported instead."""
     mirror.busy, mirror.retry_after = [429], "30"
     assert look(pinned(mirror), tmp_path).endswith("can be downloaded")
@@ -227,7 +231,9 @@ def test_cut_checksums_are_fetched_again(secure: Mirror, get: Get, pauses) -> No
     ("text", "measures"),
     [("", True), (f"{SUM}  etcd-v3.6", True), (f"{SUM}  other\n", False), ("<html>Log in</html>\n", True)],
 )
-def test_incomplete_checksums_are_no_unknown_version(secure: Mirror, get: Get, text, measures) -> None:
+def test_truncated_checksums_are_not_reported_as_an_unknown_version(
+    secure: Mirror, get: Get, text, measures
+) -> None:
     """Cut on the mirror, cut without a length, or the page of a proxy: exit 1, not 2."""
     secure.files["/v3.6.14/SHA256SUMS"], secure.measures = text.encode(), measures
     with pytest.raises(Failed, match="cut off") as caught:
@@ -257,7 +263,9 @@ def test_a_failure_after_a_redirect_names_that_host(
     assert "secret" not in str(caught.value)
 
 
-def test_an_archive_that_always_ends_early(mirror: Mirror, get: Get, tmp_path: Path) -> None:
+def test_download_that_always_ends_early_fails_and_caches_nothing(
+    mirror: Mirror, get: Get, tmp_path: Path
+) -> None:
     """The error says how much is missing; nothing is kept, and the next run fetches all of it."""
     mirror.cut_at, mirror.resumes = [200] * 5, False
     with pytest.raises(Failed, match=f"ended {len(CONTENT) - 200} bytes early") as caught:
@@ -268,7 +276,9 @@ def test_an_archive_that_always_ends_early(mirror: Mirror, get: Get, tmp_path: P
 
 
 @pytest.mark.parametrize(("status", "code"), [(404, 2), (410, 2), (403, 1), (500, 1), (503, 1)])
-def test_what_the_server_answered_is_said(mirror: Mirror, get: Get, status: int, code: int) -> None:
+def test_http_error_is_reported_and_only_server_errors_are_retried(
+    mirror: Mirror, get: Get, status: int, code: int
+) -> None:
     """Only a server error is retried. A release that is not there is bad input, exit 2; all else may pass, exit 1."""
     mirror.status = status
     with pytest.raises(Problem, match=f"the server answered {status}") as caught:
@@ -279,7 +289,7 @@ def test_what_the_server_answered_is_said(mirror: Mirror, get: Get, status: int,
     assert "release: {archive: " in caught.value.hint
 
 
-def test_a_release_that_the_mirror_does_not_have(secure: Mirror, get: Get) -> None:
+def test_release_missing_from_the_mirror_is_a_usage_error_unless_cached(secure: Mirror, get: Get) -> None:
     """Bad input: its sums are not there. What was fetched before will still do."""
     release = ReleaseSpec(secure.url)
     path = get(release).path
@@ -290,7 +300,7 @@ def test_a_release_that_the_mirror_does_not_have(secure: Mirror, get: Get) -> No
         get(release)
 
 
-def test_nobody_listens(get: Get) -> None:
+def test_refused_connection_names_the_url_and_gives_a_hint(get: Get) -> None:
     """A refused connection names the address and the way out."""
     with pytest.raises(Failed, match=r"http://127\.0\.0\.1:9/.*[Rr]efused") as caught:
         get(ReleaseSpec("http://127.0.0.1:9", sha256={NAME: SUM}))
@@ -304,7 +314,7 @@ def test_plain_http_needs_the_pinned_sum(mirror: Mirror, get: Get) -> None:
     assert mirror.asked == []
 
 
-def test_sums_over_https(secure: Mirror, get: Get) -> None:
+def test_checksums_are_fetched_over_https_on_every_run(secure: Mirror, get: Get) -> None:
     """Without a pinned sum SHA256SUMS decides; it is asked for anew each time."""
     release = ReleaseSpec(secure.url)
     assert get(release).sha256 == SUM
@@ -313,7 +323,7 @@ def test_sums_over_https(secure: Mirror, get: Get) -> None:
     assert secure.asked == ["SHA256SUMS", NAME, "SHA256SUMS"]
 
 
-def test_a_cache_that_was_changed_with_its_sums(secure: Mirror, get: Get) -> None:
+def test_forged_cache_with_matching_local_checksums_is_replaced(secure: Mirror, get: Get) -> None:
     """The mirror's sums decide, not the ones beside the archive."""
     release = ReleaseSpec(secure.url)
     path = get(release).path
@@ -323,7 +333,7 @@ def test_a_cache_that_was_changed_with_its_sums(secure: Mirror, get: Get) -> Non
     assert get(release).sha256 == SUM
 
 
-def test_a_cache_without_a_network(secure: Mirror, get: Get) -> None:
+def test_cached_archive_is_used_when_the_mirror_is_down(secure: Mirror, get: Get) -> None:
     """What was fetched before will do; without an archive it is an error."""
     release = ReleaseSpec(secure.url)
     path = get(release).path
@@ -334,7 +344,7 @@ def test_a_cache_without_a_network(secure: Mirror, get: Get) -> None:
         get(release)
 
 
-def test_a_release_that_was_published_again(secure: Mirror, get: Get) -> None:
+def test_damaged_cache_is_verified_against_fresh_checksums(secure: Mirror, get: Get) -> None:
     """A damaged cache is judged by fresh sums, not by the old ones."""
     release = ReleaseSpec(secure.url)
     get(release).path.write_bytes(b"rot")
@@ -344,7 +354,7 @@ def test_a_release_that_was_published_again(secure: Mirror, get: Get) -> None:
     assert get(release).sha256 == digest
 
 
-def test_https_that_sends_us_to_http(secure: Mirror, mirror: Mirror, get: Get) -> None:
+def test_checksums_redirected_to_plain_http_are_refused(secure: Mirror, mirror: Mirror, get: Get) -> None:
     """Sums that come over plain http after a redirect are not believed."""
     mirror.files["/v3.6.14/SHA256SUMS"] = secure.files["/v3.6.14/SHA256SUMS"]
     secure.redirect["/v3.6.14/SHA256SUMS"] = f"{mirror.url}/v3.6.14/SHA256SUMS"
@@ -352,7 +362,9 @@ def test_https_that_sends_us_to_http(secure: Mirror, mirror: Mirror, get: Get) -
         get(ReleaseSpec(secure.url))
 
 
-def test_an_unknown_mirror_certificate(secure: Mirror, get: Get, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_untrusted_mirror_certificate_fails_with_a_hint(
+    secure: Mirror, get: Get, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """https that cannot be verified is no https."""
     monkeypatch.setenv("SSL_CERT_FILE", "/nonexistent")
     with pytest.raises(Failed, match="certificate verify failed") as caught:
@@ -360,14 +372,14 @@ def test_an_unknown_mirror_certificate(secure: Mirror, get: Get, monkeypatch: py
     assert "export SSL_CERT_FILE=" in caught.value.hint
 
 
-def test_sums_without_our_archive(secure: Mirror, get: Get) -> None:
+def test_checksum_file_without_the_archive_is_a_usage_error(secure: Mirror, get: Get) -> None:
     """An architecture that this release was not made for is said so: bad input."""
     secure.files["/v3.6.14/SHA256SUMS"] = f"{SUM}  other.tar.gz\n".encode()
     with pytest.raises(UsageError, match=f"has no checksum for {NAME}; nothing was changed"):
         get(ReleaseSpec(secure.url))
 
 
-def test_two_runs_at_once(mirror: Mirror, tmp_path: Path) -> None:
+def test_concurrent_downloads_all_get_the_whole_archive(mirror: Mirror, tmp_path: Path) -> None:
     """Each ends with the whole archive."""
     found: list[Archive] = []
 
@@ -384,7 +396,9 @@ def test_two_runs_at_once(mirror: Mirror, tmp_path: Path) -> None:
     assert found[0].path.read_bytes() == CONTENT
 
 
-def test_progress_is_told(mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_a_long_download_prints_progress(
+    mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """How much of how much, up to the end; a short download says nothing of it."""
     for news, expected in ((3600.0, False), (0.0, True)):
         monkeypatch.setattr(download, "PROGRESS_GAP", news)

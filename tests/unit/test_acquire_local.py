@@ -30,13 +30,13 @@ def here(path: Path, **sums: str) -> ReleaseSpec:
     return ReleaseSpec(archive=f"{path.parent}/etcd-v{{version}}-linux-{{arch}}.tar.gz", sha256=sums)
 
 
-def test_a_local_archive_with_sums_beside_it(local: Path) -> None:
+def test_local_archive_is_verified_by_the_checksum_file_beside_it(local: Path) -> None:
     """Version and architecture are filled in; the file is used where it lies."""
     local.with_name("SHA256SUMS").write_text(f"{SUM}  {NAME}\n", "utf-8")
     assert get(here(local), local.parent) == Archive(local, SUM, len(CONTENT))
 
 
-def test_a_local_archive_with_a_pinned_sum(local: Path) -> None:
+def test_pinned_sum_overrides_the_local_checksum_file(local: Path) -> None:
     """The inventory's sum goes before the one that lies beside."""
     local.with_name("SHA256SUMS").write_text(f"{'0' * 64}  {NAME}\n", "utf-8")
     assert get(here(local, **{NAME: SUM}), local.parent).sha256 == SUM
@@ -50,7 +50,7 @@ def test_a_local_archive_with_a_pinned_sum(local: Path) -> None:
         (lambda path: path.write_bytes(CONTENT[:9999]), Failed, "(9999 bytes)"),
     ],
 )
-def test_a_local_archive_that_cannot_be_used(
+def test_missing_or_damaged_local_archive_is_refused_with_a_hint(
     local: Path, damage: Callable[[Path], None], kind: type[Problem], said: str
 ) -> None:
     """Missing, unverifiable, cut short: what was expected, what was seen, the fix."""

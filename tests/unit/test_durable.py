@@ -19,7 +19,7 @@ F_FULLFSYNC = 51
     [(0, ["full"]), (errno.ENOTSUP, ["full", "fsync"]), (errno.EIO, ["full"])],
     ids=["a disk", "a network share", "a failing disk"],
 )
-def test_macos_flushes_the_cache_of_the_drive(answer, calls, monkeypatch):
+def test_sync_uses_f_fullfsync_on_macos_and_falls_back_to_fsync(answer, calls, monkeypatch):
     """A file system without the call gets `fsync`; an error of the disk is not hidden behind it."""
     seen = []
 

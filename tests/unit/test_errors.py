@@ -40,12 +40,12 @@ RANKS: tuple[tuple[type[Problem], ...], ...] = (
 @pytest.mark.parametrize(
     ("kind", "code"), [(Failed, 1), (TimedOut, 1), (UsageError, 2), (Refused, 4), *((k, 3) for k in RANKS[0])]
 )
-def test_exit_codes(kind: type[Problem], code: int) -> None:
+def test_each_error_type_has_its_exit_code(kind: type[Problem], code: int) -> None:
     """What the command line promises."""
     assert kind("x").exit_code == code
 
 
-def test_a_failed_command_says_everything() -> None:
+def test_failed_command_shows_host_action_exit_code_and_stderr() -> None:
     """Host, what was tried, exit code, what it said."""
     error = CommandFailed("n1", "write /etc/x", 28, "disk full\n", "free space")
     assert str(error) == "n1: write /etc/x: exit 28: disk full\n  → free space"
@@ -53,7 +53,7 @@ def test_a_failed_command_says_everything() -> None:
     assert "no message" in str(CommandFailed("n1", "x", 1, " \n"))
 
 
-def test_text_of_a_problem() -> None:
+def test_problem_text_has_message_host_lines_and_hint() -> None:
     """Message, one line a host, the way out."""
     assert str(Problem("bad", "mend it", {"n1": "a", "n2": "b"})) == "bad\n  n1: a\n  n2: b\n  → mend it"
     assert str(Problem("bad")) == "bad"
@@ -70,7 +70,7 @@ def test_hosts_are_copied() -> None:
 @pytest.mark.parametrize(
     ("first", "second"), list(itertools.combinations([kind for rank in RANKS for kind in rank], 2))
 )
-def test_the_gravest_kind_wins(first: type[Problem], second: type[Problem]) -> None:
+def test_gather_uses_the_most_severe_error_type(first: type[Problem], second: type[Problem]) -> None:
     """Whatever the order of the hosts; kinds of one rank give the rank's own."""
     rank = next(rank for rank in RANKS if first in rank or second in rank)
     for kinds in ((first, second), (second, first)):
@@ -79,14 +79,14 @@ def test_the_gravest_kind_wins(first: type[Problem], second: type[Problem]) -> N
         assert found.exit_code == rank[0].exit_code
 
 
-def test_one_failure_is_itself() -> None:
+def test_gather_returns_a_single_failure_unwrapped() -> None:
     """Nothing is wrapped around it."""
     error = CommandFailed("n1", "x", 1, "no")
     assert gather({"n1": error}, "write") is error
 
 
 @pytest.mark.parametrize("kind", [Failed, TimedOut, Refused, UsageError, *RANKS[0]])
-def test_one_failure_tells_whose_it_is(kind: type[Problem]) -> None:
+def test_single_failure_names_its_host_once(kind: type[Problem]) -> None:
     """To scripts by its host, to a person in its message: said once."""
     found = gather({"n1": kind("n1: no", "mend it")}, "write")
     assert found.by_host == {"n1": "no"}
@@ -96,14 +96,14 @@ def test_one_failure_tells_whose_it_is(kind: type[Problem]) -> None:
     assert caught.value.by_host == {"n2": "no"}
 
 
-def test_whose_it_is_in_other_ways() -> None:
+def test_by_host_uses_the_command_host_or_existing_host_lines() -> None:
     """A command knows its host; lines that were gathered before stay; an error about no host has none."""
     assert CommandFailed("n1", "x", 1, "no").by_host == {"n1": "x: exit 1: no"}
     assert on("n1", Failed("the peers refuse", "", {"p1": "no route"})).by_host == {"p1": "no route"}
     assert Failed("no").by_host == {}
 
 
-def test_one_bug_names_its_host() -> None:
+def test_unexpected_exception_gets_its_host_and_stays_the_cause() -> None:
     """An exception that knows nothing of hosts gets one, and stays the cause."""
     bug = KeyError("x")
     found = gather({"n1": bug}, "write")
@@ -111,20 +111,20 @@ def test_one_bug_names_its_host() -> None:
     assert found.__cause__ is bug
 
 
-def test_names_are_not_said_twice() -> None:
+def test_host_lines_do_not_repeat_the_host_name() -> None:
     """The line has the host already."""
     found = gather({"n1": Failed("n1: write: no"), "n2": ValueError("bad")}, "write")
     assert found.hosts == {"n1": "write: no", "n2": "write: ValueError: bad"}
 
 
-def test_what_was_gathered_before_is_kept() -> None:
+def test_gather_keeps_nested_host_lines() -> None:
     """A failure may itself be about several hosts."""
     inner = Failed("the peers refuse", "hint", {"p1": "no route", "p2": "refused"})
     found = gather({"n1": inner, "n2": Failed("x")}, "probe")
     assert found.hosts["n1"] == "the peers refuse; p1: no route; p2: refused"
 
 
-def test_what_to_do_is_said_once() -> None:
+def test_similar_hints_of_several_hosts_are_merged() -> None:
     """Ways to trust a key differ only in the address: one is shown, and for whom else it is."""
     raised = {
         f"n{i}": HostKeyRefused(f"n{i}: unknown", f"compare it, then `ssh-keyscan h{i}`") for i in (1, 2, 3)
@@ -144,7 +144,9 @@ KINDS = st.sampled_from([Unreachable, Refused, Failed, UsageError, LoginFailed, 
 
 @given(st.dictionaries(TEXT, st.tuples(KINDS, TEXT, TEXT), min_size=2, max_size=6))
 @settings(deadline=None, max_examples=100)
-def test_nothing_is_lost(failures: dict[str, tuple[type[Exception], str, str]]) -> None:
+def test_gather_keeps_every_host_message_and_hint(
+    failures: dict[str, tuple[type[Exception], str, str]],
+) -> None:
     """Every host, every message and every different hint is in the one error."""
     raised = {
         host: kind(message, hint) if issubclass(kind, Problem) else kind(message)
@@ -165,7 +167,7 @@ def test_every_error_has_a_promised_exit_code() -> None:
     assert {kind.exit_code for kind in kinds} == {1, 2, 3, 4, 130}
 
 
-def test_secret() -> None:
+def test_secret_is_redacted_and_compared_by_content() -> None:
     """Redacted wherever it is shown; equal by content, so that a plan can be compared."""
     secret = Secret(b"key material")
     assert str(secret) == repr(secret) == "Secret(…)"

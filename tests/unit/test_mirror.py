@@ -58,7 +58,9 @@ def netrc(folder: Path, text: str) -> None:
     (folder / ".netrc").chmod(0o600)
 
 
-def test_the_login_of_the_address(served: Served, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_login_in_the_url_is_used_and_never_printed(
+    served: Served, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     """As it is typed, with what has to be escaped; the progress does not tell it."""
     mirror = served()
     mirror.login = f"me:{PASSWORD}"
@@ -70,7 +72,9 @@ def test_the_login_of_the_address(served: Served, tmp_path: Path, capsys: pytest
 
 
 @pytest.mark.parametrize("denial", [401, 403, 404])
-def test_the_login_of_netrc(denial: int, served: Served, tmp_path: Path) -> None:
+def test_netrc_login_is_sent_only_to_its_host_and_on_demand(
+    denial: int, served: Served, tmp_path: Path
+) -> None:
     """For who asks for it, or hides what is there, and whose entry it is."""
     open_, closed = served(), served()
     closed.login, closed.denial = "me:secret", denial
@@ -83,7 +87,7 @@ def test_the_login_of_netrc(denial: int, served: Served, tmp_path: Path) -> None
         got(closed.url + "/", tmp_path / "anew")
 
 
-def test_another_host_does_not_learn_it(served: Served, tmp_path: Path) -> None:
+def test_login_is_not_forwarded_on_a_redirect_to_another_host(served: Served, tmp_path: Path) -> None:
     """To which the mirror sends us on; on the mirror itself it is told again."""
     mirror, store = served(), served()
     mirror.login = "me:secret"
@@ -97,7 +101,7 @@ def test_another_host_does_not_learn_it(served: Served, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("known", [True, False])
-def test_a_proxy_with_a_login(
+def test_proxy_login_is_used_and_never_printed(
     known: bool, served: Served, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It is used, and a wrong one is not repeated."""
@@ -121,7 +125,7 @@ def test_a_proxy_with_a_login(
         ("'http://me:secret@127.0.0.1:1'", "the address in $https_proxy or $http_proxy is not valid"),
     ],
 )
-def test_a_proxy_that_is_none(
+def test_unusable_proxy_is_named_without_its_password(
     proxy: str, expected: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It is named in the place of the mirror, which was not asked, and its login is not."""
@@ -139,7 +143,9 @@ def test_a_proxy_that_is_none(
         ("machine 127.0.0.1 login me pasword wrong", "~/.netrc, line 1 cannot be read"),
     ],
 )
-def test_a_login_that_is_none(text: str, expected: str, served: Served, tmp_path: Path) -> None:
+def test_bad_mirror_login_is_a_usage_error_without_the_password(
+    text: str, expected: str, served: Served, tmp_path: Path
+) -> None:
     """Exit 2 with what helps, and no password in it."""
     mirror = served()
     mirror.login = "me:secret"

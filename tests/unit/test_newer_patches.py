@@ -47,13 +47,13 @@ def ask(url: str, *in_use: Version) -> Published:
     return newer_patches.ask(ReleaseSpec(url), in_use, PATIENCE)
 
 
-def test_a_site_without_news_gets_few_requests(site: Mirror) -> None:
+def test_site_without_newer_releases_gets_few_requests(site: Mirror) -> None:
     publish(site, *map(versions.newest, versions.lines()))
     assert ask(site.url) == Published(site.url)
     assert site.asked == ["SHA256SUMS"] * 12
 
 
-def test_the_newest_patches_are_found_past_gaps_and_so_is_the_next_minor_version(site: Mirror) -> None:
+def test_newer_patches_past_gaps_and_the_next_minor_version_are_found(site: Mirror) -> None:
     following = Version(3, versions.newest().minor + 1, 0)
     publish(site, later("3.6", 1), later("3.6", 2), later("3.6", 5), later("3.7", 1), following)
     assert ask(site.url) == Published(site.url, (later("3.6", 5), later("3.7", 1), following))

@@ -117,7 +117,7 @@ class Lockable(CannedHost):
         self.asked.clear()
 
 
-def test_a_partial_change_leaves_out_whom_it_cannot_lock(
+def test_partial_change_leaves_out_hosts_that_cannot_be_locked(
     inventory: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It is named among the unreachable, no task asks it, and without `partial` it ends the task."""
@@ -134,7 +134,7 @@ def test_a_partial_change_leaves_out_whom_it_cannot_lock(
     assert [entry["exit"] for entry in entries(inventory) if entry["event"] == "end"] == [3, 0]
 
 
-def test_an_inventory_that_another_run_changed_meanwhile_is_not_acted_on(
+def test_inventory_edited_before_the_lock_was_taken_is_refused(
     inventory: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """That run held the lock, and ended before this one took it; a comment is no change."""
@@ -173,7 +173,9 @@ def test_a_broken_inventory_is_not_journaled(tmp_path: Path) -> None:
         (SystemExit(4), 1, "SystemExit: 4"),
     ],
 )
-def test_every_end_is_written(inventory: Path, error: BaseException, code: int, message: str) -> None:
+def test_exception_is_journaled_with_exit_code_and_message(
+    inventory: Path, error: BaseException, code: int, message: str
+) -> None:
     """Whatever it was; and it is raised all the same."""
     with pytest.raises(type(error)), recorded(inventory, "task", {}, UserInterface()):
         raise error
@@ -181,7 +183,7 @@ def test_every_end_is_written(inventory: Path, error: BaseException, code: int, 
     assert (end["exit"], end["message"]) == (code, message)
 
 
-def test_a_good_end(inventory: Path) -> None:
+def test_success_is_journaled_with_exit_0_and_no_message(inventory: Path) -> None:
     """Exit 0, without a message."""
     with recorded(inventory, "task", {}, UserInterface()):
         pass
@@ -189,7 +191,7 @@ def test_a_good_end(inventory: Path) -> None:
     assert (end["exit"], "message" in end) == (0, False)
 
 
-def test_an_end_that_raises_nothing_and_is_no_good_one(inventory: Path) -> None:
+def test_exit_code_set_without_an_exception_is_journaled(inventory: Path) -> None:
     """A check that found failures shows them, and ends with 1."""
     with recorded(inventory, "task", {}, UserInterface()) as (_, journal):
         journal.exit = 1
@@ -231,7 +233,9 @@ SINGLE = f"3: wg0    inet6 fd00::4/128 scope global {LASTS}"
     ],
 )
 @runs("observe/addresses")
-def test_the_address_of_an_interface(tmp_path: Path, lines: tuple[str, ...], found: list[str]) -> None:
+def test_interface_address_prefers_stable_ipv4(
+    tmp_path: Path, lines: tuple[str, ...], found: list[str]
+) -> None:
     """IPv4 before IPv6, in the kernel's order; none that floats or passes while another stays."""
     assert candidates(listed(tmp_path, lines, "wg0")) == found
     assert candidates(listed(tmp_path, lines, "wg1")) == []
@@ -282,15 +286,13 @@ def test_only_nodes_with_an_interface_are_asked() -> None:
         ((FIRST, OTHER), "n1: the interface wg0 has several addresses: 10.8.0.11, 10.9.0.1"),
     ],
 )
-def test_an_undecided_interface_is_an_error(lines: tuple[str, ...], message: str) -> None:
+def test_interface_without_one_clear_address_is_an_error(lines: tuple[str, ...], message: str) -> None:
     """Nothing is guessed: a member keeps its address for ever."""
     addresses, problems = interface_addresses.read(by_interface("n1"), fleet(prints("n1", *lines)))
     assert (addresses, type(problems["n1"]), problems["n1"].message) == ({}, UsageError, message)
 
 
-def test_what_to_do_about_missing_interfaces_is_said_once(
-    inventory: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_hint_about_missing_interfaces_appears_once(inventory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A name that is wrong everywhere is one mistake."""
     inventory.write_text(re.sub(r"address: 10.0.0.[12]", "interface: wg0", INVENTORY))
     connected = fleet(prints("n1"), prints("n2"), CannedHost("n3"))

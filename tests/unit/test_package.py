@@ -69,7 +69,7 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> ZipFile:
     return ZipFile(found)
 
 
-def test_a_wheel_has_what_it_speaks_of(wheel: ZipFile) -> None:
+def test_wheel_contains_the_manual_and_its_links_resolve(wheel: ZipFile) -> None:
     """Every page with its links, and the types; its metadata links to nothing that is not there."""
     names = set(wheel.namelist())
     assert "etcdctl_remote/py.typed" in names
@@ -92,7 +92,7 @@ def test_a_wheel_has_every_script(wheel: ZipFile) -> None:
         assert wheel.read(str(path.relative_to(ROOT))) == path.read_bytes()
 
 
-def test_every_page_is_named_so_that_it_is_found() -> None:
+def test_manual_pages_are_referenced_only_through_the_page_function() -> None:
     """By `page`: an installed package has them elsewhere."""
     for path in (ROOT / "etcdctl_remote").rglob("*.py"):
         if "docs/" not in (text := path.read_text("utf-8")):
@@ -105,7 +105,7 @@ def test_every_page_is_named_so_that_it_is_found() -> None:
                 assert not re.search(r"(?<![/\w])docs/[\w/.-]+\.md", node.value), f"{path}:{node.lineno}"
 
 
-def test_an_extra_is_added_by_the_names_of_its_packages() -> None:
+def test_install_hint_of_an_extra_lists_its_packages() -> None:
     """To the environment that lacks it, wherever that was installed from."""
     for extra, lines in PROJECT["optional-dependencies"].items():
         words = shlex.split(adding(extra))

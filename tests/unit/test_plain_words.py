@@ -78,7 +78,7 @@ def test_the_manual_is_plain(path):
     assert [f"{number}: {word}" for number, line in lines for word in unplain(line)] == []
 
 
-def test_a_planted_riddle_is_found():
+def test_planted_unplain_word_is_found():
     """Also in an f-string; a docstring and the Unix user are left alone."""
     source = '"""Who reads this?"""\nprint(f"{name} answers nobody", "runs as `nobody` there")'
     assert [bool(unplain(text)) for _, text in sorted(strings(source))] == [True, False]

@@ -56,14 +56,14 @@ def test_help_in_the_place_of_a_value_does_nothing_either(words: tuple[str, ...]
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_home_that_is_somebody_elses(tmp_path: Path) -> None:
+def test_unreadable_invoke_config_in_home_is_ignored(tmp_path: Path) -> None:
     """`sudo -u` often keeps it: what cannot be read there is not needed."""
     (tmp_path / ".invoke.yaml").mkdir()  # root may read everything but this
     done = run("audit", *MISSING, folder=tmp_path, env={"HOME": str(tmp_path)}, program=PROGRAM)
     assert (done.returncode, "no such file" in done.stderr) == (2, True), done.stderr
 
 
-def test_list_and_version(tmp_path: Path) -> None:
+def test_list_and_version_flags_print_tasks_and_version(tmp_path: Path) -> None:
     """Every task with its first line."""
     done = run("--list", folder=tmp_path, program=PROGRAM)
     assert done.returncode == 0
@@ -71,7 +71,7 @@ def test_list_and_version(tmp_path: Path) -> None:
     assert run("--version", folder=tmp_path).stdout.startswith("etcdctl-remote ")
 
 
-def test_core_options_are_those_that_do_something(tmp_path: Path) -> None:
+def test_only_effective_invoke_core_options_are_offered(tmp_path: Path) -> None:
     """What Invoke offers for local shell commands would be ignored; completion does not offer it either."""
     kept = "complete print-completion-script write-pyc debug list-depth list-format help list dry version"
     done = run("--complete", "--", "etcdctl-remote", "--", folder=tmp_path)
@@ -128,7 +128,7 @@ def test_the_checkout_has_the_same_tasks() -> None:
         (("-w", "deploy"), "-w"),
     ],
 )
-def test_wrong_usage_is_two(words: tuple[str, ...], expected: str, tmp_path: Path) -> None:
+def test_wrong_usage_exits_2(words: tuple[str, ...], expected: str, tmp_path: Path) -> None:
     """It says what was wrong, on standard error, and nothing was done."""
     done = run(*words, folder=tmp_path)
     assert done.returncode == 2, done.stderr
@@ -152,7 +152,7 @@ def test_an_unknown_flag_names_the_help(words: tuple[str, ...], task: str, tmp_p
     assert (f"`etcdctl-remote {task} --help` lists its flags" in stderr) == bool(task), stderr
 
 
-def test_a_wrong_number_in_the_checkout() -> None:
+def test_invalid_number_under_invoke_exits_2_without_a_traceback() -> None:
     """One line and exit 2: Invoke alone would show a traceback."""
     done = subprocess.run(
         [*CHECKOUT, "logs", "--lines", "many"], capture_output=True, text=True, env=environment(), cwd=ROOT
@@ -205,7 +205,7 @@ def test_the_environment_names_the_inventory(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("output", ["text", "json"])
-def test_an_interrupt_is_130(output: str, tmp_path: Path) -> None:
+def test_interrupt_exits_130(output: str, tmp_path: Path) -> None:
     """Ctrl-C while the inventory is read (a pipe nobody writes to): no traceback, and nothing to go on with."""
     pipe = tmp_path / "inventory.yaml"
     os.mkfifo(pipe)

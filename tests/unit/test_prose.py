@@ -69,6 +69,6 @@ def test_a_planted_use_is_found(planted: str) -> None:
         "plan.notes[1:]",
     ],
 )
-def test_facts_and_the_words_of_other_programs_are_free(harmless: str) -> None:
+def test_comparing_facts_or_output_of_other_programs_is_allowed(harmless: str) -> None:
     """etcd, systemd and ssh often say things in words alone."""
     assert uses({"harmless": harmless}) == []

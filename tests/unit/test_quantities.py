@@ -33,7 +33,7 @@ def test_sizes_have_binary_units(count: int, written: str) -> None:
         (10, "10ms"),
     ],
 )
-def test_durations_are_gos(took: float, written: str) -> None:
+def test_durations_use_the_go_format(took: float, written: str) -> None:
     """A duration reads as etcdctl, a Go program, would print it."""
     assert go_duration(took) == written
 

@@ -75,7 +75,7 @@ def test_a_login_is_shown_nowhere(text: str, left: str, tmp_path: Path) -> None:
         'backup: {identity: 7, to: "s3://me:s3cret@b/x"}',
     ],
 )
-def test_a_mistake_does_not_quote_a_password(line: str, tmp_path: Path) -> None:
+def test_inventory_error_does_not_quote_a_password(line: str, tmp_path: Path) -> None:
     """Wherever in the inventory an address is wrong."""
     path = tmp_path / "inventory.yaml"
     path.write_text(f'cluster: demo\nversion: "3.6.18"\nnodes: {{n1: 10.0.0.11}}\n{line}\n')
@@ -104,12 +104,12 @@ def test_a_login_that_others_can_read_is_a_warning(line: str, tmp_path: Path) ->
     "text",
     ["https:/joe:HUSH@mirror.corp/x", "/home/me/https:/joe:HUSH@mirror.corp", "proxy http:/joe:HUSH@p:3128"],
 )
-def test_an_address_that_was_taken_for_a_path(text):
+def test_password_is_redacted_in_a_url_with_a_missing_slash(text):
     """It has lost a slash, and has a password all the same."""
     assert "HUSH" not in redacted(text)
 
 
-def test_long_texts_take_no_time():
+def test_redacting_a_megabyte_takes_under_five_seconds():
     """A megabyte of log lines in well under five seconds."""
     text = "ssh://git@host said https://a:b\n" * 30_000
     began = time.process_time()

@@ -59,7 +59,7 @@ def test_every_form_of_a_key_is_found(made: Path, kind: str) -> None:
     assert set(found.values()) == {True}, found
 
 
-def test_certificates_and_other_keys_are_not_theirs(made: Path, tmp_path: Path) -> None:
+def test_certificates_and_unrelated_keys_do_not_match_the_store_keys(made: Path, tmp_path: Path) -> None:
     """A certificate has the public part; somebody else's key shows by its first line only."""
     keys = secrets.Keys.below(made)
     root = openssl.root(tmp_path, "root", kind="rsa")
@@ -72,7 +72,9 @@ def test_certificates_and_other_keys_are_not_theirs(made: Path, tmp_path: Path) 
 
 
 @pytest.mark.parametrize("by", ["identity", "passphrase"])
-def test_a_sealed_key_is_known(made: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, by: str) -> None:
+def test_encrypted_key_is_decrypted_and_searched_for(
+    made: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, by: str
+) -> None:
     """As an argument, say. One that nothing opens could not be searched for: that is said."""
     monkeypatch.setattr(secrets, "_OPENERS", [])
     identity, pem = pyrage.x25519.Identity.generate(), (made / "ec.key").read_bytes()
@@ -105,7 +107,7 @@ def leak_report(folder: Path, journal: bytes = b"nothing") -> str:
     return subprocess.run(argv, capture_output=True, text=True, check=True, env=env).stdout
 
 
-def test_what_lies_about_is_found(made: Path, tmp_path: Path) -> None:
+def test_private_key_outside_its_allowed_place_is_reported(made: Path, tmp_path: Path) -> None:
     """In a file, in the journal; not where it belongs, and not what people log in with."""
     keys, forbidden = secrets.Keys.below(made), forms(made / "ec.key")
     login = forms(openssl.root(tmp_path, "another").key)["as it lies"]
@@ -139,7 +141,7 @@ def test_what_lies_about_is_found(made: Path, tmp_path: Path) -> None:
         (tmp_path / path).unlink()
 
 
-def test_a_node_has_no_key_of_a_ca(made: Path, tmp_path: Path) -> None:
+def test_ca_key_on_a_node_is_reported(made: Path, tmp_path: Path) -> None:
     """Not in the place of its own either."""
     shutil.copytree(made, tmp_path / "ca" / "1")
     (tmp_path / "ca" / "1" / "ec384.key").rename(tmp_path / "leaf.key")
@@ -151,7 +153,7 @@ def test_a_node_has_no_key_of_a_ca(made: Path, tmp_path: Path) -> None:
         assert list(secrets.complaints(sight, keys)) == wrong
 
 
-def test_a_cut_answer_is_no_answer(tmp_path: Path) -> None:
+def test_truncated_or_garbled_node_response_is_an_error(tmp_path: Path) -> None:
     """Wherever it is cut; nor is one with other characters, or whose tar has ended early or is none."""
     (tmp_path / "tmp").mkdir()
     (tmp_path / "tmp" / "file").write_bytes(b"x" * 3000)
@@ -239,7 +241,7 @@ def test_wrong_rights_are_named(path: str, about: str) -> None:
         ("identity.bak", "l 777 root:root"),
     ],
 )
-def test_what_does_not_belong_there_is_named(path: str, about: str) -> None:
+def test_unexpected_file_in_the_config_directory_is_reported(path: str, about: str) -> None:
     assert list(secrets.wrong_rights(RIGHT | {f"/etc/etcd/{path}": about})) == [
         f"/etc/etcd/{path} is {about!r}, wanted 'nothing'"
     ]
@@ -304,7 +306,7 @@ def speaks(monkeypatch: pytest.MonkeyPatch, audit: Audit | OSError) -> None:
         (Audit(enabled=2), "somebody uses the audit"),
     ],
 )
-def test_who_looks_at_proc_says_why(
+def test_fallback_from_audit_to_proc_states_the_reason(
     monkeypatch: pytest.MonkeyPatch, here: LabNode, audit: Audit | OSError, why: str
 ) -> None:
     speaks(monkeypatch, audit)
@@ -315,7 +317,7 @@ def test_who_looks_at_proc_says_why(
     assert arguments.why_no_audit(here) == "the node runs on another machine"
 
 
-def test_an_audit_that_nobody_uses_has_to_tell(monkeypatch: pytest.MonkeyPatch, here: LabNode) -> None:
+def test_failure_of_an_available_audit_is_raised(monkeypatch: pytest.MonkeyPatch, here: LabNode) -> None:
     """It answers, so it is used, and what fails then fails the test."""
     speaks(monkeypatch, Audit())
     assert arguments.why_no_audit(here) == ""

@@ -28,13 +28,13 @@ def run(words: str, folder: Path, ends: str, *, unbuffered: str = "") -> tuple[i
 
 
 @pytest.mark.parametrize("words", WORDS)
-def test_a_full_disk_and_a_reader_that_has_gone(words: str, tmp_path: Path) -> None:
+def test_full_stdout_exits_1_and_closed_pipe_exits_141(words: str, tmp_path: Path) -> None:
     """Exit 1 with the reason; of `| head` nothing is said, as of a program that SIGPIPE ends."""
     assert run(words, tmp_path, ">/dev/full") == (1, FULL)
     assert run(words, tmp_path, "| true", unbuffered="1") == (141, "")
 
 
-def test_closed_outputs(tmp_path: Path) -> None:
+def test_closed_or_full_outputs_keep_the_exit_code(tmp_path: Path) -> None:
     """A run without standard output does what it is to do; one whose notes are lost keeps its exit code."""
     assert run("audit", tmp_path, ">&-") == (0, "")
     assert run("audit -i none", tmp_path, "2>&-")[0] == 2
@@ -44,14 +44,14 @@ def test_closed_outputs(tmp_path: Path) -> None:
     assert (code, said.count("\n")) == (2, 2), said
 
 
-def test_closed_input(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_closed_stdin_is_treated_as_empty_input(monkeypatch: pytest.MonkeyPatch) -> None:
     """`<&-`, as some schedulers start a run: there is nobody to ask, and that is no bug."""
     monkeypatch.setattr(sys, "stdin", None)
     ensure_streams()
     assert (sys.stdin.isatty(), sys.stdin.read()) == (False, "")
 
 
-def test_the_same_in_a_checkout(tmp_path: Path) -> None:
+def test_full_stdout_is_reported_under_invoke(tmp_path: Path) -> None:
     """Where Invoke's own program lists the tasks."""
     script = '"$@" --list >/dev/full'
     done = subprocess.run(
@@ -60,7 +60,7 @@ def test_the_same_in_a_checkout(tmp_path: Path) -> None:
     assert done.stderr == FULL
 
 
-def test_a_mistyped_word_in_a_checkout() -> None:
+def test_mistyped_task_under_invoke_gets_a_suggestion() -> None:
     """As the installed program says it; Invoke's exit code stays."""
     done = subprocess.run([*CHECKOUT, "deply"], cwd=ROOT, capture_output=True, text=True, env=environment())
     assert done.returncode == 1

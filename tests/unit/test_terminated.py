@@ -48,7 +48,7 @@ def notes(folder: Path) -> list[dict[str, object]]:
 
 @needs_ssh
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_task_that_is_terminated_says_so(
+def test_terminated_task_exits_130_and_is_journaled(
     number: signal.Signals, silent: socket.socket, folder: Path
 ) -> None:
     """130, one JSON document, the message, and an entry in the journal: exactly as at Ctrl-C."""
@@ -65,7 +65,7 @@ def test_a_task_that_is_terminated_says_so(
 
 
 @needs_ssh
-def test_timeout_gets_one_document(silent: socket.socket, folder: Path) -> None:
+def test_double_sigterm_from_timeout_gives_one_json_document(silent: socket.socket, folder: Path) -> None:
     """It sends the signal twice in one breath, to the process and to its group."""
     process = start("check", "-o", "json", folder=folder)
     with silent.accept()[0]:
@@ -77,7 +77,7 @@ def test_timeout_gets_one_document(silent: socket.socket, folder: Path) -> None:
     assert notes(folder)[-1]["exit"] == 130
 
 
-def test_a_second_one_is_a_second_wish(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPatch) -> None:
     """One in the same breath is not; a later one does what Ctrl-C does by then. Afterwards all is as before."""
     now, seen = [100.0], list[str]()
     monkeypatch.setattr("time.monotonic", lambda: now[0])
@@ -93,7 +93,7 @@ def test_a_second_one_is_a_second_wish(monkeypatch: pytest.MonkeyPatch) -> None:
         signal.signal(signal.SIGINT, before)
 
 
-def test_also_where_ctrl_c_is_ignored() -> None:
+def test_sigterm_interrupts_even_when_sigint_is_ignored() -> None:
     """A shell lets what it starts in the background ignore Ctrl-C: SIGTERM is meant for it all the same."""
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:
@@ -103,7 +103,7 @@ def test_also_where_ctrl_c_is_ignored() -> None:
         signal.signal(signal.SIGINT, before)
 
 
-def test_only_where_it_means_the_end() -> None:
+def test_handler_is_not_installed_if_sigterm_is_ignored_or_in_a_thread() -> None:
     """Who ignores it, or answers it in his own way, keeps his; a thread cannot have any."""
     before = signal.signal(signal.SIGTERM, signal.SIG_IGN)
     try:

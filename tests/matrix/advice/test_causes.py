@@ -49,7 +49,7 @@ def crashes(node):
     until(lambda: execute(node, "systemctl show -P SubState etcd").strip() == "auto-restart", "a crash")
 
 
-def test_two_overwritten_databases_lead_to_recover_from_the_sound_member(lab):
+def test_two_overwritten_databases_lead_to_recover(lab):
     for node in lab.nodes[1:]:
         execute(node, f"dd if=/dev/urandom of={DB} bs=4k count=16 conv=notrunc status=none; {RESTART}")
     each(lab.nodes[1:], crashes)
@@ -58,7 +58,7 @@ def test_two_overwritten_databases_lead_to_recover_from_the_sound_member(lab):
     assert ends_well(lab) == [f"recover --confirm {lab.name}"]
 
 
-def test_damage_behind_a_sound_header_is_read_from_the_log(lab):
+def test_damage_behind_a_valid_header_is_read_from_the_log(lab):
     damage = f"dd if=/dev/urandom of={DB} bs=4k seek=2 count=16 conv=notrunc status=none"
     for node in lab.nodes[1:]:
         execute(node, f"systemctl stop etcd; {damage}; {RESTART}")
@@ -160,7 +160,7 @@ def test_members_without_binaries_are_reported_as_running(lab):
     assert drive.pids(lab) == before
 
 
-def test_a_lost_log_and_a_lost_certificate_end_well_together(lab):
+def test_advice_fixes_a_lost_wal_and_a_lost_certificate_together(lab):
     """`deploy` would refuse because of the first, although it mends the second."""
     execute(lab.node("n2"), "systemctl stop etcd; truncate -s 0 /var/lib/etcd/member/wal/*.wal")
     execute(lab.node("n3"), f"systemctl stop etcd; : >/etc/etcd/pki/current/server.crt; {RESTART}")

@@ -114,7 +114,9 @@ SITUATIONS = (
 
 
 @pytest.mark.parametrize("situation", SITUATIONS, ids=lambda each: each.__name__)
-def test_advice_ends_well(lab3: Lab, situation: Callable[[Lab], None]) -> None:
+def test_following_the_advice_restores_health_without_data_loss(
+    lab3: Lab, situation: Callable[[Lab], None]
+) -> None:
     """And nothing that was written is lost."""
     saved_cluster.restore(lab3)
     drive.put(lab3.node("n1"), "precious", "kept")

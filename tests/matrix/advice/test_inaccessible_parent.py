@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 CLOSED = 'umask 077; mkdir -p "$1"'
 
 
-def test_every_kind_of_path_is_checked_before_the_user_exists(lab3: Lab) -> None:
+def test_closed_parent_of_any_path_is_reported_before_the_first_deploy(lab3: Lab) -> None:
     """Also behind a link. One command a host opens all, and `deploy` changes nothing before that."""
     one, two, three = lab3.nodes
     drive.edit(

@@ -19,7 +19,7 @@ OFF_THE_LIST, MOVED_ASIDE = 2, 4
 """The steps of a removal after which the member is gone, and after which its data is, too, and its host remembers it."""
 
 
-def test_new_cas(lab3: Lab) -> None:
+def test_advice_finishes_a_killed_ca_replacement(lab3: Lab) -> None:
     """A deploy has ended the state in which they were left: all serve, and nothing else reminds of them."""
     saved_cluster.restore(lab3)
     _, second, _ = lab3.nodes
@@ -30,7 +30,7 @@ def test_new_cas(lab3: Lab) -> None:
     assert drive.served(second, 2379).issuer != before
 
 
-def test_a_removal(lab3: Lab) -> None:
+def test_advice_finishes_a_killed_removal(lab3: Lab) -> None:
     """It is finished, and its node comes again; or the node is taken back at once, though its data was moved aside."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
@@ -52,7 +52,7 @@ def test_a_removal(lab3: Lab) -> None:
     assert notes(lab3) == []
 
 
-def test_a_replacement(lab3: Lab) -> None:
+def test_killed_replacement_is_finished_without_the_journal(lab3: Lab) -> None:
     """The host says that it was begun, so a laptop without the journal finishes it, and keeps the new member."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
@@ -84,7 +84,7 @@ def notes(lab: Lab) -> list[str]:
     return [node.name for node in lab.nodes if execute(node, script)]
 
 
-def test_an_unfinished_restore_where_start_needs_deploy(lab3: Lab) -> None:
+def test_advice_resolves_an_unfinished_restore_with_missing_certificates(lab3: Lab) -> None:
     """Each of the two names the other; the refusal of `deploy` also has the command that ends this."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "before", "kept")

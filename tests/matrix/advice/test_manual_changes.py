@@ -108,7 +108,7 @@ HOSTS: Advised = {
 
 
 @pytest.mark.parametrize("situations", [MEMBERS, HOSTS], ids=["members", "hosts"])
-def test_one_after_the_other(lab3: Lab, situations: Advised) -> None:
+def test_advice_fixes_a_series_of_manual_changes_without_data_loss(lab3: Lab, situations: Advised) -> None:
     """Nobody loses what was written, and nobody is sent a longer way than he has to go."""
     saved_cluster.restore(lab3)
     first, *_ = lab3.nodes

@@ -98,7 +98,7 @@ def test_all_members_keep_their_ids_at_new_addresses(named: Lab, first: str) -> 
     assert_well(named)
 
 
-def test_a_node_with_only_a_name_follows_it(
+def test_node_with_only_a_dns_name_follows_its_new_address(
     named: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The inventory does not change. This computer resolves the name by its OpenSSH configuration."""

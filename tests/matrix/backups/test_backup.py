@@ -60,7 +60,7 @@ def spools(tmp: Path) -> Iterator[Path]:
     return tmp.glob("etcdctl-remote/spool/run.*/*.db")
 
 
-def test_a_cluster_goes_back_to_a_backup_and_forth(lab3: Lab, tmp_path: Path) -> None:
+def test_backup_under_load_is_restored_and_the_restore_undone(lab3: Lab, tmp_path: Path) -> None:
     """Under load: what the backup has is there, what came later is not; watchers have to list anew; all can be undone."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
@@ -105,7 +105,7 @@ LOGGED = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cu
 """Which writes are in a member's log, by its bytes."""
 
 
-def test_two_of_three_are_destroyed_then_all(
+def test_recover_survives_losing_two_hosts_and_restore_losing_all(
     lab3: Lab, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
     """What the survivor's log has is all there, acknowledged or not; then a backup brings back what nobody has any more."""
@@ -254,7 +254,7 @@ def killed(lab: Lab, cut: Cut, *words: str) -> None:
 
 
 @pytest.mark.timeout(900)
-def test_killed_after_any_step(lab3: Lab) -> None:
+def test_killed_backup_restore_and_recover_are_finished_by_a_rerun(lab3: Lab) -> None:
     """A backup, a restore, a recovery: the next run completes, and what was there before can still be put back."""
     saved_cluster.restore(lab3)
     first, second, third = lab3.nodes
@@ -293,7 +293,7 @@ def test_killed_after_any_step(lab3: Lab) -> None:
     _recovery_killed(lab3)
 
 
-def test_half_a_restore_and_a_reboot(lab3: Lab) -> None:
+def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
     """Two have the backup, the third has not, and all reboot: the advice loses no write, and all can go back."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
@@ -384,7 +384,7 @@ def _recovery_killed(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize(("version", "members"), [("3.4.23", 1), ("3.5.37", 5), ("3.7.5", 3)])
-def test_other_releases_and_sizes(
+def test_restore_works_with_other_releases_and_cluster_sizes(
     lab_factory: drive.Factory, tmp_path: Path, version: str, members: int
 ) -> None:
     """Under load, onto blank hosts; revisions go up where the release can raise them; and a majority may be lost."""
@@ -418,7 +418,7 @@ def test_other_releases_and_sizes(
     drive.assert_converged(lab)
 
 
-def test_a_node_lost_in_mid_restore(lab3: Lab) -> None:
+def test_restore_is_finished_by_a_rerun_after_a_node_lost_power(lab3: Lab) -> None:
     """The run says how one goes on and how one goes back; both work once it is there again."""
     saved_cluster.restore(lab3)
     drive.shorten_connect_timeout(lab3)
@@ -454,7 +454,9 @@ def execute_once_up(node: LabNode, command: str) -> None:
     raise AssertionError(f"{node.name} does not come up")
 
 
-def test_full_disks(lab_factory: drive.Factory, tmp_path: Path) -> None:
+def test_full_disks_are_refused_while_the_members_keep_running(
+    lab_factory: drive.Factory, tmp_path: Path
+) -> None:
     """On a node, whose data directory is a disk of its own, and on the laptop: refused while all serve."""
     lab = lab_factory(3, disks={"/var/lib/etcd": 600})
     second = lab.nodes[1]
@@ -483,7 +485,7 @@ def test_full_disks(lab_factory: drive.Factory, tmp_path: Path) -> None:
     assert {name for name in stored(lab) if not name.startswith(saved["name"])} == set()
 
 
-def test_the_laptop_and_all_hosts_are_lost(lab3: Lab, tmp_path: Path) -> None:
+def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: Lab, tmp_path: Path) -> None:
     """What lies in the store is enough: certificates and data, opened by the one key that was kept elsewhere."""
     saved_cluster.restore(lab3)
     own = pyrage.x25519.Identity.generate()
@@ -509,7 +511,7 @@ def test_the_laptop_and_all_hosts_are_lost(lab3: Lab, tmp_path: Path) -> None:
     drive.assert_converged(lab3)
 
 
-def test_several_stores_at_once(lab3: Lab, tmp_path: Path) -> None:
+def test_backup_goes_to_folder_sftp_and_s3_and_restores_from_there(lab3: Lab, tmp_path: Path) -> None:
     """A folder, an SFTP server, an object store: each has it, and it is restored by its address, onto other hosts."""
     saved_cluster.restore(lab3)
     first, nas = lab3.nodes[0], lab3.nodes[2]
@@ -540,7 +542,7 @@ def test_several_stores_at_once(lab3: Lab, tmp_path: Path) -> None:
     assert done.out.count("stored in") == 2
 
 
-def test_restored_onto_other_hosts(lab_factory: drive.Factory) -> None:
+def test_backup_is_restored_onto_other_hosts(lab_factory: drive.Factory) -> None:
     """None of them was a member before; the old ones are off."""
     lab = lab_factory(4)
     old, new = replace(lab, nodes=lab.nodes[:1]), replace(lab, nodes=lab.nodes[1:])

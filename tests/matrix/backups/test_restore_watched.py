@@ -42,7 +42,9 @@ def watched(lab: Lab, *words: str) -> None:
     assert "restart" not in done.err
 
 
-def test_who_watches(lab3: Lab, tmp_path: Path, record_property: Callable[[str, object], None]) -> None:
+def test_watchers_see_only_rising_revisions_across_restore_and_undo(
+    lab3: Lab, tmp_path: Path, record_property: Callable[[str, object], None]
+) -> None:
     """Revisions only go up, also when a restore is undone; what that took away comes back from a member's file."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
@@ -70,7 +72,7 @@ def test_who_watches(lab3: Lab, tmp_path: Path, record_property: Callable[[str, 
     invariants.assert_consistent(lab3.nodes)
 
 
-def test_an_undo_that_gets_no_snapshot(lab3: Lab) -> None:
+def test_undo_moves_directories_back_if_auth_denies_a_snapshot(lab3: Lab) -> None:
     """etcd's auth was on before the restore, and we are no root user of it: the directories come back as they were."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes

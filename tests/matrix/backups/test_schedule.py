@@ -105,7 +105,7 @@ def test_one_node_takes_a_backup_that_restores(lab: Lab) -> None:
     assert drive.pids(lab) == pids
 
 
-def test_all_fire_and_one_acts(lab: Lab) -> None:
+def test_only_one_node_takes_the_backup_when_all_timers_fire(lab: Lab) -> None:
     """Another one where the first is down, which says so; all is seen from the laptop."""
     first = fire(lab)
     (actor,) = saved(first)
@@ -143,7 +143,7 @@ mv -T /usr/local/bin/etcdctl.lying /usr/local/bin/etcdctl"""
 HONEST = "mv -T /usr/local/bin/etcdctl.real /usr/local/bin/etcdctl"
 
 
-def test_a_member_that_lies_is_not_obeyed(lab: Lab) -> None:
+def test_shell_code_in_a_members_answer_is_not_executed(lab: Lab) -> None:
     """Nothing that it says is carried out on the others, and one of them takes the backup all the same."""
     each(lab.nodes, lambda node: execute(node, LYING, folder(lab)))
     try:
@@ -178,7 +178,7 @@ def test_a_full_disk_gets_no_backup(lab: Lab) -> None:
     assert drive.pids(lab) == pids
 
 
-def test_only_backups_stay(served: Lab) -> None:
+def test_removal_and_destroy_delete_the_schedule_but_keep_backups(served: Lab) -> None:
     """After --remove; and after a destroy, which takes the schedule with the cluster."""
     before = backups(served)
     assert any(before.values())

@@ -115,7 +115,7 @@ def test_versioning_enabled_after_the_backups_is_noticed(s3, filled, tmp_path):
     assert "frees no space" in said(tmp_path, "backup.prune", "--yes")
 
 
-def test_a_backup_deleted_twice_comes_back_by_the_advice(s3, filled):
+def test_advice_recovers_a_backup_behind_two_delete_markers(s3, filled):
     """With its manifest; the other deleted backup stays hidden."""
     store = filled(LOCKED)
     delete(store, OLDEST, MIDDLE)

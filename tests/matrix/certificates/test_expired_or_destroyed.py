@@ -50,7 +50,7 @@ def verdicts(lab: Lab) -> set[str]:
     return {fault["verdict"] for one in found.json()["certificates"] for fault in one["faults"]}
 
 
-def test_leaves_that_have_expired(lab3: Lab) -> None:
+def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab) -> None:
     """Nobody can make a new connection; new leaves mend that, and the members go on under the same PIDs."""
     cluster, store = store_made(lab3, timedelta(days=10))
     drive.deploy(lab3)
@@ -79,7 +79,7 @@ def test_leaves_that_have_expired(lab3: Lab) -> None:
     drive.assert_converged(lab3)
 
 
-def test_a_ca_that_has_expired(lab3: Lab) -> None:
+def test_expired_ca_is_replaced_after_confirming_the_cluster_name(lab3: Lab) -> None:
     """The new one comes at once, all restart together, and only after the cluster's name was typed."""
     store_made(lab3, timedelta(days=1) - LIFE, ca_days=1, leaf_days=1)
     end = time.time() + LIFE.total_seconds()
@@ -100,7 +100,7 @@ def test_a_ca_that_has_expired(lab3: Lab) -> None:
     drive.assert_converged(lab3)
 
 
-def test_files_that_were_spoilt(lab3: Lab) -> None:
+def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
     """A key that is gone, a swapped one, a certificate of another node: put right, and only there."""
     saved_cluster.restore(lab3)
     one, two, three = lab3.nodes

@@ -37,7 +37,9 @@ def encrypted(ca: openssl.Made) -> Path:
     return locked
 
 
-def test_a_ca_of_ones_own(lab3: Lab, programs: Release, tmp_path: Path, phrases: pytest.MonkeyPatch) -> None:
+def test_imported_cas_work_for_deploy_issue_and_revoke(
+    lab3: Lab, programs: Release, tmp_path: Path, phrases: pytest.MonkeyPatch
+) -> None:
     """For clients a root, for peers an intermediate below another; both keys encrypted, here and in the store."""
     clients = openssl.root(tmp_path, "their-ca")
     root = openssl.root(tmp_path, "their-root", kind="rsa")

@@ -16,7 +16,9 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 @pytest.mark.parametrize("version", releases.FOR_TESTS)
-def test_the_section_follows_etcds_auth(lab_factory: LabFactory, version: str, tmp_path: Path) -> None:
+def test_patroni_section_has_a_login_only_while_auth_is_enabled(
+    lab_factory: LabFactory, version: str, tmp_path: Path
+) -> None:
     """A cluster that cannot be asked still gets its certificate, with a warning and no login."""
     lab = lab_factory(nodes=1, version=version)
     (node,) = lab.nodes

@@ -14,7 +14,9 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 Files = tuple[Path, Path]
 
 
-def test_the_peers_ca_alone(lab3: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_peer_ca_is_replaced_alone_and_can_be_rolled_back(
+    lab3: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Only what is its own changes; nobody gets an older store; one state back, the cluster serves."""
     monkeypatch.setenv("BACKUP_PHRASE", "a secret of the test")
     saved_cluster.restore(lab3)

@@ -62,7 +62,9 @@ def request(folder: Path, name: str) -> Path:
     return folder / f"{name}.csr"
 
 
-def test_an_application_is_shut_out_and_nobody_else(lab3: Lab, programs: Release, tmp_path: Path) -> None:
+def test_revoked_application_is_refused_and_other_clients_are_not(
+    lab3: Lab, programs: Release, tmp_path: Path
+) -> None:
     """Issued, used, revoked, refused by every member; the second time no member restarts."""
     release, out = programs(NEWEST), tmp_path / "client"
     saved_cluster.restore(lab3)
@@ -163,7 +165,7 @@ def again_and_refused(lab3: Lab) -> None:
     assert (refused.code, "would lock that node out" in refused.err) == (4, True), refused
 
 
-def test_the_oldest_release_refuses_it_too(
+def test_etcd_3_4_refuses_a_revoked_certificate(
     lab_factory: drive.Factory, programs: Release, tmp_path: Path
 ) -> None:
     """3.4 forgets revocation only at a listener that we never open."""

@@ -44,7 +44,7 @@ def apart(node: LabNode) -> None:
 
 
 @pytest.mark.timeout(900)
-def test_applications_write_on(
+def test_applications_keep_writing_during_leaf_and_ca_rotation(
     lab_factory: Factory, tmp_path: Path, record_property: RecordProperty, pair: Pair
 ) -> None:
     """New leaves cost nobody a thing; a new CA costs whoever holds the bundle no request. Killed anywhere, too."""

@@ -40,7 +40,7 @@ def lab(lab_factory: drive.Factory, identity: Path) -> Lab:
     return made
 
 
-def test_no_key_is_an_argument_or_left_somewhere(
+def test_no_private_key_appears_in_arguments_output_or_leftover_files(
     lab: Lab, identity: Path, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
     """By the arguments of every process here and on the node, of which the kernel's audit tells where it can."""

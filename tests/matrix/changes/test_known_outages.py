@@ -150,7 +150,7 @@ def with_bug(gate: str, mistake: str = "nothing") -> tuple[str, ...]:
 
 
 @pytest.mark.parametrize("story", STORIES, ids=str)
-def test_the_gate_stands_between(
+def test_gate_refuses_a_restart_that_would_stop_writes(
     lab: Lab, tmp_path: Path, story: Story, record_property: RecordProperty
 ) -> None:
     """With it the restart is refused, and writes go on; without it they stop. Nothing acknowledged is lost."""
@@ -183,7 +183,7 @@ def ungated(lab: Lab, story: Story) -> drive.Done:
     return drive.finish(begun)
 
 
-def test_no_host_is_cleared_whose_member_is_listed(lab: Lab) -> None:
+def test_host_is_not_wiped_while_its_member_is_still_listed(lab: Lab) -> None:
     """Rows 8 to 10: the removal came to nothing. With the gate the host stays as it is; without, a voter has no data."""
     words = ("remove-node", "--name", "n3", "--no-canary", "-y", "--confirm", lab.name)
     host, before = lab.node("n3"), drive.pids(lab)
@@ -199,7 +199,7 @@ def test_no_host_is_cleared_whose_member_is_listed(lab: Lab) -> None:
     drive.must(lab, "replace-node", "-y", "--name", "n3")
 
 
-def test_who_does_not_run_is_not_promoted(
+def test_stopped_learner_is_not_promoted(
     lab_for_module: Callable[[Shape, str], Lab], release: Release
 ) -> None:
     """Row 7: etcd asks only for its log. With the gate it stays a learner; without, one of two voters is dead."""

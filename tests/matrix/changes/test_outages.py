@@ -48,7 +48,7 @@ def lab(deployed: Lab, release: Release) -> Iterator[Lab]:
 # -- certificates ----------------------------------------------------------------------------
 
 
-def test_without_the_certificates_it_was_deployed_with(lab: Lab, tmp_path: Path) -> None:
+def test_deploy_is_refused_without_the_original_certificates(lab: Lab, tmp_path: Path) -> None:
     """A copied inventory, or one with another CA beside it, is refused: it would lock everybody out."""
     copy = tmp_path / "inventory.yaml"
     shutil.copy(lab.inventory, copy)
@@ -67,7 +67,7 @@ def test_without_the_certificates_it_was_deployed_with(lab: Lab, tmp_path: Path)
         drive.assert_line(done, "`certs.restore --from-hosts`")
 
 
-def test_who_is_not_in_the_inventory_and_serves_on(lab: Lab, tmp_path: Path) -> None:
+def test_recover_is_refused_while_members_outside_the_inventory_run(lab: Lab, tmp_path: Path) -> None:
     """Taken for lost, as nobody could log in there: no second cluster is made beside them."""
     alone = tmp_path / "inventory.yaml"
     alone.write_text(re.sub(r"^  n[23]: .*\n", "", lab.inventory.read_text(), flags=re.M))
@@ -83,7 +83,7 @@ def test_who_is_not_in_the_inventory_and_serves_on(lab: Lab, tmp_path: Path) -> 
         execute(lab.nodes[0], "systemctl start etcd")
 
 
-def test_an_inventory_of_another_cluster(lab: Lab, tmp_path: Path) -> None:
+def test_inventory_of_another_cluster_is_refused(lab: Lab, tmp_path: Path) -> None:
     """The hosts' own marker says whose they are, whatever certificates lie beside the inventory."""
     other = tmp_path / "inventory.yaml"
     other.write_text(lab.inventory.read_text().replace(f"cluster: {lab.name}", "cluster: other"))
@@ -99,7 +99,7 @@ def test_an_inventory_of_another_cluster(lab: Lab, tmp_path: Path) -> None:
 # -- host keys -------------------------------------------------------------------------------
 
 
-def test_a_changed_host_key(lab: Lab) -> None:
+def test_changed_host_key_is_refused_with_both_fingerprints(lab: Lab) -> None:
     """Both fingerprints, where the old one stands, and the way out; nothing is sent there."""
     node = lab.node("n2")
     known = lab.known_hosts.read_text()
@@ -118,7 +118,7 @@ def test_a_changed_host_key(lab: Lab) -> None:
         execute(node, "mv -f /root/kept/* /etc/ssh/ && rmdir /root/kept && systemctl restart ssh")
 
 
-def test_an_unknown_host_key(lab: Lab, tmp_path: Path) -> None:
+def test_unknown_host_key_is_refused_unless_accept_new_is_set(lab: Lab, tmp_path: Path) -> None:
     """Refused with its fingerprint; with accept-new it is noted once, and held to from then on."""
     known = tmp_path / "known_hosts"
     other = lab.inventory.with_name("accept.yaml")
@@ -151,7 +151,7 @@ def _fingerprint(node: LabNode, kind: str) -> str:
 # -- hosts and members -----------------------------------------------------------------------
 
 
-def test_a_lost_quorum(lab: Lab) -> None:
+def test_lost_quorum_is_reported_and_fixed_by_start(lab: Lab) -> None:
     """Deploy refuses and names `start`; status and health say what is; `start` mends it, past a sick host."""
     down = lab.nodes[1:]
     each(down, lambda node: execute(node, "systemctl stop etcd"))
@@ -174,7 +174,7 @@ def test_a_lost_quorum(lab: Lab) -> None:
         execute(unhealthy, f"rm {sudo}")
 
 
-def test_a_host_that_is_gone(lab: Lab) -> None:
+def test_powered_off_host_is_reported_and_deploy_changes_nothing(lab: Lab) -> None:
     """Deploy changes nothing anywhere; health and status tell it from the others; it comes back by itself."""
     gone, rest = lab.nodes[2], lab.nodes[:2]
     faults.power_off(gone)
@@ -197,7 +197,7 @@ def test_a_host_that_is_gone(lab: Lab) -> None:
     _await_members(lab.nodes)
 
 
-def test_a_reboot_of_all_hosts_at_once(lab: Lab) -> None:
+def test_cluster_comes_back_after_all_hosts_reboot_at_once(lab: Lab) -> None:
     """Each comes back by itself, as the member it was: nothing is left to do."""
     before = {row["node"]: row["id"] for row in _members(lab)}
     each(lab.nodes, faults.reboot)
@@ -206,7 +206,7 @@ def test_a_reboot_of_all_hosts_at_once(lab: Lab) -> None:
     drive.assert_converged(lab)
 
 
-def test_a_member_that_hangs(lab: Lab) -> None:
+def test_hanging_member_is_reported_and_restarted_first(lab: Lab) -> None:
     """It runs as wanted and gives no answer: told, with what helps. A change restarts it before the others."""
     leader = drive.document(lab, "status")["leader"]
     hung = max((node for node in lab.nodes if node.name != leader), key=lambda node: node.name)
@@ -224,7 +224,7 @@ def test_a_member_that_hangs(lab: Lab) -> None:
     drive.assert_converged(lab)
 
 
-def test_a_member_cut_off_from_the_others(lab: Lab) -> None:
+def test_partitioned_member_is_reported_and_changes_are_refused(lab: Lab) -> None:
     """Health and status tell which one; a change is refused at once, though its own restart is safe."""
     leader = drive.document(lab, "status")["leader"]
     alone = next(node for node in lab.nodes if node.name != leader)
@@ -255,7 +255,7 @@ def test_a_member_cut_off_from_the_others(lab: Lab) -> None:
 # -- etcd's own auth -------------------------------------------------------------------------
 
 
-def test_with_etcds_own_auth(lab: Lab) -> None:
+def test_tasks_work_with_etcd_auth_enabled(lab: Lab) -> None:
     """Nobody's keys are readable to our certificates, and every task still tells and does what is right."""
     root = lab.nodes[0]
     for words in ("user add root --new-user-password=secret", "user grant-role root root", "auth enable"):

@@ -20,7 +20,7 @@ def changed(before: dict[str, int], after: dict[str, int]) -> list[str]:
     return [name for name, pid in after.items() if pid != before[name]]
 
 
-def test_restarts_that_nobody_notices(lab3: Lab) -> None:
+def test_rolling_restart_loses_no_write_and_can_be_rerun_after_a_kill(lab3: Lab) -> None:
     """All three, the leader last, and no write is lost.
 
     Killed after its first member, the next run restarts all three; `--again` is still accepted.
@@ -42,7 +42,7 @@ def test_restarts_that_nobody_notices(lab3: Lab) -> None:
     assert sorted(changed(half, drive.pids(lab3))) == ["n1", "n2", "n3"]
 
 
-def test_the_gate_is_asked_and_obeyed(lab3: Lab) -> None:
+def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
     """While one of three is away nobody else may go: `may` says so, and `restart` does not."""
     saved_cluster.restore(lab3)
     two = lab3.nodes[1]
@@ -99,7 +99,7 @@ def _behind_a_closed_port(lab: Lab, node: LabNode) -> None:
         (("may",), "--node is missing"),
     ],
 )
-def test_bad_input_touches_nobody(lab3: Lab, words: tuple[str, ...], said: str) -> None:
+def test_bad_input_exits_2_with_a_hint(lab3: Lab, words: tuple[str, ...], said: str) -> None:
     """Exit 2, and the way out."""
     done = drive.run(lab3, *words)
     assert done.code == 2, done

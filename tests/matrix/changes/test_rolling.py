@@ -195,7 +195,7 @@ def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
     drive.fails(lab3, 4, "n1: ", f"{DROPIN}:ExecStartPost=")
 
 
-def test_the_first_member_alone_warns_before_it_restarts(lab_factory: drive.Factory) -> None:
+def test_single_member_plan_warns_of_the_outage_before_a_restart(lab_factory: drive.Factory) -> None:
     """A cluster of one has nobody to take over: the plan says that it stops answering meanwhile."""
     lab = lab_factory(1)
     drive.deploy(lab)
@@ -209,7 +209,7 @@ def test_the_first_member_alone_warns_before_it_restarts(lab_factory: drive.Fact
     drive.assert_converged(lab)
 
 
-def test_what_applications_see(lab3: Lab) -> None:
+def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> None:
     """A rolling restart loses nothing and keeps nobody waiting; a fault in it is told as what it is.
 
     The best of three has to meet the target for the gap: a machine that stands still for a second makes one too.

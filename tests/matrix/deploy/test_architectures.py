@@ -27,7 +27,7 @@ PATIENT = (
 """The program, for which an answer is fresh for longer: by emulation one takes over two seconds on an idle machine."""
 
 
-def test_a_mixed_cluster(lab3: Lab) -> None:
+def test_mixed_amd64_and_arm64_cluster_works(lab3: Lab) -> None:
     """One of three is of the other architecture, its programs run by emulation: quorum, data, no second change."""
     here = machine.arch()
     there = "arm64" if here == "amd64" else "amd64"

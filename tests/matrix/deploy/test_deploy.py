@@ -107,7 +107,7 @@ def test_a_key_put_on_one_node_is_read_on_every_other(cluster: Cluster) -> None:
             assert drive.get(node, f"from-{writer.name}") == str(number)
 
 
-def test_health_speaks_as_etcdctl_does(largest: Cluster) -> None:
+def test_health_prints_one_line_per_endpoint_like_etcdctl(largest: Cluster) -> None:
     """One line an endpoint on standard output, in the inventory's order; exit 0."""
     done = drive.must(largest.lab, "health")
     lines = done.out.splitlines()
@@ -116,7 +116,7 @@ def test_health_speaks_as_etcdctl_does(largest: Cluster) -> None:
         assert re.fullmatch(HEALTHY.format(address=re.escape(node.address)), line), line
 
 
-def test_health_as_json(largest: Cluster) -> None:
+def test_health_json_has_the_expected_fields(largest: Cluster) -> None:
     """The fields that scripts rely on."""
     found = drive.document(largest.lab, "health")
     assert found.keys() == {"cluster", "healthy", "endpoints"}
@@ -130,7 +130,7 @@ def test_health_as_json(largest: Cluster) -> None:
         assert not endpoint["error"]
 
 
-def test_status_as_json(cluster: Cluster) -> None:
+def test_status_json_has_ids_one_leader_and_the_tolerance(cluster: Cluster) -> None:
     """Ids are hex strings, one leader, and the sum of what may be lost is right."""
     found = drive.document(cluster.lab, "status")
     assert found.keys() >= TOP
@@ -152,7 +152,7 @@ def test_status_as_json(cluster: Cluster) -> None:
         assert 360 <= member["cert_days"] <= 365
 
 
-def test_status_as_text(largest: Cluster) -> None:
+def test_status_text_lists_all_nodes_and_the_tolerance(largest: Cluster) -> None:
     """A table of all nodes, and how many more may be lost."""
     text = drive.must(largest.lab, "status").out
     spare = (largest.kind.nodes - 1) // 2
@@ -180,7 +180,7 @@ def test_the_ids_are_those_that_were_computed_beforehand(largest: Cluster) -> No
         }
 
 
-def test_the_unit_is_that_of_a_member_for_good(cluster: Cluster) -> None:
+def test_unit_is_valid_enabled_and_runs_as_the_etcd_user(cluster: Cluster) -> None:
     """It is the one of the first start, passes systemd's linter, is enabled, and runs as the user etcd."""
     for node in cluster.lab.nodes:
         assert "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START" in execute(
@@ -194,7 +194,7 @@ def test_the_unit_is_that_of_a_member_for_good(cluster: Cluster) -> None:
         assert flags == sorted(set(flags))
 
 
-def test_etcd_knows_everything_we_tell_it(cluster: Cluster) -> None:
+def test_etcd_logs_no_unknown_or_deprecated_settings(cluster: Cluster) -> None:
     """No unrecognised variable, no deprecated or unknown flag, nothing worse than a warning at rest."""
     for node in cluster.lab.nodes:
         journal = execute(node, "journalctl -q -u etcd -o cat --no-pager")
@@ -206,7 +206,7 @@ def test_etcd_knows_everything_we_tell_it(cluster: Cluster) -> None:
         assert [line for line in grave if not all(word in line for word in NOT_WRITTEN_YET)] == []
 
 
-def test_rights_on_the_node(largest: Cluster) -> None:
+def test_keys_and_data_have_restrictive_permissions(largest: Cluster) -> None:
     """Keys are for root and etcd, data for etcd alone, and the way to them is closed to others."""
     kept = {
         "/etc/etcd": "750 root:etcd",
@@ -241,7 +241,7 @@ def test_no_ca_key_ever_reaches_a_node(largest: Cluster) -> None:
         assert execute(node, script, needles) == ""
 
 
-def test_a_person_on_the_node_just_types_it(largest: Cluster) -> None:
+def test_etcdctl_wrapper_works_for_root_and_advises_others_to_use_sudo(largest: Cluster) -> None:
     """The wrapper works for root and by sudo; who may not read the key is told what to do."""
     node = largest.lab.nodes[-1]
     assert "is healthy" in execute(node, "etcdctl.sh endpoint health 2>&1")
@@ -252,7 +252,7 @@ def test_a_person_on_the_node_just_types_it(largest: Cluster) -> None:
     assert "sudo" in output
 
 
-def test_what_goes_on_around_a_member_is_seen(cluster: Cluster) -> None:
+def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Cluster) -> None:
     """Its node's own start, a real dpkg at work, a shutdown that is due, and nothing once they are gone.
 
     In the last five minutes before a shutdown the host lets only root log in.

@@ -40,7 +40,7 @@ def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
         assert done.json().keys() == drive.ERROR
 
 
-def test_wrong_usage_ends_with_two(lab3: Lab) -> None:
+def test_wrong_usage_exits_2(lab3: Lab) -> None:
     """Unknown flags, unknown tasks, values that are flags, formats nobody knows."""
     for words in (
         ["deploy", "--no-such-flag"],
@@ -93,7 +93,7 @@ def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
 
 
 @pytest.mark.preinstalled
-def test_looking_goes_on_without_a_host(lab3: Lab) -> None:
+def test_health_and_status_work_with_one_host_down(lab3: Lab) -> None:
     """Health and status show what can be seen, and count the lost host as lost."""
     saved_cluster.restore(lab3)
     drive.shorten_connect_timeout(lab3)
@@ -114,7 +114,7 @@ def test_looking_goes_on_without_a_host(lab3: Lab) -> None:
     drive.assert_converged(lab3)
 
 
-def test_no_host_at_all(lab3: Lab) -> None:
+def test_tasks_exit_3_if_no_host_is_reachable(lab3: Lab) -> None:
     """Exit 3 for every task that needs one."""
     drive.shorten_connect_timeout(lab3)
     each(lab3.nodes, faults.power_off)

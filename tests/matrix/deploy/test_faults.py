@@ -31,7 +31,7 @@ WantedBy=multi-user.target
 # -- what is somebody else's -----------------------------------------------------------------
 
 
-def test_what_is_somebody_elses_is_refused_and_left_alone(lab3: Lab, release: Release) -> None:
+def test_foreign_files_and_a_foreign_etcd_are_refused_and_left_alone(lab3: Lab, release: Release) -> None:
     """Files, an etcd that runs, and the data it leaves: each is named with its host, nothing is touched."""
     theirs = lab3.node("n3")
     execute(lab3.node("n2"), 'mkdir -p "$1" && echo precious >"$1/notes.txt"', DATA)
@@ -87,7 +87,7 @@ def test_a_bad_archive_changes_nothing(lab3: Lab, release: Release, tmp_path: Pa
     assert not (lab3.state / "certs").exists()
 
 
-def test_an_archive_that_holds_no_etcd_is_told_and_mended(
+def test_archive_without_etcd_fails_and_a_good_archive_then_deploys(
     lab3: Lab, release: Release, tmp_path: Path
 ) -> None:
     """With the right sum of the wrong bytes no host keeps a release, and a good archive then deploys."""
@@ -201,7 +201,7 @@ def test_a_full_disk_is_refused_before_the_first_change(small: Lab) -> None:
     assert not (small.state / "certs").exists()
 
 
-def test_a_disk_that_fills_up_half_way(small: Lab) -> None:
+def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small: Lab) -> None:
     """First the releases', then the data's: what df says and the way out are told, and a rerun converges."""
     second, third = small.node("n2"), small.node("n3")
     with _filling(second, "/opt", when="id etcd"):
@@ -262,7 +262,7 @@ def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
 # -- the network -----------------------------------------------------------------------------
 
 
-def test_two_nodes_that_do_not_reach_each_other(lab3: Lab) -> None:
+def test_blocked_link_between_two_nodes_is_refused_before_any_change(lab3: Lab) -> None:
     """The preflight names source, destination and port, both ways, before the first change."""
     first, second, third = lab3.nodes
     faults.cut(first, second)

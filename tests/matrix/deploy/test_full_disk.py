@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 GROW = "for i in 1 2 3 4 5 6 7 8; do head -c 900000 /dev/urandom | base64 -w0 | etcdctl.sh put big$i || true; done"
 
 
-def test_a_full_disk(lab_factory: LabFactory) -> None:
+def test_full_disk_is_reported_and_start_works_once_there_is_room(lab_factory: LabFactory) -> None:
     """It is named with its host; nobody's data is damaged, and `start` brings the member back once there is room."""
     lab = lab_factory(3, disks={DATA: 600})
     saved_cluster.restore(lab)

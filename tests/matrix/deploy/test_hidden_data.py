@@ -33,7 +33,7 @@ def all_kept(lab: Lab) -> None:
     assert [drive.get(node, "precious") for node in lab.nodes] == ["kept"] * len(lab.nodes)
 
 
-def test_data_is_found_where_it_was_put(lab3: Lab) -> None:
+def test_wrong_data_path_or_unmounted_disk_needs_no_replacement(lab3: Lab) -> None:
     """Units that send etcd elsewhere, on one host and on all, a drop-in, a disk that is not mounted: nobody is replaced."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
@@ -65,7 +65,7 @@ def test_members_sent_to_an_empty_directory_start_no_empty_cluster(lab3: Lab) ->
     all_kept(lab3)
 
 
-def test_nor_do_they_behind_a_drop_in_that_clears_our_command(lab3: Lab) -> None:
+def test_no_empty_cluster_starts_if_a_drop_in_clears_exec_start_pre(lab3: Lab) -> None:
     """`ExecStartPre=` no longer looks at the marker then: nothing of the first start may still say `new`."""
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
@@ -76,7 +76,7 @@ def test_nor_do_they_behind_a_drop_in_that_clears_our_command(lab3: Lab) -> None
     all_kept(lab3)
 
 
-def test_nor_does_one_join_from_where_a_drop_in_sent_it(lab3: Lab) -> None:
+def test_no_member_joins_empty_from_a_drop_ins_wrong_data_path(lab3: Lab) -> None:
     """The advice moves the drop-ins away, and systemd goes on with what it has loaded."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
@@ -91,7 +91,7 @@ def test_nor_does_one_join_from_where_a_drop_in_sent_it(lab3: Lab) -> None:
     all_kept(lab3)
 
 
-def test_a_member_that_has_gone_on_where_it_was_sent(lab3: Lab) -> None:
+def test_member_that_rejoined_from_a_wrong_data_path_is_replaced(lab3: Lab) -> None:
     """With another leader it joins from there, as one that has forgotten all: its former data is too old now."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
@@ -103,7 +103,7 @@ def test_a_member_that_has_gone_on_where_it_was_sent(lab3: Lab) -> None:
     all_kept(lab3)
 
 
-def test_a_member_without_its_notes(lab3: Lab) -> None:
+def test_deploy_restores_a_replaced_members_deleted_config_directory(lab3: Lab) -> None:
     """It was replaced once, so its id is none that a first start would give: its log has it."""
     lab = lab3
     saved_cluster.restore(lab)

@@ -35,7 +35,7 @@ def cluster_of(lab: labs.Lab) -> ClusterSpec:
         return cluster
 
 
-def test_the_sandbox_is_as_we_have_it(lab3: labs.Lab) -> None:
+def test_sandbox_model_matches_what_systemd_enforces(lab3: labs.Lab) -> None:
     """A service below each combination of options sees and writes what `sandbox` says."""
 
     def tried(path: str, options: dict[str, str], *words: str) -> bool:
@@ -48,7 +48,7 @@ def test_the_sandbox_is_as_we_have_it(lab3: labs.Lab) -> None:
         assert (path, options, seen, written) == (path, options, sees, writes)
 
 
-def test_a_link_that_leads_behind_a_wall_is_refused_with_the_reason(lab3: labs.Lab) -> None:
+def test_link_into_a_path_hidden_by_systemd_is_refused_with_the_reason(lab3: labs.Lab) -> None:
     """The directory's own name is innocent; a drop-in of the operator's opens the wall, or makes one."""
     one, two, three = lab3.nodes
     dropin = """d=/etc/systemd/system/etcd.service.d; mkdir -p $d; printf '[Service]\n%s\n' "$1" >$d/x.conf"""
@@ -96,7 +96,7 @@ def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(lab3: labs.Lab, na
     assert bad(lab3, named) == []
 
 
-def test_members_that_are_far_apart_get_their_settings(lab3: labs.Lab) -> None:
+def test_high_latency_gets_suggested_heartbeat_and_election_settings(lab3: labs.Lab) -> None:
     """n1 is 150 ms from the others: the lines suit the distance, and nothing more is said once they are in place."""
     with delayed(lab3.nodes[0], 150):
         (one,) = bad(lab3, network=True)

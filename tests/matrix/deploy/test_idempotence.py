@@ -108,7 +108,7 @@ def test_deploying_twice_is_deploying_once(lab3: Lab) -> None:
 
 
 @pytest.mark.preinstalled
-def test_what_was_spoiled_is_mended_without_a_restart(lab3: Lab) -> None:
+def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
     """A wrong mode, a missing file, a changed script, a disabled unit: planned, mended, nothing else."""
     saved_cluster.restore(lab3)
     before, running = drive.all_files(lab3), drive.pids(lab3)

@@ -49,7 +49,7 @@ def first_deploy(lab: Lab, cut: Cut, *, installed: bool) -> None:
 
 
 @pytest.mark.timeout(900)
-def test_a_first_deploy_killed_at_any_step(lab3: Lab) -> None:
+def test_first_deploy_killed_at_any_step_is_finished_by_a_rerun(lab3: Lab) -> None:
     """Whatever was done by then, the next run brings the rest, and a key put in between stays."""
     drive.deploy(lab3)
     all_ = points(lab3)

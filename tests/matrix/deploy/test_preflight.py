@@ -138,7 +138,9 @@ def test_a_foreign_listener_is_named(lab3: labs.Lab) -> None:
     assert found["network"].result is Grade.WARN
 
 
-def test_of_many_hosts_one_takes_another_for_a_third(lab3: labs.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_misrouted_address_is_detected_in_a_large_cluster(
+    lab3: labs.Lab, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Most ways are dialled without TLS then: still it is seen that another machine answers."""
     monkeypatch.setattr(connections, "MANY", 2)
     monkeypatch.setattr(connections, "WITNESSES", 1)

@@ -30,7 +30,7 @@ systemctl daemon-reload
 """
 
 
-def test_what_etcd_would_not_live_with(lab3: Lab) -> None:
+def test_fatal_settings_are_refused_before_any_member_starts_or_stops(lab3: Lab) -> None:
     """First on hosts that have a user etcd and no such group, where nobody ever started; then beside members that serve."""
     each(lab3.nodes, lambda node: execute(node, "useradd -r -g nogroup -s /usr/sbin/nologin etcd"))
     each(lab3.nodes, lambda node: execute(node, KILLED))

@@ -34,7 +34,7 @@ def checking(node: LabNode) -> float:
 
 
 @pytest.mark.preinstalled
-def test_stop_and_start(lab3: Lab) -> None:
+def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -> None:
     """Stop says what stops working and insists on the cluster's name; nothing is lost, and start brings it back."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "kept", "yes")
@@ -69,7 +69,7 @@ def test_stop_and_start(lab3: Lab) -> None:
 
 
 @pytest.mark.preinstalled
-def test_one_member_down_is_told_and_started_again(lab3: Lab) -> None:
+def test_stopped_member_is_reported_and_started_by_deploy(lab3: Lab) -> None:
     """Health ends with 1 and names it, status counts what may still be lost, deploy starts it."""
     saved_cluster.restore(lab3)
     execute(lab3.nodes[1], "systemctl stop etcd")

@@ -108,7 +108,7 @@ def test_killed_right_after_the_first_start_a_member_is_guarded_too(lab3: Lab) -
     drive.put(lab3.node("n1"), "still", "served")
 
 
-def test_a_cluster_that_served_is_never_begun_anew_unasked(lab3: Lab) -> None:
+def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: Lab) -> None:
     """All hosts reinstalled: what never served may begin; what did is refused, until it is destroyed."""
     process = drive.start(lab3, "deploy", "-y")
     drive.await_event(lab3, process, "step", "install etcd")
@@ -142,7 +142,7 @@ def test_a_cluster_that_served_is_never_begun_anew_unasked(lab3: Lab) -> None:
 
 
 @pytest.mark.preinstalled
-def test_a_second_inventory_with_the_same_cluster_name(lab3: Lab) -> None:
+def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> None:
     """In one folder they would share CAs and token: its hosts get nothing, and are not taken for ours."""
     first, second, third = lab3.nodes
     text, other = lab3.inventory.read_text(), lab3.inventory.with_name("other.yaml")

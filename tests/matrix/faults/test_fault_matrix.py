@@ -50,7 +50,7 @@ FAILED = "**neither**: see the run"
 
 
 @pytest.mark.timeout(4 * 3600)
-def test_a_task_under_a_fault(
+def test_task_under_a_fault_completes_or_stops_safely(
     shared: Shared,
     cell: tuple[Task, Fault],
     release: Release,

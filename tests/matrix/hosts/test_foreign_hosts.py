@@ -88,7 +88,7 @@ def recognised(lab: Lab, *task: str, says: str) -> None:
     assert not [word for word in HARMFUL if word in f"{done.out}{done.err}"], done
 
 
-def test_an_etcd_of_another_installation(lab3: Lab) -> None:
+def test_etcd_of_another_installation_is_reported_and_left_running(lab3: Lab) -> None:
     """Of a package, in a container, under another name, stopped: said first by every task, and it serves on."""
     install(lab3, "/var/lib/etcd/default")
     execute(lab3.nodes[0], 'ETCDCTL_API=3 "/opt/etcd/v$1/etcdctl" put precious kept', NEWEST)
@@ -124,7 +124,7 @@ def test_an_etcd_of_another_installation(lab3: Lab) -> None:
     each(lab3.nodes, lambda node: execute(node, "systemctl stop kv; rm -r /srv/pod"))
 
 
-def test_whose_hosts_a_copied_inventory_names(lab3: Lab, tmp_path: Path) -> None:
+def test_copied_inventory_is_refused_under_another_cluster_name(lab3: Lab, tmp_path: Path) -> None:
     """With another name it gets no word of them, nor a backup; with the name, and no certificates, all that looks works."""
     saved_cluster.restore(lab3)
     copy = tmp_path / "inventory.yaml"
@@ -140,7 +140,7 @@ def test_whose_hosts_a_copied_inventory_names(lab3: Lab, tmp_path: Path) -> None
         drive.must(lab3, task, inventory=copy)
 
 
-def test_hosts_installed_anew_whose_data_was_kept(lab3: Lab) -> None:
+def test_reinstalled_hosts_rejoin_with_their_kept_data(lab3: Lab) -> None:
     """Their logs say whose they are: one, a majority, or all come back with what they hold."""
     saved_cluster.restore(lab3)
     members = drive.pids(lab3).keys()
@@ -153,7 +153,7 @@ def test_hosts_installed_anew_whose_data_was_kept(lab3: Lab) -> None:
     drive.assert_converged(lab3)
 
 
-def test_a_host_installed_anew_with_another_disk(lab3: Lab) -> None:
+def test_reinstalled_host_with_unknown_data_is_replaced_by_the_advice(lab3: Lab) -> None:
     """What lies there is not the member's: the advice, obeyed, puts it aside and brings the member back."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")

@@ -34,7 +34,7 @@ MODES = {
 }
 
 
-def test_odd_logins(lab_factory: LabFactory) -> None:
+def test_deploy_works_with_unusual_shells_umask_locale_and_proxies(lab_factory: LabFactory) -> None:
     """tcsh, dash, a chatty bash; umask 077, German, proxies everywhere, no sftp, two sessions at most."""
     lab = lab_factory(os="debian13")
     tcsh, dash, chatty = lab.nodes
@@ -102,7 +102,7 @@ def test_the_wrapper_reaches_its_member_past_a_proxy(lab3: Lab) -> None:
 
 
 @pytest.mark.parametrize("login", ["a.b", "DBA", "a.b@example.org"])
-def test_a_login_that_is_not_in_sudoers_is_told_so_and_the_advice_works(lab3: Lab, login: str) -> None:
+def test_login_missing_from_sudoers_is_reported_and_the_advice_works(lab3: Lab, login: str) -> None:
     """It types the right password. sudo skips files with a dot, and reads a name in capitals as an alias."""
     password = give_password(lab3)
     rename = 'gpasswd -d admin sudo && sed -i "s/^admin:/$1:/" /etc/passwd /etc/shadow'
@@ -117,7 +117,7 @@ def test_a_login_that_is_not_in_sudoers_is_told_so_and_the_advice_works(lab3: La
     assert drive.run(lab3, "plan").code == 5
 
 
-def test_root_with_a_key_in_an_agent(lab3: Lab, tmp_path: Path) -> None:
+def test_root_login_works_with_an_encrypted_key_in_an_agent(lab3: Lab, tmp_path: Path) -> None:
     """A key with a passphrase works through the agent; without one, and nobody to ask, it says how."""
     key = terminal.encrypted(lab3)
     terminal.login(lab3, "root", key)

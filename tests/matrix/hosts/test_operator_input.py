@@ -22,7 +22,7 @@ ANYWHERE = (
 )
 
 
-def test_a_first_deploy_from_a_mirror(
+def test_mirror_login_is_used_and_never_shown_or_stored(
     lab_factory: LabFactory, release: Release, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The login is used, and is in no output, no journal, and nowhere on the node; the rest is one line each."""

@@ -134,7 +134,7 @@ def test_a_node_lacks_what_the_product_must_not_need(lab3: nodes.Lab) -> None:
     assert execute(lab3.nodes[0], absent) == ""
 
 
-def test_cut_parts_two_nodes_and_only_those(lab3: nodes.Lab) -> None:
+def test_cut_separates_only_the_two_named_nodes(lab3: nodes.Lab) -> None:
     """A cut drops packets both ways in both families; the third node and the operator still reach both."""
     one, two, three = lab3.nodes
     faults.cut(one, two)
@@ -158,7 +158,9 @@ def power_cycle(node: nodes.LabNode) -> None:
 
 
 @pytest.mark.parametrize("how", [faults.reboot, power_cycle])
-def test_a_node_comes_back_as_itself(lab3: nodes.Lab, how: Callable[[nodes.LabNode], None]) -> None:
+def test_node_keeps_its_addresses_keys_and_files_across_a_reboot(
+    lab3: nodes.Lab, how: Callable[[nodes.LabNode], None]
+) -> None:
     """After a reboot or a power cut: the same addresses, host keys and files, and a new boot."""
     node = lab3.nodes[1]
     write(node, "/var/lib/kept", b"kept")
@@ -180,7 +182,7 @@ WantedBy=multi-user.target
 """
 
 
-def test_a_node_that_is_off_is_made_fresh(lab3: nodes.Lab) -> None:
+def test_reset_works_on_a_powered_off_node(lab3: nodes.Lab) -> None:
     """Though its etcd waits for members that are no more, and the boot waits for its etcd."""
     node = lab3.nodes[1]
     write(node, "/etc/systemd/system/etcd.service", WAITING)
@@ -202,7 +204,7 @@ def test_a_small_disk_fills_up_and_is_freed(lab_factory: LabOf) -> None:
     execute(node, spend)
 
 
-def test_the_machine_itself_is_never_filled(lab3: nodes.Lab) -> None:
+def test_fill_refuses_the_test_machines_own_disk(lab3: nodes.Lab) -> None:
     """`fill` refuses a folder that lies on the machine's own disk."""
     with pytest.raises(Failed, match="no small disk"):
         faults.fill(lab3.nodes[0], "/opt")
@@ -319,13 +321,13 @@ def test_sweep_removes_only_labs_of_dead_runs(tmp_path: Path, lab_pool: object) 
     ("name", "shape"),
     [("Bad Name", nodes.Shape()), ("zero", nodes.Shape(nodes=0)), ("os", nodes.Shape(os="plan9"))],
 )
-def test_what_cannot_be_a_lab_is_said(tmp_path: Path, name: str, shape: nodes.Shape) -> None:
+def test_invalid_lab_name_size_or_os_is_a_usage_error(tmp_path: Path, name: str, shape: nodes.Shape) -> None:
     """A bad name, count or system is a usage error before anything is started."""
     with pytest.raises(UsageError):
         nodes.up(name, shape, tmp_path)
 
 
-def test_a_folder_of_somebody_else_gets_no_keys(tmp_path: Path) -> None:
+def test_no_key_is_written_into_a_folder_the_user_does_not_own(tmp_path: Path) -> None:
     """He could put others in their place, and an inventory of his."""
     (tmp_path / "theirs").mkdir()
     (tmp_path / "lab").symlink_to(tmp_path / "theirs")

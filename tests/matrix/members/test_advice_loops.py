@@ -40,7 +40,7 @@ def kept(*nodes: LabNode) -> None:
     invariants.assert_consistent(list(nodes))
 
 
-def test_two_followers_that_do_not_reach_each_other(lab: Lab, release: Release) -> None:
+def test_advice_fixes_a_blocked_link_between_two_followers(lab: Lab, release: Release) -> None:
     """All three serve, and without the leader nobody would: it stays, and each firewall is told what opens the port."""
     release(NEWEST)
     leader = drive.document(lab, "status")["leader"]
@@ -56,7 +56,7 @@ def test_two_followers_that_do_not_reach_each_other(lab: Lab, release: Release) 
     assert drive.document(lab, "status")["tolerates"] == 1
 
 
-def test_the_certificates_are_gone(lab: Lab, release: Release) -> None:
+def test_advice_recovers_from_a_lost_certificate_store(lab: Lab, release: Release) -> None:
     """Nobody makes a CA that no member trusts: what the nodes hold comes back, then new CAs, while the cluster serves."""
     release(NEWEST)
     shutil.rmtree(lab.inventory.parent / "certs")
@@ -74,7 +74,7 @@ def test_the_certificates_are_gone(lab: Lab, release: Release) -> None:
     kept(*lab.nodes[:3])
 
 
-def test_a_host_is_gone_and_another_stands_in_its_place(lab: Lab, release: Release) -> None:
+def test_advice_replaces_a_lost_host_with_the_new_node(lab: Lab, release: Release) -> None:
     """With the inventory as it is after that: the first advice of each task takes the one for the other."""
     release(NEWEST)
     faults.power_off(lab.node("n3"))
@@ -89,7 +89,7 @@ def test_a_host_is_gone_and_another_stands_in_its_place(lab: Lab, release: Relea
     kept(lab.node("n1"), lab.node("n2"), lab.node("n4"))
 
 
-def test_a_full_database_and_a_host_that_is_gone(lab: Lab, release: Release, tmp_path: Path) -> None:
+def test_advice_resolves_a_full_database_with_a_lost_host(lab: Lab, release: Release, tmp_path: Path) -> None:
     """As long as one is away nobody can be defragmented: it goes off the list, and then the others take writes again."""
     release(NEWEST)
     one, other, gone = (

@@ -59,7 +59,7 @@ def lines(node: LabNode) -> list[str]:
     return [line for line in text if "--initial-cluster=" not in line]
 
 
-def test_a_strange_name_stays_where_it_is(lab_factory: LabFactory) -> None:
+def test_hostile_member_name_reaches_no_unit_and_can_be_removed(lab_factory: LabFactory) -> None:
     """Members go, come and are replaced beside it, and no unit gets a line more; it goes by the command `members` names."""
     lab = lab_factory(4)
     drive.deploy(lab)

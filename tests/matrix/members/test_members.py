@@ -100,7 +100,7 @@ def are(lab: Lab, *names: str) -> None:
     assert [(row["node"], row["fix"]) for row in listed] == [(name, None) for name in names]
 
 
-def test_one_becomes_three_becomes_five_becomes_three(
+def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
     lab: Lab, release: Release, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
     """Under load: no acknowledged write is lost, no member that stays is restarted; leader and first node go."""
@@ -221,7 +221,7 @@ do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
 """etcd takes nobody in until all have had their links for five seconds."""
 
 
-def test_a_ghost_and_a_dead_one_go(lab: Lab) -> None:
+def test_stray_member_and_dead_member_can_be_removed(lab: Lab) -> None:
     """A member that nobody runs goes by its id, one whose host is off by its name; that host comes back as a new member."""
     ensure(lab, "n1", "n2", "n3", "n5")
     execute(lab.node("n2"), GHOST)
@@ -241,7 +241,7 @@ def test_a_ghost_and_a_dead_one_go(lab: Lab) -> None:
     are(lab, "n1", "n2", "n3", "n5")
 
 
-def test_corrupt_data_is_told_and_goes_with_its_member(lab: Lab, tmp_path: Path) -> None:
+def test_corrupt_alarm_is_reported_and_the_corrupt_member_replaced(lab: Lab, tmp_path: Path) -> None:
     """Where nobody knows whose data is wrong nobody restarts; else that member is replaced, though it leads."""
     ensure(lab, "n2", "n3", "n5")
     drive.must(lab, "move-leader", "-y", "--to", "n3")
@@ -272,7 +272,7 @@ def corrupt(lab: Lab, folder: Path, member: str) -> None:
         assert b"CORRUPT" in answer.read()
 
 
-def test_a_dead_one_of_three_is_replaced(lab: Lab, tmp_path: Path) -> None:
+def test_dead_member_of_three_is_replaced_without_lost_writes(lab: Lab, tmp_path: Path) -> None:
     """A dead disk by the same host or by another, a dead host by another; nothing acknowledged is lost.
 
     Of the leader through which a member joined that tells of a link until it restarts: then the name is asked for.
@@ -324,7 +324,7 @@ BIG = """for n in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24
 head -c 1000000 /dev/urandom | base64 -w0 | head -c 1300000 | etcdctl.sh put "big/$n" >/dev/null || exit; done"""
 
 
-def test_who_joins_says_how_much_of_the_database_it_has(lab: Lab) -> None:
+def test_add_node_reports_the_database_transfer_progress(lab: Lab) -> None:
     """etcd is silent until it has caught up: bytes, how fast they come, and how long yet, are seen on its disk."""
     ensure(lab, "n1", "n3", "n5")
     execute(lab.node("n1"), BIG)

@@ -97,7 +97,7 @@ def test_all_members_go_to_the_addresses_of_the_inventory(moving: Lab) -> None:
     assert are(moving, instead) == revision
 
 
-def test_a_trial_on_the_loopback_becomes_one_of_three(moving: Lab) -> None:
+def test_single_member_on_loopback_is_readdressed_and_grown_to_three(moving: Lab) -> None:
     """It moves to its real address, then the others join."""
     real = {node.name: node.address for node in moving.nodes}
     inventory(moving, {"n1": f"{{host: {real['n1']}, address: 127.0.0.1}}"})

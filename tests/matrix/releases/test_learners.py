@@ -125,7 +125,7 @@ def trio(tmp_path: Path, programs: Release) -> Iterator[Trio]:
             process.wait(SECONDS)
 
 
-def test_3_6_starts_once_the_members_are_listed_anew(trio: Trio) -> None:
+def test_3_6_starts_only_after_the_member_list_is_rewritten(trio: Trio) -> None:
     """Without that it ends on the database of who restarted last; the list of 3.5 shows nothing of it."""
     trio.stop("n1")
     trio.start("n1", "3.6.18")

@@ -38,7 +38,7 @@ def lab(lab_factory: drive.Factory, release: Release) -> Lab:
     return made
 
 
-def test_a_late_3_7_needs_no_checkpoint_but_the_way_back_to_an_early_one_does(lab: Lab) -> None:
+def test_late_3_7_needs_a_checkpoint_only_to_downgrade_to_an_early_3_7(lab: Lab) -> None:
     assert change(lab, "upgrade", NEW) == []
     for node in lab.nodes:
         assert "dropping legacy v2 WAL request" in execute(node, "journalctl -u etcd -o cat")

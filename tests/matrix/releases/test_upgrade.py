@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 SETTINGS = "{experimental-corrupt-check-time: 5m, snapshot-count: 10000}  # ours"
 
 
-def test_from_3_4_to_3_7_and_back_to_3_5(
+def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
     lab_factory: drive.Factory, release: Release, tmp_path: Path, record_property: RecordProperty
 ) -> None:
     """One command over all lines while applications write, then back a line at a time: nobody loses a thing."""
@@ -92,7 +92,7 @@ touch .complete
 
 
 @pytest.mark.timeout(900)  # eleven runs of the program, most with all that comes before an upgrade
-def test_a_release_that_fails_is_taken_back(
+def test_failed_upgrade_is_rolled_back_and_can_be_finished(
     lab_factory: drive.Factory, release: Release, tmp_path: Path
 ) -> None:
     """From a release that is too old for 3.6: stopped over, paused, killed, refused, put back, and brought to its end.
@@ -139,7 +139,7 @@ def test_a_release_that_fails_is_taken_back(
 
 
 @pytest.mark.timeout(600)  # a dozen runs of the program
-def test_a_member_that_a_killed_run_left_down(
+def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
     lab_factory: drive.Factory, release: Release, tmp_path: Path
 ) -> None:
     """On the way up it is replaced. On the way down etcd takes no new member, so the next run puts it back."""

@@ -73,7 +73,7 @@ def watching(lab: Lab) -> bool:
 
 
 @pytest.mark.preinstalled
-def test_logs_are_one_story(lab3: Lab) -> None:
+def test_logs_of_all_nodes_are_merged_in_time_order(lab3: Lab) -> None:
     """Lines of all nodes in the order of time; fewer lines or one node on demand; follow follows."""
     saved_cluster.restore(lab3)
     lines = drive.must(lab3, "logs", "--lines", "60").out.splitlines()
@@ -111,7 +111,7 @@ def test_logs_are_one_story(lab3: Lab) -> None:
 # -- two operators, and what was done ------------------------------------------------------
 
 
-def test_the_second_operator_is_told_who_holds_the_lock(lab3: Lab) -> None:
+def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
     """Exit 4 names the holder, the task and since when; the lock dies with its holder."""
     began = datetime.now(UTC).replace(microsecond=0)
     first = drive.start(lab3, "deploy", "-y")
@@ -151,7 +151,7 @@ def pause(lab: Lab, process: subprocess.Popen[str]) -> None:
 
 
 @pytest.mark.preinstalled
-def test_audit_tells_who_did_what(lab3: Lab) -> None:
+def test_audit_lists_each_changing_run_with_operator_and_outcome(lab3: Lab) -> None:
     """Every run that changed something or tried to; a killed one is unfinished; looking is no run."""
     assert drive.document(lab3, "audit") == {"runs": []}
     killed = drive.start(lab3, "deploy", "-y")
@@ -191,7 +191,7 @@ def test_audit_tells_who_did_what(lab3: Lab) -> None:
 
 
 @pytest.mark.preinstalled
-def test_check_is_a_table_and_a_document(lab3: Lab) -> None:
+def test_check_passes_as_table_and_json_before_and_after_deploy(lab3: Lab) -> None:
     """Node, check, result and message; on fresh nodes and on a cluster that runs nothing fails."""
     for _ in range(2):
         done = drive.run(lab3, "check", "-o", "json")

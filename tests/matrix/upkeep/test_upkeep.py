@@ -87,7 +87,7 @@ def in_time(lab: Lab, silent: Mapping[str, float]) -> str:
     return ", ".join(f"{name} {silent[name]:.2f} s of {said[name]:.1f} s" for name in sorted(said))
 
 
-def test_files_shrink_and_silences_are_as_long_as_was_said(
+def test_defrag_shrinks_files_within_the_estimated_downtime(
     upkeep: UpkeepCluster, record_property: Callable[[str, object], None]
 ) -> None:
     """One at a time while others write; killed in the first, the next run does the rest; etcd leaves no copies."""
@@ -105,7 +105,7 @@ def test_files_shrink_and_silences_are_as_long_as_was_said(
     assert "nothing to do" in drive.must(lab, "defrag", "-y", *limits).out
 
 
-def test_past_the_gate_nobody_defragments(upkeep: UpkeepCluster) -> None:
+def test_defrag_through_the_etcdctl_task_is_refused(upkeep: UpkeepCluster) -> None:
     """`etcdctl -c` names the task."""
     for words in ("defrag", "defrag --cluster"):
         done = drive.run(upkeep.lab, "etcdctl", "-c", words)
@@ -125,7 +125,7 @@ for at in $(grep -abo "$1" $db | cut -d: -f1); do printf X | dd of=$db bs=1 seek
 PRECIOUS = "precious-precious-precious"
 
 
-def test_whose_data_is_wrong_is_found_named_and_replaced(upkeep: UpkeepCluster) -> None:
+def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -> None:
     """By etcd's own check, of 3.4 at any time, else after a compaction; the alarm stays until all hold the same."""
     lab, node = upkeep.lab, upkeep.lab.nodes[2]
     drive.put(lab.nodes[0], "gold", PRECIOUS)
@@ -169,7 +169,7 @@ until etcdctl.sh endpoint health >/dev/null 2>&1; do sleep 0.2; done
 
 
 @pytest.mark.parametrize("version", BUILT_WITH_GO)
-def test_the_silence_of_a_big_database(
+def test_defrag_downtime_of_a_big_database_stays_within_the_estimate(
     lab_factory: LabFactory,
     release: Release,
     version: str,

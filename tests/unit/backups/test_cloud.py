@@ -36,7 +36,9 @@ def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 @pytest.mark.parametrize("url", ["s3://b1/x", "gs://b1/x", "az://b1/x"])
-def test_missing_credentials_are_told_at_once(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_credentials_are_a_usage_error_before_any_request(
+    url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Exit 2 and what to export, before any library could ask a metadata server."""
     monkeypatch.setenv("AZURE_STORAGE_ACCOUNT_NAME", "account")
     asked: list[object] = []
@@ -53,7 +55,7 @@ def test_azure_needs_an_account() -> None:
         options(parse("az://b1/x"))
 
 
-def test_a_profile_of_the_aws_tool(tmp_path: Path) -> None:
+def test_aws_profile_is_read_and_overridden_by_environment_and_url(tmp_path: Path) -> None:
     """Keys from one file, region and endpoint from the other; the environment and the address win."""
     (tmp_path / ".aws").mkdir()
     (tmp_path / ".aws/credentials").write_text(
@@ -138,7 +140,7 @@ def test_a_services_section_that_does_not_matter_is_accepted(tmp_path: Path) -> 
     assert options(S3, {**environ, "AWS_ENDPOINT_URL_S3": "https://nas"})[S3_ENDPOINT] == "https://nas"
 
 
-def test_without_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_obstore_library_gives_the_install_command(monkeypatch: pytest.MonkeyPatch) -> None:
     """The command that installs it."""
     monkeypatch.setitem(sys.modules, "obstore", None)
     with pytest.raises(UsageError, match="the library for s3:// is not installed") as caught:
@@ -201,7 +203,7 @@ def scripted_store(keys: None) -> Iterator[Bucket]:
 
 
 @pytest.mark.usefixtures("keys")
-def test_a_store_with_a_certificate_of_ones_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_store_with_a_private_ca_needs_aws_ca_bundle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Refused with the reason, until the CA is named as for Amazon's own tools."""
     ca = openssl.root(tmp_path, "ca")
     names = "subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth\n"
@@ -229,7 +231,7 @@ def test_a_store_with_a_certificate_of_ones_own(tmp_path: Path, monkeypatch: pyt
     ],
 )
 @pytest.mark.usefixtures("keys")
-def test_a_certificate_that_signed_itself(
+def test_unusable_self_signed_certificate_is_refused_with_a_working_fix(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, extensions: str, why: str
 ) -> None:
     """curl takes each of them: here the cause is named, and the documented command makes one that is taken."""
@@ -273,7 +275,7 @@ def serving(certificate: Path, key: Path) -> Iterator[Bucket]:
         (404, "NoSuchBucket", Failed),
     ],
 )
-def test_what_a_store_answers_is_told(
+def test_store_error_is_reported_with_its_code_and_message(
     scripted_store: Bucket, status: int, code: str, kind: type[Problem]
 ) -> None:
     """Its own words, in a line; wrong keys are wrong usage."""
@@ -294,14 +296,16 @@ def test_the_address_wins_over_a_variable(scripted_store: Bucket, variable, tmp_
     assert variable not in os.environ
 
 
-def test_credentials_that_may_not_list_versions(scripted_store: Bucket) -> None:
+def test_missing_permission_to_list_versions_is_not_an_error(scripted_store: Bucket) -> None:
     """That is no error: listing versions is an optional permission."""
     Grudging.answers = {"GET": (403, "AccessDenied")}
     assert hidden_backups(scripted_store, "demo") == ()
     assert not keeps_deleted(scripted_store, "one")
 
 
-def test_a_store_that_locks_its_objects(scripted_store: Bucket, tmp_path: Path) -> None:
+def test_store_with_object_lock_accepts_uploads_and_refuses_deletes(
+    scripted_store: Bucket, tmp_path: Path
+) -> None:
     """What it has it keeps: storing is fine, deleting is refused."""
     (tmp_path / "one").write_bytes(b"one")
     Grudging.answers = {"DELETE": (403, "AccessDenied")}
@@ -311,7 +315,9 @@ def test_a_store_that_locks_its_objects(scripted_store: Bucket, tmp_path: Path) 
     assert "locks" in caught.value.hint
 
 
-def test_a_store_without_conditions(scripted_store: Bucket, tmp_path: Path) -> None:
+def test_store_without_conditional_put_still_refuses_to_overwrite(
+    scripted_store: Bucket, tmp_path: Path
+) -> None:
     """It was looked whether the name is free; its tag is no sum, so the content is read back."""
     (tmp_path / "one").write_bytes(b"one")
     (tmp_path / "two").write_bytes(b"two")

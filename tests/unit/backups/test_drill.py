@@ -42,7 +42,7 @@ def drilled(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0) -> 
     return drill_on_node(host, "/opt/etcd/v3.6.14", "/etc/etcd/pki/current", tmp_path / "x.db")
 
 
-def test_what_it_holds_at_its_own_revision(tmp_path: Path) -> None:
+def test_drill_reports_content_at_the_revision_of_the_snapshot(tmp_path: Path) -> None:
     """Leases run out in the copy, too: it has gone on by the time it is asked for its keys."""
     found = drilled(tmp_path, "6\n" + HASH % 6 + KEYS % 9)
     assert found.content == Content(revision=6, compacted=3, keys=5, hash=7)
@@ -58,7 +58,7 @@ ODD = (
 
 
 @pytest.mark.parametrize("text", ODD, ids=range(len(ODD)))
-def test_what_is_no_answer(tmp_path: Path, text: str) -> None:
+def test_malformed_etcd_response_is_a_failure(tmp_path: Path, text: str) -> None:
     """Failed, which a backup outlives; and never a number that is none."""
     host: Any = CannedHost("n1", {"count the keys": command_result(text)})
     with pytest.raises(Failed, match="n1: unexpected response from etcd when counting its keys: "):
@@ -68,7 +68,7 @@ def test_what_is_no_answer(tmp_path: Path, text: str) -> None:
             drilled(tmp_path, first + text)
 
 
-def test_what_came_along(tmp_path: Path) -> None:
+def test_drill_reports_alarms_and_enabled_auth(tmp_path: Path) -> None:
     """Alarms, and etcd's own auth."""
     more = "memberID:1 alarm:NOSPACE \nmemberID:2 alarm:CORRUPT \nAuthentication Status: true\n"
     found = drilled(tmp_path, "6\n" + HASH % 6 + KEYS % 6 + more)
@@ -93,7 +93,7 @@ def on_node(tmp_path: Path) -> Restored:
     return drill_on_node(host, str(tmp_path / "bin"), "/etc/etcd/pki/current", tmp_path / "x.db")
 
 
-def test_what_the_first_release_left(tmp_path: Path) -> None:
+def test_leftovers_of_the_first_release_are_removed_unless_symlinked(tmp_path: Path) -> None:
     """Drills of its that were killed go, from a folder that is our own; somebody else's of that name is left alone."""
     stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')
     left, theirs = tmp_path / "former/drill.abcdef/held", tmp_path / "theirs/drill.abcdef/held"
@@ -110,7 +110,7 @@ def test_what_the_first_release_left(tmp_path: Path) -> None:
 
 
 @runs("backups/drill")
-def test_drills_at_the_same_time(tmp_path: Path) -> None:
+def test_concurrent_drills_do_not_remove_each_others_folders(tmp_path: Path) -> None:
     """Another begins, and sweeps, after any step with which one takes its place: that is still there."""
     stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')
     with pytest.raises(Unrestorable):
@@ -138,7 +138,7 @@ def test_drills_at_the_same_time(tmp_path: Path) -> None:
         "rm said; exit 1",
     ],
 )
-def test_what_the_system_cannot_do_is_no_verdict(tmp_path: Path, text: str) -> None:
+def test_system_failure_does_not_mark_the_snapshot_unrestorable(tmp_path: Path, text: str) -> None:
     """Only what etcd says of the snapshot is: a good one must not be noted as a bad one."""
     stub(tmp_path / "bin", "etcdutl", text)
     with pytest.raises(Failed) as caught:
@@ -146,7 +146,7 @@ def test_what_the_system_cannot_do_is_no_verdict(tmp_path: Path, text: str) -> N
     assert type(caught.value) is Failed
 
 
-def test_a_node_keeps_room_for_its_member(tmp_path: Path) -> None:
+def test_drill_on_a_node_reserves_disk_space_for_the_member(tmp_path: Path) -> None:
     """One disk may have both, and etcd ends where it has no room for the next piece of its log."""
     (tmp_path / "x.db").touch()
     host: Any = CannedHost("n1", {"run a test restore": command_result("6\n" + HASH % 6 + KEYS % 6)})
@@ -162,7 +162,7 @@ def test_a_node_keeps_room_for_its_member(tmp_path: Path) -> None:
         "2026-12-20 18:59:28.582254 C | etcdmain: walpb: crc mismatch",
     ],
 )
-def test_why_etcd_has_ended(tmp_path: Path, why: str) -> None:
+def test_fatal_line_is_picked_from_the_etcd_log(tmp_path: Path, why: str) -> None:
     """By the line that says so: not by the stack behind it, nor by what was said before."""
     stack = "".join(f"bbolt@v1.4.3/db.go:{at} +0x26 fp=0x1\n" for at in range(9))
     before = "2026-12-20 18:59:28.581000 I | embed: snapshot count = 100000\n"
@@ -173,7 +173,7 @@ def test_why_etcd_has_ended(tmp_path: Path, why: str) -> None:
     assert done.stdout.decode() == f"{why}\n"
 
 
-def test_a_log_that_is_not_there_yet(tmp_path: Path) -> None:
+def test_missing_etcd_log_prints_no_error(tmp_path: Path) -> None:
     """etcd has hardly begun: nothing is said of that, or it would stand before what went wrong."""
     done = subprocess.run(
         sh(scripts.load("lib/etcd_log") + "rejection"), cwd=tmp_path, capture_output=True, check=False
@@ -182,7 +182,7 @@ def test_a_log_that_is_not_there_yet(tmp_path: Path) -> None:
 
 
 @runs("etcdctl/key_count")
-def test_a_member_has_time_to_hash(tmp_path: Path) -> None:
+def test_hashkv_gets_a_ten_minute_timeout(tmp_path: Path) -> None:
     """860 MB of small values took 12 s: etcdctl gives up after 5 unless it is told."""
     tool = tmp_path / "etcdctl"
     tool.write_text(
@@ -201,7 +201,7 @@ esac
 
 
 @pytest.mark.parametrize(("code", "kind"), [(BAD, Unrestorable), (NO_ROOM, NoRoom), (1, Failed)])
-def test_whose_fault_it_is(tmp_path: Path, code: int, kind: type[Failed]) -> None:
+def test_exit_code_of_the_drill_selects_the_error_type(tmp_path: Path, code: int, kind: type[Failed]) -> None:
     """The snapshot's, the place's, or nobody knows."""
     with pytest.raises(Failed, match=r"n1.*x\.db|x\.db.*n1") as caught:
         drilled(tmp_path, errors="Error: so it is\n", exit=code)

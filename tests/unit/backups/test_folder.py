@@ -38,7 +38,9 @@ def names(folder: Folder) -> list[str]:
     return sorted(path.name for path in folder.path.iterdir())
 
 
-def test_there_and_back(folder: Folder, source: Path, tmp_path: Path) -> None:
+def test_file_round_trips_with_private_modes_and_full_progress(
+    folder: Folder, source: Path, tmp_path: Path
+) -> None:
     """What is stored comes back; the folder and its files are for their owner only; progress adds up."""
     sent: list[int] = []
     assert folder.sizes() == {}
@@ -65,7 +67,9 @@ def test_every_folder_gets_a_copy(folder: Folder, source: Path, tmp_path: Path) 
     assert (other.path / NAME).read_bytes() == source.read_bytes() == content
 
 
-def test_never_over_another_file(folder: Folder, source: Path, tmp_path: Path) -> None:
+def test_put_and_get_refuse_to_overwrite_a_different_file(
+    folder: Folder, source: Path, tmp_path: Path
+) -> None:
     """The same again is fine; something else under that name stays, and is told."""
     folder.put(NAME, source, nothing)
     folder.put(NAME, source, nothing)
@@ -79,7 +83,7 @@ def test_never_over_another_file(folder: Folder, source: Path, tmp_path: Path) -
     assert other.read_bytes() == b"other"
 
 
-def test_halves_of_killed_runs_are_swept(folder: Folder, source: Path) -> None:
+def test_put_removes_only_stale_partial_backups(folder: Folder, source: Path) -> None:
     """A day later: not one that a run may still write, and no stranger's. A half does not block its name."""
     folder.path.mkdir()
     dead, alive = (f".demo-2026121{day}T101500Z.db.age.part" for day in (8, 9))
@@ -95,7 +99,7 @@ def test_halves_of_killed_runs_are_swept(folder: Folder, source: Path) -> None:
     assert (folder.path / NAME).read_bytes() == source.read_bytes()
 
 
-def test_two_runs_write_one_name(folder: Folder, source: Path, tmp_path: Path) -> None:
+def test_second_concurrent_writer_of_a_name_is_refused(folder: Folder, source: Path, tmp_path: Path) -> None:
     """Each has a half of its own: the first to end gets the name, and the other is refused."""
     other = tmp_path / "other"
     other.write_bytes(b"other")
@@ -126,7 +130,7 @@ def test_a_folder_we_make_in_a_repository_is_ignored_by_git(tmp_path: Path, sour
     assert "ours" not in shown.stdout
 
 
-def test_what_it_lies_in_is_not_made(tmp_path: Path, source: Path) -> None:
+def test_missing_parent_folder_is_not_created(tmp_path: Path, source: Path) -> None:
     """A disk that is not mounted is no reason to fill another one."""
     folder = Folder(tmp_path / "disk" / "backups")
     with pytest.raises(Failed, match="No such file or directory; the file was not created"):
@@ -148,7 +152,7 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
     subprocess.run(["umount", str(place)], check=True)
 
 
-def test_a_full_disk(small_disk: Path, source: Path) -> None:
+def test_full_disk_is_reported_and_leaves_no_file(small_disk: Path, source: Path) -> None:
     """Told as what it is, with nothing left on the disk."""
     folder = Folder(small_disk / "backups")
     with pytest.raises(Failed, match="No space left on device; the file was not created") as caught:
@@ -157,7 +161,7 @@ def test_a_full_disk(small_disk: Path, source: Path) -> None:
     assert names(folder) == []
 
 
-def test_a_disk_without_hard_links(
+def test_disk_without_hard_links_works_and_still_refuses_to_overwrite(
     folder: Folder, source: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A stick has none: the file is renamed then, and still not over another."""
@@ -175,7 +179,7 @@ def test_a_disk_without_hard_links(
     assert other.read_bytes() == b"other"
 
 
-def test_a_path_that_is_no_folder(source: Path) -> None:
+def test_path_that_is_not_a_folder_fails(source: Path) -> None:
     """Failed, so that the other places are still asked."""
     with pytest.raises(Failed, match="cannot be listed: Not a directory"):
         Folder(source).sizes()
@@ -183,7 +187,7 @@ def test_a_path_that_is_no_folder(source: Path) -> None:
         Folder(source).put(NAME, source, nothing)
 
 
-def test_a_disk_that_is_not_mounted(tmp_path: Path) -> None:
+def test_listing_fails_when_the_parent_folder_is_missing(tmp_path: Path) -> None:
     """It is no folder without backups."""
     assert Folder(tmp_path / "backups").sizes() == {}
     with pytest.raises(Failed, match="does not exist"):

@@ -23,7 +23,7 @@ def folder(tmp_path: Path) -> Folder:
     return Folder(tmp_path / "backups")
 
 
-def test_backups_of_one_cluster_the_newest_first(folder: Folder) -> None:
+def test_listing_has_only_this_clusters_backups_newest_first(folder: Folder) -> None:
     """Those of others, also of one whose name begins the same, are none of its business."""
     old, new = manifest(NOW - HOUR), manifest()
     for each in (old, new, manifest(cluster="demo-2"), manifest(cluster="other")):
@@ -36,7 +36,7 @@ def test_backups_of_one_cluster_the_newest_first(folder: Folder) -> None:
     assert look(Folder(folder.path / "none"), "demo").manifests == ()
 
 
-def test_what_does_not_count_as_a_backup(folder: Folder) -> None:
+def test_file_with_missing_damaged_or_wrong_manifest_is_listed_as_unknown(folder: Folder) -> None:
     """No manifest, a damaged one, another's: told, and why."""
     bare, damaged, lying = (manifest(NOW - number * HOUR) for number in (1, 2, 3))
     for each in (bare, damaged, lying):
@@ -51,7 +51,7 @@ def test_what_does_not_count_as_a_backup(folder: Folder) -> None:
     assert found.unknown[lying.name] == f"its manifest belongs to {manifest().name}"
 
 
-def test_a_later_manifest_takes_the_place_of_the_first(folder: Folder) -> None:
+def test_updated_manifest_replaces_the_previous_manifest(folder: Folder) -> None:
     """Written beside, then the first one goes; so nothing is ever without one."""
     first = manifest(drilled=None)
     store(folder, first)
@@ -69,7 +69,7 @@ class Locked(Folder):
         raise Refused(f"{name} cannot be deleted")
 
 
-def test_where_nothing_can_be_deleted_the_last_one_counts(folder: Folder) -> None:
+def test_highest_manifest_number_counts_in_a_store_without_delete(folder: Folder) -> None:
     """Of any number, in their order: ten comes after nine."""
     locked, found = Locked(folder.path), manifest(drilled=None)
     store(locked, found)
@@ -96,7 +96,7 @@ class Silent(Folder):
         raise Failed(f"{name} cannot be fetched")
 
 
-def test_what_changes_while_it_is_read(folder: Folder) -> None:
+def test_backup_whose_manifest_changes_during_listing_is_skipped(folder: Folder) -> None:
     """The backup is named and passed over for this once; a store that gives nothing is no store of damaged backups."""
     older = manifest(NOW - HOUR)
     for each in (older, manifest()):
@@ -109,7 +109,7 @@ def test_what_changes_while_it_is_read(folder: Folder) -> None:
         look(Silent(folder.path), "demo")
 
 
-def test_manifests_without_their_backup(folder: Folder) -> None:
+def test_manifest_without_its_backup_is_ignored(folder: Folder) -> None:
     """A run died between the two: there is nothing to restore."""
     store(folder, manifest())
     (folder.path / manifest().name).unlink()
@@ -117,7 +117,7 @@ def test_manifests_without_their_backup(folder: Folder) -> None:
     assert (found.manifests, found.unknown) == ((), {})
 
 
-def test_a_store_that_does_not_answer(tmp_path: Path) -> None:
+def test_unreadable_store_fails_instead_of_listing_nothing(tmp_path: Path) -> None:
     """Is no empty one."""
     (tmp_path / "file").touch()
     with pytest.raises(Failed):

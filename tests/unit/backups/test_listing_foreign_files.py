@@ -37,7 +37,9 @@ def by(tmp_path: Path) -> Provenance:
     return Provenance(with_signing_key(tmp_path / "certs"))
 
 
-def test_a_higher_number_hides_nothing(folder: Folder, by: Provenance) -> None:
+def test_forged_manifest_with_a_higher_number_does_not_hide_the_signed_manifest(
+    folder: Folder, by: Provenance
+) -> None:
     """A forged manifest, garbage, one of ours that is another backup's: the last that was signed for this one counts."""
     other = signed(manifest(NOW - HOUR), by.signer)
     ours = signed(manifest(), by.signer)
@@ -66,7 +68,7 @@ class Counting(Folder):
         super().get(name, into, sent)
 
 
-def test_any_number_of_manifests(folder: Folder, by: Provenance) -> None:
+def test_hundreds_of_forged_manifests_cost_a_bounded_number_of_reads(folder: Folder, by: Provenance) -> None:
     """Each costs a request: few are read, only one where nobody could speak for another; the first of ours is found."""
     ours = signed(manifest(), by.signer)
     store(folder, ours)
@@ -81,7 +83,7 @@ def test_any_number_of_manifests(folder: Folder, by: Provenance) -> None:
     assert look(counting, "demo", noted).doubts == {}
 
 
-def test_where_nobody_speaks_for_any_the_last_counts(folder: Folder, by: Provenance) -> None:
+def test_last_manifest_counts_when_none_is_signed(folder: Folder, by: Provenance) -> None:
     """As it always was; and it is said of each why."""
     store(folder, manifest())
     (folder.path / f"{manifest().name}.4.json").write_bytes(manifest(drilled=False).encode())
@@ -90,7 +92,7 @@ def test_where_nobody_speaks_for_any_the_last_counts(folder: Folder, by: Provena
     assert found.doubts == {manifest().name: "it is not signed"}
 
 
-def test_another_date(folder: Folder) -> None:
+def test_manifest_whose_date_differs_from_the_name_is_rejected(folder: Folder) -> None:
     """Where nobody has signed any: with it the newest would be old, and pruned, or an old one the newest."""
     store(folder, manifest())
     lie = replace(manifest(), taken_at=NOW - 9000 * HOUR)
@@ -100,7 +102,7 @@ def test_another_date(folder: Folder) -> None:
     assert found.unknown == {manifest().name: "its manifest says that it was taken at 20251210T101500Z"}
 
 
-def test_no_number_is_left(folder: Folder, by: Provenance) -> None:
+def test_manifest_update_is_refused_at_the_highest_number(folder: Folder, by: Provenance) -> None:
     """What is known stays: a manifest with a number that nobody reads would be none."""
     ours = signed(manifest(), by.signer)
     store(folder, ours)
@@ -121,7 +123,7 @@ class Grudging(Folder):
         super().get(name, into, sent)
 
 
-def test_a_file_that_only_its_owner_reads(folder: Folder, by: Provenance) -> None:
+def test_unreadable_foreign_file_does_not_hide_other_backups(folder: Folder, by: Provenance) -> None:
     """Is told, and hides no backup of ours; a link that breaks is another thing."""
     ours = signed(manifest(), by.signer)
     for each in (ours, manifest(NOW + HOUR)):
@@ -134,7 +136,7 @@ def test_a_file_that_only_its_owner_reads(folder: Folder, by: Provenance) -> Non
         look(scripted_store, "demo", by)
 
 
-def test_links_and_pipes(folder: Folder, tmp_path: Path) -> None:
+def test_symlinks_are_not_followed_and_pipes_do_not_block(folder: Folder, tmp_path: Path) -> None:
     """What lies elsewhere is not read through a store, and nobody waits for what never comes."""
     folder.path.mkdir()
     (tmp_path / "secret").write_text("secret")
@@ -147,7 +149,7 @@ def test_links_and_pipes(folder: Folder, tmp_path: Path) -> None:
     assert (tmp_path / "back").read_bytes() == b""
 
 
-def test_a_file_without_an_end(tmp_path: Path) -> None:
+def test_download_stops_when_larger_than_expected(tmp_path: Path) -> None:
     """No more of it comes to this disk than was told, and a piece."""
     folder, sent = Folder(tmp_path), list[int]()
     with (tmp_path / "endless").open("wb") as file:
@@ -171,7 +173,7 @@ CLOSE = "demo-20261220T101500Z.db"
 @given(st.dictionaries(NAMES, st.integers(0)))
 @example({f"../{CLOSE}": 1, f"{CLOSE}\n": 1, f"{CLOSE}/x.json": 1, ".": 0, "..": 0, "": 0})
 @example({CLOSE: 1, f"{CLOSE}.{'9' * 5000}.json": 1, f"{CLOSE}.٣.json": 1})
-def test_whatever_a_store_lists(names: Mapping[str, int]) -> None:
+def test_unsafe_file_names_are_dropped_from_the_listing(names: Mapping[str, int]) -> None:
     """No name leads out of a folder, or makes a line of two; what is no backup of ours is passed over."""
     there = listed(names)
     assert there.items() <= names.items()
@@ -190,7 +192,7 @@ def test_whatever_a_store_lists(names: Mapping[str, int]) -> None:
     assert (found.manifests, set(found.unknown)) == ((), {CLOSE} & set(names))
 
 
-def test_one_of_another_cluster_under_our_name(folder: Folder, by: Provenance) -> None:
+def test_signed_manifest_of_another_cluster_is_rejected(folder: Folder, by: Provenance) -> None:
     """Signed with the same key, as one folder was copied for two: it is theirs all the same."""
     theirs = signed(manifest(cluster="staging"), by.signer)
     store(folder, theirs)

@@ -52,7 +52,7 @@ MANIFESTS = st.builds(
 
 @settings(max_examples=20, deadline=None)
 @given(MANIFESTS)
-def test_there_and_back(found: Manifest) -> None:
+def test_manifest_round_trips_signed_and_unsigned(found: Manifest) -> None:
     """Ids beyond what JSON's numbers hold elsewhere, times, words in any script; with a signature and without."""
     assert Manifest.decode(found.encode(), "x.json") == found
     signed = replace(found, pki=pki_of(found.name), pki_sha256="ab" * 32, signature="cd" * 64)
@@ -66,7 +66,7 @@ def test_ids_are_written_as_etcdctl_writes_them() -> None:
     assert document["taken_at"] == "2026-12-20T10:15:00+00:00"
 
 
-def test_a_later_format_is_not_guessed_at() -> None:
+def test_manifest_of_a_newer_format_is_refused() -> None:
     """The program that wrote it reads it."""
     text = manifest().encode().replace(b'"format": 1', b'"format": %d' % (FORMAT + 1))
     with pytest.raises(Failed, match=r"x\.json was written by a newer version"):
@@ -87,7 +87,7 @@ def test_a_later_format_is_not_guessed_at() -> None:
         b'{"format": null}',
     ],
 )
-def test_what_is_no_manifest(text: bytes) -> None:
+def test_invalid_manifest_is_refused_with_the_file_name(text: bytes) -> None:
     """Said with the name of the file."""
     with pytest.raises(Failed, match=r"x\.json is not a backup manifest"):
         Manifest.decode(text, "x.json")
@@ -121,7 +121,7 @@ KEYS = tuple(json.loads(manifest().encode()))
 @example({"pki": "../inventory.yaml"}, False)
 @example({"name": "x" * 100_000}, False)
 @example({"drills": [{"at": "2026-12-20T10:15:00Z", "where": "n1", "ok": 1, "seconds": 1, "said": ""}]}, True)
-def test_whatever_a_store_says(lies: dict[str, object], drilled: bool) -> None:
+def test_arbitrary_fields_give_a_valid_manifest_or_an_error(lies: dict[str, object], drilled: bool) -> None:
     """It is a sound manifest, or none: what is read fits into a line, a path, a command."""
     document = {**json.loads(manifest(drilled=drilled).encode()), **lies}
     found = read(json.dumps(document).encode())
@@ -138,7 +138,7 @@ def test_whatever_a_store_says(lies: dict[str, object], drilled: bool) -> None:
     assert Manifest.decode(found.encode(), "x.json") == found
 
 
-def test_large_ones() -> None:
+def test_drill_history_is_capped_and_oversized_manifests_are_refused() -> None:
     """However often a backup is tried, and whatever that said: what is written is read again; the last drills count."""
     found = manifest(drilled=None)
     for number in range(DRILLS + 20):
@@ -154,7 +154,7 @@ def test_large_ones() -> None:
 
 @settings(deadline=None)
 @given(st.data())
-def test_damage_anywhere(data: st.DataObject) -> None:
+def test_damaged_manifest_decodes_or_fails_without_a_crash(data: st.DataObject) -> None:
     """Cut off, or a byte changed: it says what it said, something else, or nothing; it never ends the program."""
     text = manifest().encode()
     at = data.draw(st.integers(0, len(text) - 1))

@@ -54,7 +54,7 @@ def parsed(text: str) -> OnNode:
     return parse(cluster_spec(), "n1", text, NOW)
 
 
-def test_what_a_node_tells() -> None:
+def test_node_response_gives_schedule_timer_state_and_sorted_backups() -> None:
     """Times in UTC, the newest backup last, and that its script is the one we would install."""
     found = parsed(answer(manifest(), manifest(NOW - timedelta(hours=6))))
     assert found.schedule == HAS
@@ -77,7 +77,7 @@ def test_what_a_node_tells() -> None:
         "{}",
     ],
 )
-def test_a_manifest_that_cannot_be_right_is_counted_and_left_out(odd: str) -> None:
+def test_invalid_or_future_manifest_is_counted_and_skipped(odd: str) -> None:
     """One from the future would be the newest for ever, and nobody would hear that there are no more backups."""
     found = parsed(answer(odd, manifest()))
     assert ([each.taken_at for each in found.backups], found.invalid) == ([NOW], 1)
@@ -92,21 +92,21 @@ SECTIONS = st.sampled_from(["schedule", "timer", "next", "result", "said", "back
 
 @settings(max_examples=100, derandomize=True, deadline=None)
 @given(st.dictionaries(SECTIONS, VALUE | st.text(max_size=50)))
-def test_nonsense_is_unknown(sections: dict[str, str]) -> None:
+def test_garbage_response_is_sanitised_and_hides_no_backup(sections: dict[str, str]) -> None:
     """Whatever stands in the answer, there is one, and it can be shown."""
     found = parsed(answer(manifest(), **sections))
     assert not re.search("[\x00-\x1f\x7f-\x9f]", found.said + found.result)
     assert newest({"n1": found, "n2": parsed(answer(manifest()))}) == NOW
 
 
-def test_a_script_of_another_release_is_told() -> None:
+def test_script_of_another_release_is_read_but_marked_outdated() -> None:
     """It is read all the same: what takes backups goes on until somebody runs the task."""
     mine = schedule.files(cluster_spec(), HAS, "n1")[0].data.decode()
     found = parsed(answer(script=mine.replace("set -eu", "set -u")))
     assert (found.schedule, found.current) == (HAS, False)
 
 
-def test_a_node_that_says_nothing_sensible_hides_no_other() -> None:
+def test_failing_node_does_not_hide_the_other_nodes() -> None:
     """`--show` tells of the others, and why nothing is known of this one."""
     hosts = (
         CannedHost("n1", {"list its backups": command_result("\n@@schedule\n")}),
@@ -141,7 +141,7 @@ def looked(place: Path, folder: Path) -> OnNode:
     return look(cluster_spec(), host)  # type: ignore[arg-type]
 
 
-def test_only_files_are_read(place: Path) -> None:
+def test_only_regular_manifest_files_with_a_backup_are_read(place: Path) -> None:
     """A pipe would keep us waiting; and a backup goes with its manifest."""
     folder = place / "backups"
     folder.mkdir()
@@ -161,7 +161,7 @@ def test_only_files_are_read(place: Path) -> None:
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
 @runs("backups/list")
-def test_a_link_shows_no_more_than_its_owner_may_read(place: Path) -> None:
+def test_symlinked_manifest_is_read_with_the_rights_of_the_folder_owner(place: Path) -> None:
     """Who owns the folder could have root read him any file."""
     folder, secret = place / "backups", place / "secret"
     folder.mkdir()

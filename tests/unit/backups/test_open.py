@@ -25,7 +25,9 @@ def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
     monkeypatch.setenv("HOME", str(tmp_path))
 
 
-def test_each_place_has_its_store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_destination_opens_the_matching_store_type(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """In the order of the inventory, under the names that it has there; nothing is contacted."""
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         monkeypatch.setenv(name, "test")
@@ -35,7 +37,7 @@ def test_each_place_has_its_store(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     assert [each.url for each in found] == [str(tmp_path / "b"), "sftp://nas/~/b", "s3://b1/etcd"]
 
 
-def test_all_that_is_missing_is_told_at_once(tmp_path: Path) -> None:
+def test_missing_credentials_of_all_stores_are_reported_together(tmp_path: Path) -> None:
     """Exit 2 with what each of them lacks."""
     cluster = reader.parse(HEAD % "b, s3://b1/etcd, gs://b2/etcd", tmp_path / "inventory.yaml")
     with pytest.raises(UsageError, match=r"s3://b1.*; gs://b2") as caught:
@@ -54,7 +56,7 @@ def test_all_that_is_missing_is_told_at_once(tmp_path: Path) -> None:
         ("s3://b1/x.db?region=a/b", "s3://b1?region=a/b"),
     ],
 )
-def test_one_backup_by_its_address(
+def test_backup_url_is_split_into_store_and_file_name(
     text: str, where: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its store and its name; what is said of the way there stays with the store."""
@@ -67,7 +69,7 @@ def test_one_backup_by_its_address(
         file_of("s3://b1/", tmp_path)
 
 
-def test_an_address_that_nobody_handles(tmp_path: Path) -> None:
+def test_unsupported_url_scheme_is_a_usage_error(tmp_path: Path) -> None:
     """As in an inventory, also where it was typed."""
     with pytest.raises(UsageError, match="ftp:// URLs are not supported"):
         store_of("ftp://nas/x", tmp_path / "inventory.yaml")

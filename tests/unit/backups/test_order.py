@@ -22,7 +22,7 @@ def taken(at: datetime, revision: int | None, cluster_id: int = 1) -> Manifest:
     return replace(manifest(at), cluster_id=cluster_id, content=content)
 
 
-def test_the_journal_tells_whatever_the_dates_say() -> None:
+def test_journal_order_wins_over_backup_dates() -> None:
     """A clock was two hours ahead, then a year behind; then somebody restored by hand, which took revisions back."""
     before, ahead = taken(NOW - 5 * HOUR, 100), taken(NOW - HOUR, 200)
     after, behind = taken(NOW - 2 * HOUR, 300), taken(NOW - 9000 * HOUR, 400)
@@ -38,7 +38,7 @@ def test_the_journal_tells_whatever_the_dates_say() -> None:
         assert found == made[::-1]
 
 
-def test_without_it_there_are_two_readings() -> None:
+def test_backups_missing_from_the_journal_sort_by_date_or_by_revision() -> None:
     """Either a clock was ahead when the first was taken, or the cluster was restored by hand in between."""
     first, second, third = taken(NOW - HOUR, 200), taken(NOW - 2 * HOUR, 300), taken(NOW - 3 * HOUR, 100)
     for made in ((), (first.name,), (second.name, third.name)):
@@ -46,21 +46,21 @@ def test_without_it_there_are_two_readings() -> None:
         assert newest_first([third, first, second], (), made, by_revision=True)[0] == second
 
 
-def test_a_restore_begins_anew() -> None:
+def test_backups_with_different_cluster_ids_sort_by_date() -> None:
     """Another id: there the dates tell, also where revisions went back, or somebody undid the restore."""
     first, restored = taken(NOW - 5 * HOUR, 100), taken(NOW - 4 * HOUR, 10**15, OTHER)
     undone, unopened = taken(NOW - 3 * HOUR, 120), taken(NOW - 2 * HOUR, None)
     assert newest_first([restored, first, unopened, undone]) == [unopened, undone, restored, first]
 
 
-def test_what_nobody_speaks_for_moves_none_of_ours() -> None:
+def test_unverified_backup_does_not_reorder_verified_backups() -> None:
     """A forged one of today, with our cluster's id and a low revision, would bring an old cluster before the one of now."""
     old, now = taken(NOW - 9 * HOUR, 100), taken(NOW - 5 * HOUR, 10, OTHER)
     forged = taken(NOW, 1)
     assert newest_first([old, now, forged], {forged.name}) == [forged, now, old]
 
 
-def test_the_newer_is_kept() -> None:
+def test_prune_keeps_the_newer_backup_or_both_when_the_order_is_unknown() -> None:
     """`backup.prune` deletes the older one, whatever its date; where nothing tells which that is, none of the two."""
     old, ahead, after = taken(NOW - 9 * HOUR, 50), taken(NOW - HOUR, 200), taken(NOW - 2 * HOUR, 300)
     for made, stay in (((ahead.name, after.name), [after]), ((), [ahead, after])):

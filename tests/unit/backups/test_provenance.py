@@ -46,7 +46,7 @@ def signer(tmp_path: Path) -> Signer:
     return with_signing_key(tmp_path / "certs" / "demo")
 
 
-def test_a_signature_covers_all_that_is_said(signer: Signer) -> None:
+def test_changing_any_manifest_field_invalidates_the_signature(signer: Signer) -> None:
     """One value changed, whichever: nothing proves any more who made it."""
     found, by = signed(SIGNED, signer), Provenance(signer)
     assert by.doubt(Manifest.decode(found.encode(), "x.json")) == ""
@@ -56,7 +56,7 @@ def test_a_signature_covers_all_that_is_said(signer: Signer) -> None:
     assert by.doubt(found.after(Drill(NOW, "n1", True, 1.0)))
 
 
-def test_the_journal_speaks_for_the_same(tmp_path: Path, signer: Signer) -> None:
+def test_journal_verifies_an_unchanged_manifest_without_the_key(tmp_path: Path, signer: Signer) -> None:
     """Where the key is lost, or never was: for all that was said then, and for nothing else."""
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     found = signed(SIGNED, signer)
@@ -70,7 +70,7 @@ def test_the_journal_speaks_for_the_same(tmp_path: Path, signer: Signer) -> None
     assert read_provenance(spec).doubt(replace(found, stored_sha256="0" * 64))
 
 
-def test_what_was_only_tried_here_was_made_elsewhere(tmp_path: Path) -> None:
+def test_backup_only_verified_here_does_not_count_as_made_here(tmp_path: Path) -> None:
     """`backup.verify` notes a colleague's backup, too: that is not when it was made."""
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     for task, name in (
@@ -87,7 +87,7 @@ def test_what_was_only_tried_here_was_made_elsewhere(tmp_path: Path) -> None:
     assert found.noted == {"sum of one", "sum of theirs", "sum of two"}
 
 
-def test_why_nothing_speaks_for_it(tmp_path: Path, signer: Signer) -> None:
+def test_unverified_manifest_is_reported_with_the_reason(tmp_path: Path, signer: Signer) -> None:
     """Not signed, by another, or nobody here can tell: a damaged key ends nobody's restore."""
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     assert read_provenance(spec).doubt(manifest()) == "it is not signed"
@@ -100,7 +100,7 @@ def test_why_nothing_speaks_for_it(tmp_path: Path, signer: Signer) -> None:
     assert "certs/demo/backups.key cannot be read" in read_provenance(spec).doubt(other)
 
 
-def test_what_an_earlier_release_has_signed() -> None:
+def test_signed_text_of_format_2_stays_the_same() -> None:
     """Stays signed: the text that is covered is the same in every release that reads format 2."""
     assert SIGNED.text == (Path(__file__).parent / "data" / "signed.txt").read_bytes().rstrip(b"\n")
     assert json.loads(SIGNED.text)["format"] == 2

@@ -50,7 +50,7 @@ def newest(found: Iterable[Manifest]) -> Manifest | None:
 
 @settings(deadline=None)
 @given(histories(), POLICIES)
-def test_never_the_newest_of_its_kind(found: list[Manifest], policy: KeepSpec) -> None:
+def test_newest_backup_of_each_kind_is_always_kept(found: list[Manifest], policy: KeepSpec) -> None:
     """Of all, of those that were drilled, of those with certificates: also where the policy is all zeros."""
     drilled, with_pki = ([each for each in found if each.drilled], [each for each in found if each.pki])
     for one in map(newest, (found, drilled, with_pki)):
@@ -59,7 +59,7 @@ def test_never_the_newest_of_its_kind(found: list[Manifest], policy: KeepSpec) -
 
 @settings(deadline=None)
 @given(histories(), POLICIES)
-def test_never_what_the_policy_keeps(found: list[Manifest], policy: KeepSpec) -> None:
+def test_backups_selected_by_the_policy_are_kept(found: list[Manifest], policy: KeepSpec) -> None:
     """So many of the newest; and of the last so many periods that have any, one each, drilled where one is."""
     stay = kept(found, policy)
     in_order = sorted(found, key=lambda each: each.taken_at)
@@ -80,7 +80,7 @@ def test_never_what_the_policy_keeps(found: list[Manifest], policy: KeepSpec) ->
 
 @settings(deadline=None)
 @given(histories(), POLICIES)
-def test_a_second_time_nothing_goes(found: list[Manifest], policy: KeepSpec) -> None:
+def test_second_prune_deletes_nothing(found: list[Manifest], policy: KeepSpec) -> None:
     """What was left the first time is all kept."""
     stay = kept(found, policy)
     assert kept([each for each in found if each.name in stay], policy) == stay
@@ -88,7 +88,7 @@ def test_a_second_time_nothing_goes(found: list[Manifest], policy: KeepSpec) -> 
 
 @settings(deadline=None)
 @given(histories(), POLICIES, POLICIES)
-def test_more_generous_never_deletes_more(found: list[Manifest], one: KeepSpec, other: KeepSpec) -> None:
+def test_larger_keep_counts_never_delete_more(found: list[Manifest], one: KeepSpec, other: KeepSpec) -> None:
     """Count by count."""
     more = KeepSpec(*map(max, astuple(one), astuple(other)))
     assert kept(found, one) | kept(found, other) <= kept(found, more)
@@ -96,14 +96,16 @@ def test_more_generous_never_deletes_more(found: list[Manifest], one: KeepSpec, 
 
 @settings(deadline=None)
 @given(histories(), POLICIES, st.randoms(use_true_random=False))
-def test_the_order_means_nothing(found: list[Manifest], policy: KeepSpec, random: object) -> None:
+def test_listing_order_does_not_affect_retention(
+    found: list[Manifest], policy: KeepSpec, random: object
+) -> None:
     """A store lists as it likes."""
     shuffled = list(found)
     random.shuffle(shuffled)  # type: ignore[attr-defined]
     assert judge(shuffled, policy, LATER) == judge(found, policy, LATER)
 
 
-def test_a_year_of_hourly_backups() -> None:
+def test_default_policy_keeps_28_of_a_year_of_hourly_backups() -> None:
     """The default policy keeps some thirty of nearly nine thousand, and says why."""
     year = [manifest(NOW - timedelta(hours=hours)) for hours in range(365 * 24)]
     stay = [each for each in judge(year, KeepSpec(), LATER) if each.why]
@@ -120,7 +122,7 @@ def test_a_failed_drill_does_not_displace_a_good_backup() -> None:
     assert kept([good, bad, later], KeepSpec(0, 0, 2, 0, 0)) == {good.name, later.name}
 
 
-def test_the_last_certificates_stay() -> None:
+def test_newest_backup_with_certificates_is_kept() -> None:
     """However many backups without them came since; it is said what for."""
     old = manifest(NOW - timedelta(days=900))
     since = [manifest(NOW - timedelta(days=days)) for days in range(400)]
@@ -128,7 +130,7 @@ def test_the_last_certificates_stay() -> None:
     assert (last.manifest.name, last.why) == (old.name, ("newest certificates",))
 
 
-def test_what_claims_to_be_taken_in_the_future() -> None:
+def test_future_dated_backup_is_kept_and_displaces_no_other_backup() -> None:
     """It stays, and takes nobody's place; clocks that are a little apart are no matter."""
     good, old, ahead = manifest(NOW), manifest(NOW - timedelta(days=1)), manifest(NOW + timedelta(days=1500))
     first, *rest = judge([old, ahead, good], KeepSpec(1, 0, 0, 0, 0), NOW - timedelta(minutes=4))
@@ -140,7 +142,7 @@ def test_what_claims_to_be_taken_in_the_future() -> None:
     ]
 
 
-def test_days_are_those_of_utc() -> None:
+def test_daily_retention_uses_utc_days() -> None:
     """Wherever the laptop is: its zone may change between two runs."""
     east = timezone(timedelta(hours=2))
     late = datetime(2026, 12, 21, 1, 30, tzinfo=east)
@@ -150,7 +152,7 @@ def test_days_are_those_of_utc() -> None:
 
 @settings(deadline=None)
 @given(histories(), histories(), POLICIES)
-def test_what_others_lay_there_displaces_nothing_of_ours(
+def test_unverified_backups_never_displace_verified_backups(
     ours: list[Manifest], theirs: list[Manifest], policy: KeepSpec
 ) -> None:
     """Any number, of any age, as good as they say: of ours stays at least what stays without them."""
@@ -163,7 +165,7 @@ def test_what_others_lay_there_displaces_nothing_of_ours(
     assert {each.manifest.name for each in judge(left, policy, LATER, names) if each.why} == stay
 
 
-def test_the_last_keys_of_a_ca_may_lie_beside_an_unsigned_one() -> None:
+def test_unsigned_certificate_backups_stay_until_a_signed_backup_has_some() -> None:
     """They stay, whatever claims to have newer ones, until one that is signed has some."""
     old, forged, ours = (manifest(NOW + timedelta(days=days)) for days in (-900, 0, 1))
     old, forged = (replace(each, pki=pki_of(each.name)) for each in (old, forged))

@@ -45,7 +45,7 @@ def ssh(tmp_path: Path) -> tuple[Path, str]:
     return path, path.with_name("id_ed25519.pub").read_text().strip()
 
 
-def test_each_recipient_opens_it(
+def test_each_recipient_can_decrypt_the_backup(
     plain: Path, age: tuple[Path, str], ssh: tuple[Path, str], tmp_path: Path
 ) -> None:
     """An age identity or an SSH key; the sums are those of the files."""
@@ -61,7 +61,7 @@ def test_each_recipient_opens_it(
         assert (tmp_path / name).read_bytes() == plain.read_bytes()
 
 
-def test_it_is_what_age_writes(plain: Path, age: tuple[Path, str], tmp_path: Path) -> None:
+def test_encrypted_backup_is_a_standard_age_file(plain: Path, age: tuple[Path, str], tmp_path: Path) -> None:
     """The whole file at once by the library, and by the tool where there is one."""
     sealed = tmp_path / "sealed.age"
     seal(plain, sealed, [age[1]], nothing)
@@ -73,7 +73,9 @@ def test_it_is_what_age_writes(plain: Path, age: tuple[Path, str], tmp_path: Pat
 
 
 @pytest.mark.parametrize("at", [0, 30, 250, 70_000, SIZE])
-def test_a_damaged_file_leaves_nothing(plain: Path, age: tuple[Path, str], tmp_path: Path, at: int) -> None:
+def test_damaged_file_fails_to_decrypt_and_leaves_no_output(
+    plain: Path, age: tuple[Path, str], tmp_path: Path, at: int
+) -> None:
     """A flipped bit and a cut, in the header, in the middle, at the end."""
     sealed = tmp_path / "sealed.age"
     seal(plain, sealed, [age[1]], nothing)
@@ -89,7 +91,7 @@ def test_a_damaged_file_leaves_nothing(plain: Path, age: tuple[Path, str], tmp_p
         ]
 
 
-def test_what_cannot_open_it(
+def test_wrong_identity_or_invalid_recipient_is_a_usage_error(
     plain: Path, age: tuple[Path, str], ssh: tuple[Path, str], tmp_path: Path
 ) -> None:
     """Exit 2 and the key of the inventory to mend."""
@@ -106,7 +108,9 @@ def test_what_cannot_open_it(
     assert not (tmp_path / "other").exists()
 
 
-def test_never_over_a_file_and_never_half(plain: Path, age: tuple[Path, str], tmp_path: Path) -> None:
+def test_encryption_neither_overwrites_nor_leaves_a_partial_file(
+    plain: Path, age: tuple[Path, str], tmp_path: Path
+) -> None:
     """Also where somebody presses Ctrl-C in the middle."""
     there = tmp_path / "there"
     there.write_bytes(b"mine")
@@ -126,7 +130,9 @@ def test_never_over_a_file_and_never_half(plain: Path, age: tuple[Path, str], tm
     assert not (tmp_path / "new").exists()
 
 
-def test_a_disk_that_takes_no_more(plain: Path, age: tuple[Path, str], tmp_path: Path) -> None:
+def test_write_error_is_reported_and_leaves_no_file(
+    plain: Path, age: tuple[Path, str], tmp_path: Path
+) -> None:
     """Told as the disk's fault, not as the file's."""
     import resource
 

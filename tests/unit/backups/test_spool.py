@@ -26,7 +26,7 @@ with spool(Path(sys.argv[1])) as folder:
 """
 
 
-def test_a_run_has_its_own(tmp_path: Path) -> None:
+def test_each_run_gets_a_private_spool_that_is_removed_afterwards(tmp_path: Path) -> None:
     """For its owner only; two at a time do not meet; nothing is left."""
     place = tmp_path / "cache/spool"
     with spool(place) as one, spool(place) as two:
@@ -39,7 +39,7 @@ def test_a_run_has_its_own(tmp_path: Path) -> None:
     assert list(place.iterdir()) == []
 
 
-def test_what_a_killed_run_leaves(tmp_path: Path) -> None:
+def test_next_run_removes_the_spool_of_a_killed_run(tmp_path: Path) -> None:
     """A snapshot in the clear: the next run removes it."""
     done = subprocess.run([sys.executable, "-c", KILLED, str(tmp_path)], capture_output=True, text=True)
     left = tmp_path / done.stdout.strip()
@@ -48,7 +48,9 @@ def test_what_a_killed_run_leaves(tmp_path: Path) -> None:
         assert not left.exists()
 
 
-def test_two_that_begin_at_the_same_time(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cleanup_spares_the_spool_of_a_run_that_is_just_starting(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """One sweeps while the other has a folder, and no lock yet: it leaves that alone."""
     lock = fcntl.flock
 
@@ -63,7 +65,7 @@ def test_two_that_begin_at_the_same_time(tmp_path: Path, monkeypatch: pytest.Mon
     assert list(tmp_path.iterdir()) == []
 
 
-def test_where_there_is_no_room(tmp_path: Path) -> None:
+def test_unusable_or_full_spool_folder_fails_up_front(tmp_path: Path) -> None:
     """Or no place: said before anything begins."""
     (tmp_path / "file").touch()
     with pytest.raises(Failed, match="nothing was changed") as caught, spool(tmp_path / "file"):

@@ -24,7 +24,7 @@ def asker(answer: str) -> tuple[TerminalAsker, Terminal]:
     ("answer", "agreed"),
     [("y\n", True), ("YES\n", True), ("\n", False), ("n\n", False), ("yep\n", False), ("", False)],
 )
-def test_only_yes_is_yes(answer: str, agreed: bool) -> None:
+def test_only_an_explicit_yes_confirms(answer: str, agreed: bool) -> None:
     """Enter, Ctrl-D and a typing mistake all mean no."""
     asked, err = asker(answer)
     assert asked.confirm("Run these 14 steps?") is agreed
@@ -53,7 +53,7 @@ def test_an_abort_echoes_the_answer() -> None:
     assert err.getvalue() == "Go on? [y/N]: aborted (the answer was 'yep'): nothing was changed\n"
 
 
-def test_data_needs_the_clusters_name() -> None:
+def test_data_loss_is_confirmed_only_by_the_cluster_name() -> None:
     """Neither `yes` nor another name will do."""
     for answer, agreed in (("demo\n", True), ("yes\n", False), ("demo2\n", False), ("", False)):
         asked, err = asker(answer)
@@ -63,7 +63,7 @@ def test_data_needs_the_clusters_name() -> None:
         )
 
 
-def test_a_password_is_a_secret() -> None:
+def test_password_is_returned_as_a_secret_and_not_echoed() -> None:
     """It comes back as a type that never shows itself."""
     asked, err = asker("hunter2\n")
     assert asked.password("sudo password for ops") == Secret(b"hunter2")

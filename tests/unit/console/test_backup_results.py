@@ -19,7 +19,7 @@ from tests.unit.backups.manifests import manifest
         (False, "n1 has 57 keys", "TEST RESTORE FAILED: n1 has 57 keys"),
     ],
 )
-def test_only_what_was_compared_is_the_same(ok: bool, why: str, proof: str) -> None:
+def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof: str) -> None:
     """Restored and compared; only restored, and why; something else."""
     found = manifest()
     lines = saved(
@@ -30,11 +30,11 @@ def test_only_what_was_compared_is_the_same(ok: bool, why: str, proof: str) -> N
     assert lines[-1] == "stored in /backups"
 
 
-def test_nobody_tried() -> None:
+def test_summary_states_that_no_test_restore_ran() -> None:
     """Which is said."""
     assert "no test restore has shown that it can be restored" in saved(Saved(manifest(drilled=None), ()))
 
 
-def test_no_store_took_it() -> None:
+def test_summary_ends_with_not_stored_when_every_store_failed() -> None:
     """A snapshot that was good, and is gone: the last line is not one of success."""
     assert saved(Saved(manifest(), (), ("no room",))).splitlines()[-1].startswith("not stored")

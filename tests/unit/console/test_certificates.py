@@ -80,32 +80,32 @@ ROWS = (
 REPORT = CertReport("demo", BORN, ROWS, ("there is a note",), {"n3": "no route to host"})
 
 
-def test_the_table(snapshot: SnapshotAssertion) -> None:
+def test_table_matches_the_snapshot(snapshot: SnapshotAssertion) -> None:
     """CAs above; one row where places agree, else a row for each; what to do; what ends first."""
     assert CertificatesView(REPORT, 30 * DAY).text(plain) == snapshot
 
 
-def test_the_table_on_a_terminal(snapshot: SnapshotAssertion) -> None:
+def test_table_fits_100_columns_and_shows_faults_in_red(snapshot: SnapshotAssertion) -> None:
     """100 columns are enough."""
     assert CertificatesView(REPORT).text(plain, 100) == snapshot
     assert "\x1b[31mwrong names" in CertificatesView(REPORT).text(ansi)
 
 
-def test_nothing_is_deployed_yet() -> None:
+def test_undeployed_cluster_gets_one_line_that_suggests_deploy() -> None:
     """One line, and the next task."""
     gone = Flaw(Validity.MISSING, "etcd is not installed on n1", "`deploy`")
     text = CertificatesView(CertReport("demo", BORN, (row("n1", "server", "disk", None, gone),))).text(plain)
     assert text == "demo is not deployed yet, so it has no certificates. Next: `deploy`"
 
 
-def test_what_has_expired_is_said_so() -> None:
+def test_expired_certificate_shows_its_expiry_date() -> None:
     """No "in -3 days"."""
     old = Row("n1", "server", "disk", leaf("x", "11112222", 1), -3 * DAY)
     text = CertificatesView(CertReport("demo", BORN, (old,))).text(plain)
     assert text.endswith("expired on 2030-05-18")
 
 
-def test_what_fails_by_its_date_alone_is_said_so() -> None:
+def test_certificate_expiring_within_the_limit_names_the_renewal_command() -> None:
     """Nothing else is wrong with it: how long, and what renews it before it is due."""
     rows = (row("n1", "server", "disk", leaf("x", "11112222", 365)), AUTHORITIES[0])
     text = CertificatesView(CertReport("demo", BORN, rows), 4000 * DAY).text(plain)
@@ -129,7 +129,7 @@ def test_no_renewal_is_advised_that_would_not_last() -> None:
     )
 
 
-def test_the_document(snapshot: SnapshotAssertion) -> None:
+def test_json_lists_every_certificate_with_the_verdict(snapshot: SnapshotAssertion) -> None:
     """Every certificate at every place, with all that is known."""
     found = document(REPORT, 30 * DAY)
     assert json.loads(json.dumps(found)) == found

@@ -63,7 +63,7 @@ def test_a_failure_after_the_document_is_text_only() -> None:
     assert err.getvalue().count("connect failed") == 1
 
 
-def test_colours_on_a_terminal() -> None:
+def test_error_hosts_and_hint_are_coloured_on_a_terminal() -> None:
     """Red for the word, a colour for hosts and the hint."""
     output, _, err = terminals()
     failures.show(output, LOST)

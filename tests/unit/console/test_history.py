@@ -48,7 +48,7 @@ def read(path: Path) -> list[history.Run]:
     return runs(path.read_text().splitlines())
 
 
-def test_the_list(journal: Path) -> None:
+def test_run_list_shows_done_failed_and_unfinished_runs_oldest_first(journal: Path) -> None:
     """Oldest first; a run without an end was killed; a torn last line is no obstacle."""
     found = read(journal)
     assert [(run.task, run.outcome, run.steps) for run in found] == [
@@ -66,7 +66,7 @@ def test_the_list(journal: Path) -> None:
     )
 
 
-def test_the_list_as_a_document(journal: Path) -> None:
+def test_run_list_in_json_has_one_object_per_run(journal: Path) -> None:
     """One object a run."""
     found = read(journal)
     document = history.runs_document(found)
@@ -85,7 +85,7 @@ def test_the_list_as_a_document(journal: Path) -> None:
     }
 
 
-def test_a_flag_that_makes_another_task_of_one(tmp_path: Path) -> None:
+def test_mode_flag_such_as_undo_is_shown_with_the_task_name(tmp_path: Path) -> None:
     """What was undone is not called a restore."""
     path = tmp_path / "inventory.journal.jsonl"
     for task, given in (
@@ -100,7 +100,7 @@ def test_a_flag_that_makes_another_task_of_one(tmp_path: Path) -> None:
     assert "  restore --undo     " in history.runs_table(found).text(plain)
 
 
-def test_one_run(journal: Path) -> None:
+def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
     """What it did, entry by entry, with the error."""
     run = history.one(backwards(journal), "20261121T051233-f")
     when = "2026-11-21T05:12:33Z"
@@ -133,7 +133,7 @@ def test_an_unknown_or_ambiguous_id_is_a_usage_error(journal: Path) -> None:
         assert "`audit`" in error.value.hint
 
 
-def test_strange_lines_are_passed_over() -> None:
+def test_malformed_journal_lines_are_skipped() -> None:
     """Whatever a crash or an editor left: what can be read is shown."""
     lines = ["", "[]", "null", "{", '{"at": "x"}', '{"run": 7, "event": "start"}', "\x00\x00"]
     lines.append('{"run": "7", "event": "fancy", "host": "n1"}')
@@ -174,7 +174,7 @@ def many(count: int) -> list[str]:
     ]
 
 
-def test_the_newest_take_no_more_than_their_own_lines(tmp_path: Path) -> None:
+def test_newest_runs_are_listed_without_reading_the_whole_journal(tmp_path: Path) -> None:
     """Years of runs lie before them: nobody waits for those, and no memory holds them."""
     path = tmp_path / "inventory.journal.jsonl"
     path.write_text("\n".join(many(5000)) + "\n")
@@ -188,7 +188,7 @@ def test_the_newest_take_no_more_than_their_own_lines(tmp_path: Path) -> None:
     assert history.OLDER in history.runs_table(found, older=older).text(plain)
 
 
-def test_damage_among_the_newest_is_named(journal: Path) -> None:
+def test_damaged_line_among_the_newest_runs_is_reported(journal: Path) -> None:
     """Though no more is read than the list takes."""
     messages: list[str] = []
     with journal.open("a") as file:
@@ -197,7 +197,7 @@ def test_damage_among_the_newest_is_named(journal: Path) -> None:
     assert messages == ["skipped a damaged line of the journal: '[1, 2]'"]
 
 
-def test_fewer_than_asked_for_are_all(journal: Path) -> None:
+def test_short_journal_is_listed_in_full(journal: Path) -> None:
     """In the order of the whole list, and nothing is said of older ones."""
     found, older = history.newest(backwards(journal), 20)
     assert [replace(run, entries=()) for run in read(journal)] == list(found)

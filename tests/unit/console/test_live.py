@@ -64,7 +64,7 @@ def picture(live: Live) -> list[str]:
     return [line.rstrip() for line in clean(captured.get()).splitlines()]
 
 
-def test_one_line_a_node() -> None:
+def test_display_shows_one_line_per_node() -> None:
     """The stage, each node's mark and step, the bar with bytes and speed, what is awaited."""
     clock = Clock()
     with display(clock) as (live, _, _):
@@ -85,7 +85,7 @@ def test_one_line_a_node() -> None:
     assert lines[5] == "  waiting: n1: etcd does not answer yet"
 
 
-def test_a_long_step_moves() -> None:
+def test_long_step_without_progress_stays_animated() -> None:
     """Also where nobody can tell how far it is: etcd restores what was sent, or a backup is tried on this computer."""
     clock = Clock()
     with display(clock) as (live, _, _):
@@ -106,7 +106,7 @@ def test_a_long_step_moves() -> None:
     assert len({each[2][1:].partition("for")[0] for each in seen}) > 1, "the bar stands still"
 
 
-def test_a_file_that_comes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_download_shows_size_and_speed_only_on_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     """Its size may not be known: what came is told, and how fast; whoever is no person is told nothing."""
     monkeypatch.setattr(module, "LONG", 0.0)
     output, _, err = terminals(environ={"NO_COLOR": "1"})
@@ -136,7 +136,7 @@ def test_a_good_run_leaves_one_line_a_stage() -> None:
 
 
 @pytest.mark.parametrize("error", [KeyboardInterrupt, RuntimeError])
-def test_a_bad_end_keeps_the_last_state(error: type[BaseException]) -> None:
+def test_failure_or_ctrl_c_leaves_the_last_state_visible(error: type[BaseException]) -> None:
     """Ctrl-C or a failure: the cursor is back, and what each node was doing stays to be read."""
     output, _, err = terminals(environ={"NO_COLOR": "1"})
     live = Live(output, Clock(), width=100)
@@ -155,7 +155,7 @@ def test_a_bad_end_keeps_the_last_state(error: type[BaseException]) -> None:
     assert "✓ [1/1]" not in written
 
 
-def test_questions_come_before_the_display() -> None:
+def test_nothing_is_drawn_before_the_first_stage() -> None:
     """Until the first stage nothing is drawn: a redraw would wipe what the person types."""
     with display() as (live, output, err):
         output.inform("the plan")
@@ -165,7 +165,7 @@ def test_questions_come_before_the_display() -> None:
         assert HIDDEN in err.getvalue()
 
 
-def test_a_question_between_stages_stands_alone() -> None:
+def test_question_between_stages_is_not_overdrawn() -> None:
     """What a restore tries beforehand is a stage, too: it leaves, nothing is redrawn, and the next one draws again."""
     with display() as (live, output, err):
         live(StageStarted(1, 1, "Try it", ("laptop",)))
@@ -209,7 +209,7 @@ def test_notes_appear_above_and_as_written() -> None:
     assert "a result\n" in err.getvalue()
 
 
-def test_events_of_five_threads_while_it_redraws() -> None:
+def test_events_from_five_threads_all_reach_the_display() -> None:
     """No error, no deadlock, and the last state is everyone's last step."""
     nodes = tuple(f"n{number}" for number in range(5))
     with display() as (live, output, _):
@@ -297,7 +297,7 @@ def _read_until(descriptor: int, wanted: str) -> str:
     return seen.decode()
 
 
-def test_things_are_counted() -> None:
+def test_progress_of_items_shows_a_count_without_a_speed() -> None:
     """Hosts that were looked at are no bytes, and have no speed."""
     with display() as (live, _, _):
         live(StageStarted(1, 3, "Look at the hosts", ("laptop",)))

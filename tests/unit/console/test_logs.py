@@ -114,7 +114,7 @@ def test_a_lost_node_does_not_end_the_others() -> None:
     assert lost == ["n1: link down"]
 
 
-def test_the_lines() -> None:
+def test_log_line_has_utc_time_padded_node_and_no_escape_codes() -> None:
     """Microseconds in UTC, the node padded, more lines below, no colours in a file."""
     output, out, _ = files()
     at = 1795237953_123456

@@ -18,7 +18,7 @@ def coloured(line: str, style: str) -> Table:
     return Table((), (), before=(Cell(line, style),))
 
 
-def test_text_goes_where_a_pipe_expects_it() -> None:
+def test_results_go_to_stdout_and_notes_to_stderr() -> None:
     """Results on standard output; notes and warnings on standard error."""
     output, out, err = files()
     output.show("a line")
@@ -99,7 +99,7 @@ def test_lines_of_many_threads_do_not_mix() -> None:
     assert set(written) == set(lines)
 
 
-def test_a_reader_that_leaves_ends_the_task_quietly() -> None:
+def test_closed_stdout_pipe_exits_141_without_a_traceback() -> None:
     """`logs | head -1`: no traceback, and the exit code that SIGPIPE would give."""
     script = "from etcdctl_remote.console.output import Output\nfor i in range(100000): Output().show(f'line {i}')\n"
     with subprocess.Popen(
@@ -113,7 +113,7 @@ def test_a_reader_that_leaves_ends_the_task_quietly() -> None:
         assert process.wait(PATIENCE) == 141
 
 
-def test_lost_notes_do_not_stop_a_change() -> None:
+def test_closed_stderr_does_not_stop_the_run() -> None:
     """Nobody reads standard error any more: the run goes on."""
 
     class Gone(io.StringIO):

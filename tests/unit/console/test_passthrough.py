@@ -40,7 +40,7 @@ def test_a_terminal_gets_text_only() -> None:
 
 @settings(max_examples=60, deadline=None)
 @given(at=st.integers(0, len(HOSTILE)))
-def test_a_sequence_in_two_pieces_does_nothing(at: int) -> None:
+def test_escape_sequence_split_across_chunks_is_neutralised(at: int) -> None:
     """Pieces end anywhere: what is left of a sequence is text."""
     seen = on_a_terminal(HOSTILE[:at], HOSTILE[at:] + b".").decode()
     assert not [char for char in seen if (char < " " and char not in "\r\n") or "\x7f" <= char <= "\x9f"]

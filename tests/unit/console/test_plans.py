@@ -89,7 +89,7 @@ def test_long_changes_are_counted_in_the_question() -> None:
     assert shown(plan, diffs=False) == "p\n\n1. s\n   n1  write /u  +12 −1\n\n1 change on 1 host"
 
 
-def test_nothing_to_do_is_said() -> None:
+def test_empty_plan_prints_nothing_to_do() -> None:
     """The second run."""
     assert shown(Plan("deploy demo")) == ("deploy demo\nnothing to do: every host matches the inventory")
     waits = Plan("recover demo", left_out=("n2", "n3"), incomplete=True)
@@ -113,7 +113,7 @@ def test_remote_text_in_diffs_is_harmless() -> None:
     assert "       -old\n" in shown(plan)
 
 
-def test_the_document() -> None:
+def test_json_has_changes_notes_and_stages() -> None:
     """The shape that scripts rely on; `changes` counts steps, so 0 means nothing to do."""
     document = plans.document(PLAN)
     assert document["changes"] == 8
@@ -142,7 +142,7 @@ def test_counting_leaves_the_headers_out() -> None:
     assert plans.counts("/etc/k: 0640 root:etcd (private key, not shown)") == ""
 
 
-def test_a_script_reads_what_a_plan_may_cost_and_what_agreeing_takes() -> None:
+def test_json_lists_risks_and_whether_the_cluster_name_is_needed() -> None:
     """As a person does: the risk in words, and whether it takes the cluster's name."""
 
     def answer_for(*taken: Risk) -> tuple[object, object]:

@@ -29,7 +29,7 @@ class Clock:
         return self.now
 
 
-def test_one_line_for_what_matters() -> None:
+def test_only_stages_results_and_messages_get_a_line() -> None:
     """Stages, finished steps and failures; neither the start of a step nor each piece of a transfer."""
     output, out, err = files()
     tell = Lines(output, lambda: datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC))
@@ -48,7 +48,7 @@ def test_one_line_for_what_matters() -> None:
     )
 
 
-def test_waiting_is_told_when_it_changes_and_calmly() -> None:
+def test_waiting_reason_is_printed_only_when_it_changes() -> None:
     """Ten observations a second give one line; another reason the next, a second later."""
     output, _, err = files()
     clock = Clock()
@@ -62,7 +62,7 @@ def test_waiting_is_told_when_it_changes_and_calmly() -> None:
     ]
 
 
-def test_a_long_wait_is_told_ever_more_calmly() -> None:
+def test_long_wait_is_printed_at_growing_intervals() -> None:
     """An hour of figures that change with each look gives some fifty lines, not thousands."""
     output, _, err = files()
     clock = Clock()
@@ -74,7 +74,7 @@ def test_a_long_wait_is_told_ever_more_calmly() -> None:
     assert 40 < len(err.getvalue().splitlines()) < 80
 
 
-def test_a_new_stage_may_wait_for_the_same_again() -> None:
+def test_same_waiting_reason_is_printed_again_in_a_new_stage() -> None:
     """The reason is news in another stage."""
     output, _, err = files()
     clock = Clock()

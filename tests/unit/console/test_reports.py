@@ -56,7 +56,7 @@ def test_status_of_a_healthy_cluster_has_no_error_column() -> None:
     assert lines[-1] == "tolerates the loss of 1 more member"
 
 
-def test_a_lost_quorum_is_said_plainly() -> None:
+def test_lost_quorum_is_shown_as_cluster_down() -> None:
     """No arithmetic with -1."""
     text = reports.status_table(Status("demo", None, None, None, -1, STATUS.members[2:3])).text(plain)
     assert text.splitlines()[:2] == ["demo is down", "demo, no cluster id seen, no version seen, no leader"]
@@ -65,7 +65,7 @@ def test_a_lost_quorum_is_said_plainly() -> None:
     )
 
 
-def test_what_cannot_be_told_is_not_called_lost() -> None:
+def test_unknown_quorum_is_not_shown_as_lost() -> None:
     """Where etcd denies the request, or the others cannot be reached, nobody knows of a quorum, or of no leader."""
     denied = StatusRow("n1", 0xA1, "unknown", denied=True)
     for row, why in ((denied, "etcd's auth denies the request"), (STATUS.members[2], "n3 cannot be reached")):
@@ -85,7 +85,7 @@ def test_trouble_is_red_on_a_terminal() -> None:
         assert f"\x1b[31m{red}\x1b[0m" in text
 
 
-def test_the_status_document() -> None:
+def test_status_json_has_hex_ids_and_null_for_unknown_values() -> None:
     """Ids are hex strings, null is what was not seen, and it survives JSON."""
     document = reports.status_document(STATUS)
     assert json.loads(json.dumps(document)) == document
@@ -137,7 +137,7 @@ HEALTH = HealthReport(
 )
 
 
-def test_health_speaks_etcdctls_words() -> None:
+def test_health_output_matches_etcdctl_endpoint_health() -> None:
     """Line for line what `etcdctl endpoint health` prints (printer_simple.go)."""
     assert reports.health_table(HEALTH).text(plain) == (
         "https://172.27.129.105:2379 is healthy: successfully committed proposal: took = 2.192932ms\n"
@@ -147,13 +147,13 @@ def test_health_speaks_etcdctls_words() -> None:
 
 
 @pytest.mark.parametrize("took", ["812.4µs", "2.192932ms", "1.000000001s", "5.0123s"])
-def test_the_time_is_etcdctls_own(took: str) -> None:
+def test_duration_is_formatted_as_etcdctl_does(took: str) -> None:
     """What etcdctl told in JSON comes out as it went in."""
     health = HealthReport("demo", (EndpointHealth("n1", "https://a:2379", True, milliseconds(took)),))
     assert reports.health_table(health).text(plain).endswith(f"took = {took}")
 
 
-def test_a_member_that_could_not_be_asked_failed_nothing() -> None:
+def test_unchecked_member_is_not_shown_as_a_failed_proposal() -> None:
     """etcdctl's words are for what etcd was asked."""
     health = HealthReport(
         "demo", (EndpointHealth("n1", "https://a:2379", False, None, "no sudo", asked=False),)
@@ -163,7 +163,7 @@ def test_a_member_that_could_not_be_asked_failed_nothing() -> None:
     )
 
 
-def test_the_health_document() -> None:
+def test_health_json_lists_every_endpoint() -> None:
     """The shape that scripts rely on."""
     assert reports.health_document(HEALTH) == {
         "cluster": "demo",
@@ -197,7 +197,7 @@ def test_the_health_document() -> None:
     }
 
 
-def test_check_ends_with_what_fails() -> None:
+def test_check_lists_failures_last() -> None:
     """Passes are shown too, failures stand right above the summary."""
     found = (
         Finding("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
@@ -216,7 +216,7 @@ def test_check_ends_with_what_fails() -> None:
     )
 
 
-def test_lines_for_the_inventory_stand_below_the_table_as_they_are_pasted() -> None:
+def test_suggested_inventory_lines_keep_their_indentation() -> None:
     """YAML is read by its indentation; JSON has them, too."""
     lines = ("settings:", "  heartbeat-interval: 200")
     found = (Finding("n1", "latency", Grade.WARN, "far", lines), Finding("n2", "ssh", Grade.PASS, "in"))

@@ -35,6 +35,6 @@ def test_the_last_column_wraps_on_a_narrow_terminal() -> None:
     assert table.text(plain, 12) == "NODE  MESSAGE\nn1    one two three four five six seven\nn2    short"
 
 
-def test_a_table_without_rows_is_its_lines() -> None:
+def test_table_without_rows_has_no_headings() -> None:
     """No headings over nothing."""
     assert Table(("NODE",), (), after=(Cell("no runs yet"),)).text(plain) == "no runs yet"

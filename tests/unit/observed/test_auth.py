@@ -44,7 +44,7 @@ def denied_everywhere(name: str = "denied") -> ClusterState:
     return ClusterState(hosts)
 
 
-def test_a_denied_status_beside_a_read() -> None:
+def test_member_with_denied_status_serves_if_a_read_succeeds() -> None:
     """The member list went through a quorum, so it serves; ids are those of the list's header."""
     found = seen("denied")
     assert found.endpoint is None
@@ -54,7 +54,7 @@ def test_a_denied_status_beside_a_read() -> None:
     assert (found.cluster_id, found.member_id) == (found.marker.cluster_id, found.marker.member_id)
 
 
-def test_a_denied_status_without_a_quorum() -> None:
+def test_member_with_denied_status_and_a_failed_read_does_not_serve() -> None:
     """Here the user was there, without a role, and the read did not go through."""
     found = seen("denied-no-quorum")
     assert (found.denied, found.health.serves_reads) == ({"endpoint status": "permission denied"}, False)
@@ -65,7 +65,7 @@ def test_a_denied_status_without_a_quorum() -> None:
     assert (found.cluster_id, found.member_id) == (None, None)
 
 
-def test_denied_is_not_lost() -> None:
+def test_denied_status_is_not_taken_for_a_lost_quorum() -> None:
     """What the reads prove is said; where they fail, nobody can tell."""
     now = denied_everywhere()
     assert (now.has_quorum, now.tolerates, now.uncertain, now.denied) == (True, 1, (), NODES)
@@ -75,7 +75,7 @@ def test_denied_is_not_lost() -> None:
     assert (silent.has_quorum, silent.tolerates, silent.uncertain) == (False, None, NODES)
 
 
-def test_status_names_the_way_out() -> None:
+def test_status_explains_the_denial_and_gives_advice() -> None:
     """Nobody is called down, nobody is told to look into logs: what is denied, to whom, what helps."""
     report = status(cluster(), denied_everywhere(), {})
     assert (report.tolerates, report.leader, report.version) == (1, None, None)

@@ -55,7 +55,7 @@ def linked(now, name):
         (TimedOut("n1: late"), True),
     ],
 )
-def test_what_a_new_connection_tells(answer, stands):
+def test_link_is_dropped_only_if_a_new_connection_clearly_fails(answer, stands):
     """Only who is surely turned away has no link; a timeout that comes at once is another's."""
     host = Dials("n1", {N2: answer})
     now = LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({}))
@@ -74,7 +74,7 @@ class Passing(Dials):
         return super().dial(address, port, timeout)
 
 
-def test_packets_that_are_dropped(monkeypatch):
+def test_link_is_dropped_after_two_timeouts_and_probed_again_later(monkeypatch):
     """That takes two tries, and then is not tried again for some seconds; until then the answer holds."""
     host = Passing("n1", {N2: TimeoutError()})
     monkeypatch.setattr(links, "clock", lambda: host.now)
@@ -87,7 +87,7 @@ def test_packets_that_are_dropped(monkeypatch):
     assert linked(probe.corrected(OURS, now), "n1") == {2}
 
 
-def test_one_lost_packet_closes_nothing(monkeypatch):
+def test_single_timeout_does_not_drop_a_link(monkeypatch):
     """Nor does a busy host."""
     host = Passing("n1", {N2: TimeoutError()})
     monkeypatch.setattr(links, "clock", lambda: host.now)
@@ -108,7 +108,7 @@ def test_one_lost_packet_closes_nothing(monkeypatch):
     ) == {2}
 
 
-def test_the_gate_counts_it():
+def test_gate_refuses_a_restart_because_of_a_closed_link():
     """Two followers that do not reach each other: the leader stays where it is."""
     hosts = {"n2": Dials("n2", {N3: ConnectionRefusedError()}), "n3": Dials("n3")}
     now = state_with_links({})
@@ -117,7 +117,7 @@ def test_the_gate_counts_it():
     assert "n2 has no link to n3" in may([Intent(Act.RESTART, "n1")], now).refusals[0]
 
 
-def test_who_is_asked():
+def test_only_links_of_serving_members_in_small_clusters_are_probed():
     """Members that serve and tell of their links, as long as they are few."""
     assert len(claimed(state_with_links({}))) == 6
     assert len(list(claimed(state_with_links({"n1": None})))) == 4

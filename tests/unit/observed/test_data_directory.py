@@ -77,7 +77,7 @@ def lay(folder: Path, files: dict[str, bytes | None]) -> Path:
         ({f"member/wal/{FIRST}": HEAD, "notes": b"mine"}, Data.OTHER),
     ],
 )
-def test_what_a_first_start_leaves_is_told_from_data(
+def test_first_start_leftovers_are_distinguished_from_member_data(
     tmp_path: Path, files: dict[str, bytes | None], found: Data
 ) -> None:
     """An entry, a vote, a second segment or a log that cannot be read make a member."""
@@ -95,7 +95,7 @@ def test_what_a_first_start_leaves_is_told_from_data(
         ({"member/snap/db": database()}, {"notes": b"mine"}, (Data.OTHER, Data.OTHER)),
     ],
 )
-def test_a_log_elsewhere_is_judged_with_its_database(
+def test_separate_wal_directory_is_classified_with_the_database(
     tmp_path: Path, data: dict[str, bytes | None], wal: dict[str, bytes | None], found: tuple[Data, Data]
 ) -> None:
     """Both directories tell what each holds; what they mean comes from both."""
@@ -114,7 +114,7 @@ def test_a_log_elsewhere_is_judged_with_its_database(
         ({}, ".", 0o000),
     ],
 )
-def test_what_cannot_be_read_is_unknown(
+def test_unreadable_data_directory_is_unknown(
     open_folder: Path, files: dict[str, bytes | None], closed: str, mode: int
 ) -> None:
     """Never empty, and never a first start: at each depth, for whoever may not look."""

@@ -27,7 +27,7 @@ def test_the_fuller_disk_counts() -> None:
     assert disk(["df: /var/lib/etcd: No such file or directory"]) is None
 
 
-def test_a_member_on_a_full_disk() -> None:
+def test_full_disk_is_reported_as_the_cause_of_crashes() -> None:
     """Its data is not damaged, and nobody is told to replace it."""
     falls = replace(
         HANGING_HOST, unit=UnitState("activating", "auto-restart", pid=7, crashes=9), disk=disk(DF)
@@ -47,7 +47,7 @@ def test_a_member_on_a_full_disk() -> None:
     assert "damaged" not in problem.hosts["n3"]
 
 
-def test_a_member_that_comes_and_goes_on_a_full_disk() -> None:
+def test_serving_member_that_crashed_on_a_full_disk_is_unsteady() -> None:
     """Seen while it serves it is not well either: nobody is told that there is nothing to do."""
     host = replace(healthy_hosts()["n3"], installed=HANGING_HOST.installed)
     crashed = replace(host, unit=replace(host.unit, crashes=3), disk=disk(DF))
@@ -58,7 +58,7 @@ def test_a_member_that_comes_and_goes_on_a_full_disk() -> None:
     )
 
 
-def test_a_disk_that_is_not_mounted() -> None:
+def test_unmounted_disk_gets_advice_to_mount_it_first() -> None:
     """Its data may be all there: the command that mounts it comes first, and no restore is named."""
     lines = [r"var-lib-my\x2detcd.mount /var/lib/my-etcd"]
     away = {

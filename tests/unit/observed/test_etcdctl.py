@@ -93,7 +93,7 @@ LINES = list(ALARMED)
 
 
 @pytest.mark.parametrize("line", LINES)
-def test_endpoint_status(line: str) -> None:
+def test_endpoint_status_is_parsed_for_every_release(line: str) -> None:
     """Every field of every release; ids are exact although they are beyond what a float holds."""
     found = etcdctl.endpoint(ALARMED[line])
     assert found == SEEN[line]
@@ -101,12 +101,12 @@ def test_endpoint_status(line: str) -> None:
 
 
 @pytest.mark.parametrize("line", LINES)
-def test_nobody_answers(line: str) -> None:
+def test_endpoint_that_does_not_answer_is_none(line: str) -> None:
     """An endpoint that does not answer is None: never an endpoint full of zeros."""
     assert etcdctl.endpoint(NOBODY[line]) is None
 
 
-def test_zero_fields_are_left_out() -> None:
+def test_omitted_status_fields_are_read_as_zero() -> None:
     """Without a leader, as a member that has lost its quorum says it of itself."""
     text = (
         '[{"Endpoint":"https://10.0.0.1:2379","Status":{"header":{"cluster_id":11061409699085444362,'
@@ -119,7 +119,7 @@ def test_zero_fields_are_left_out() -> None:
     )  # fmt: skip
 
 
-def test_a_learner_says_so() -> None:
+def test_learner_flag_is_parsed() -> None:
     """`isLearner` is there only when it is true."""
     status = json.loads(ALARMED["3.6"])
     status[0]["Status"]["isLearner"] = True
@@ -127,7 +127,7 @@ def test_a_learner_says_so() -> None:
     assert found == replace(SEEN["3.6"], learner=True)
 
 
-def test_a_downgrade_that_is_under_way() -> None:
+def test_downgrade_target_version_is_parsed() -> None:
     """To where it goes; as 3.7.1 says it."""
     status = json.loads(ALARMED["3.7"])
     status[0]["Status"]["downgradeInfo"] = {"enabled": True, "targetVersion": "3.6.0"}
@@ -136,7 +136,7 @@ def test_a_downgrade_that_is_under_way() -> None:
 
 
 @pytest.mark.parametrize("line", LINES)
-def test_member_list(line: str) -> None:
+def test_member_list_is_parsed_and_sorted_by_id(line: str) -> None:
     """Ordered by id; the learner that never started has neither a name nor client URLs."""
     found = etcdctl.members(LISTS[line])
     assert [member.id for member in found] == sorted(member.id for member in found)
@@ -167,7 +167,7 @@ def test_member_list(line: str) -> None:
         ('[{"health":"true"}]', (False, None, "")),
     ],
 )
-def test_endpoint_health(text: str, seen: tuple[bool, float | None, str]) -> None:
+def test_endpoint_health_is_parsed(text: str, seen: tuple[bool, float | None, str]) -> None:
     """Healthy, how long it took in milliseconds, and why not; only a plain `true` is healthy."""
     assert etcdctl.health(text) == seen
 
@@ -195,14 +195,14 @@ READERS = (etcdctl.endpoint, etcdctl.members, etcdctl.health)
         "[" * 100_000,
     ],
 )
-def test_other_answers_are_no_answers(reader: Any, text: str) -> None:
+def test_unexpected_output_raises_value_error(reader: Any, text: str) -> None:
     """Garbage is one documented error, so that a caller can say "unknown"."""
     with pytest.raises(ValueError, match="unexpected output from"):
         reader(text)
 
 
 @pytest.mark.parametrize("text", [*ALARMED.values(), *LISTS.values()])
-def test_a_torn_answer_is_no_answer(text: str) -> None:
+def test_truncated_output_raises_value_error(text: str) -> None:
     """Cut off anywhere, an answer is refused: half of it is never taken for all of it."""
     reader = etcdctl.endpoint if text.startswith("[") else etcdctl.members
     for cut in range(len(text) - 1):
@@ -262,7 +262,7 @@ def decimal(value: int, size: int) -> str:
 
 @given(st.integers(0, 10**15))
 @settings(deadline=None, max_examples=300)
-def test_go_durations(nanoseconds: int) -> None:
+def test_any_go_duration_is_parsed_to_milliseconds(nanoseconds: int) -> None:
     """Any duration that Go writes is read back to the nanosecond."""
     assert etcdctl.milliseconds(go(nanoseconds)) == pytest.approx(nanoseconds / 1e6, abs=1e-6, rel=1e-12)
 
@@ -280,7 +280,7 @@ def test_go_durations(nanoseconds: int) -> None:
         ("soon", None),
     ],
 )
-def test_durations_one_by_one(took: str, seen: float | None) -> None:
+def test_example_durations_are_parsed_to_milliseconds(took: str, seen: float | None) -> None:
     """Minutes are not milliseconds, and nothing at all is no duration."""
     assert etcdctl.milliseconds(took) == seen
 
@@ -307,7 +307,7 @@ OLD = "authentication handshake failed: x509: certificate signed by unknown auth
 
 
 @pytest.mark.parametrize(("version", "title"), FAILED)
-def test_the_cause_is_told(version: str, title: str) -> None:
+def test_error_line_gives_the_cause_instead_of_the_timeout(version: str, title: str) -> None:
     """Not that time ran out, but what was tried meanwhile; 3.4 tells the cause to `endpoint status` only."""
     wrong, _, asked = title.partition(": ")
     expected = CAUSES[wrong]
@@ -318,7 +318,7 @@ def test_the_cause_is_told(version: str, title: str) -> None:
     assert etcdctl.error_line(FAILED[version, title]) == expected
 
 
-def test_every_line_of_releases_is_among_them() -> None:
+def test_error_samples_cover_every_minor_version() -> None:
     """Each minor says it in its own way."""
     assert {version[:3] for version, _ in FAILED} == {"3.4", "3.5", "3.6", "3.7"}
 
@@ -346,7 +346,7 @@ def test_every_line_of_releases_is_among_them() -> None:
         ("/usr/local/bin/etcdctl: not found", "/usr/local/bin/etcdctl: not found"),
     ],
 )
-def test_error_line(stderr: str, expected: str) -> None:
+def test_error_line_prefers_plain_text_to_logged_errors(stderr: str, expected: str) -> None:
     """The last word of etcdctl: plain text first, unless it is vague; else the last error it logged."""
     assert etcdctl.error_line(stderr) == expected
 
@@ -358,7 +358,7 @@ def test_error_line_never_fails(stderr: str) -> None:
     assert isinstance(etcdctl.error_line(stderr), str)
 
 
-def test_argv() -> None:
+def test_argv_has_the_nodes_endpoint_and_certificates() -> None:
     """The node's own endpoint and certificates; an IPv6 address has its brackets."""
     node = NodeSpec("n1", "h1", address="fd00::1")
     cluster = ClusterSpec(

@@ -10,7 +10,7 @@ FOUND = (
 )
 
 
-def test_failures_come_last() -> None:
+def test_failures_are_sorted_last() -> None:
     """The end of a long table is what a terminal shows; the rest keeps its order."""
     assert [(f.node, f.check) for f in ordered(FOUND)] == [
         ("n1", "ssh"),
@@ -20,7 +20,7 @@ def test_failures_come_last() -> None:
     ]
 
 
-def test_the_document() -> None:
+def test_json_document_lists_node_check_result_and_message() -> None:
     """The shape that scripts rely on."""
     assert document(FOUND[:1]) == {
         "result": [{"node": "n1", "check": "disk", "result": "fail", "message": "1 GiB free, 2 needed"}]

@@ -11,7 +11,7 @@ from etcdctl_remote.observed import gateway
 
 
 @pytest.mark.parametrize(("answers", "patience"), [(0.01, [2.8, 0.25]), (0.3, [2.8, 2.4]), (0.5, [2.8])])
-def test_one_slow_handshake_does_not_hide_a_stop(
+def test_one_slow_handshake_does_not_inflate_the_timeout(
     monkeypatch: pytest.MonkeyPatch, answers: float, patience: list[float]
 ) -> None:
     """A busy machine shook hands once in 0.7 s: a member that then stood still for 2.5 s was not missed."""

@@ -37,13 +37,15 @@ STARTED = "UserspaceTimestampMonotonic={usec}"
         ("soon", "24", "1500000", None),
     ],
 )
-def test_since_when_a_host_is_up(up: str, ticks: str, usec: str, booted: float | None) -> None:
+def test_uptime_is_computed_for_machines_and_containers(
+    up: str, ticks: str, usec: str, booted: float | None
+) -> None:
     """A machine, a container, a soft reboot, a container's own uptime; without PID 1's start it is unknown."""
     activity = read_activity([f"uptime={up}", STAT.format(ticks=ticks or "x"), STARTED.format(usec=usec)])
     assert activity.booted == (None if booted is None else pytest.approx(booted))
 
 
-def test_nothing_told_is_unknown() -> None:
+def test_missing_activity_output_means_unknown() -> None:
     """Not long ago; and nothing pends."""
     assert read_activity([]) == HostActivity(None, "", "")
     assert parse("n1", "\n@@end\n").booted is None
@@ -76,12 +78,12 @@ def test_nothing_told_is_unknown() -> None:
         (["SystemState=stopping", "nologin=/run/nologin: x"], "systemd is shutting down"),
     ],
 )
-def test_what_takes_a_host_down(lines: list[str], halting: str) -> None:
+def test_pending_shutdown_is_detected(lines: list[str], halting: str) -> None:
     """A job, a schedule with its time, logins that are shut; what says more comes alone."""
     assert read_activity(lines).halting == halting
 
 
-def test_who_installs_packages() -> None:
+def test_holders_of_package_manager_locks_are_named() -> None:
     """Each process once with all it holds; a number that another process has by now says nothing."""
     front, back = "/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock"
     lines = [
@@ -103,7 +105,7 @@ def test_who_installs_packages() -> None:
     st.lists(st.sampled_from(["uptime", "stat", "scheduled", "lock", "pid", "job"]) | st.text(max_size=9)),
     st.text(),
 )
-def test_whatever_is_said_is_read(keys: list[str], value: str) -> None:
+def test_any_activity_output_is_parsed_without_an_exception(keys: list[str], value: str) -> None:
     """Never an exception, whatever a host says."""
     assert isinstance(read_activity([f"{key}={value}" for key in keys]), HostActivity)
 
@@ -145,7 +147,7 @@ def test_only_a_lock_that_is_held_counts(tmp_path: Path) -> None:
 WAITS = "import fcntl, sys; f = open(sys.argv[1], 'r+'); print('waits', flush=True); fcntl.lockf(f, fcntl.LOCK_EX)"
 
 
-def test_who_waits_for_a_lock_has_it_not(tmp_path: Path) -> None:
+def test_process_waiting_for_a_lock_is_not_named_as_its_holder(tmp_path: Path) -> None:
     """Only the holder is named, while another process stands in line."""
     path = tmp_path / "lock"
     path.touch()
@@ -166,7 +168,7 @@ def lines_of_locks() -> list[str]:
     return Path("/proc/locks").read_text(encoding="ascii").splitlines()
 
 
-def test_the_shell_tells_since_when_this_machine_is_up() -> None:
+def test_script_reports_this_machines_uptime() -> None:
     """From /proc alone, whether or not a systemd answers."""
     done = subprocess.run(
         sh(scripts.load("lib/host_activity") + "host_activity"), capture_output=True, text=True, check=False

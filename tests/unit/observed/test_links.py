@@ -34,7 +34,7 @@ def links(now):
     ],
     ids=["none", "one", "several", "untold", "to one that is down", "just started", "of unknown age"],
 )
-def test_which_are_doubted(now, found):
+def test_missing_links_are_probed_only_between_settled_serving_members(now, found):
     """Those between members that serve, and had the time to connect."""
     assert links(now) == found
 
@@ -49,7 +49,7 @@ class Door(LoopbackHost):
         return super().dial(address, self.doors.get(address, 1), timeout)
 
 
-def test_a_new_connection_tells():
+def test_link_counts_if_the_right_peer_accepts_a_new_connection():
     """n2 lets n1 in; n3 does not, nor does whoever shows the certificate of another. Where members listen they say."""
     with (
         tls_server(peer_port("n2"), http_response("{}")) as two,
@@ -62,7 +62,7 @@ def test_a_new_connection_tells():
             assert sorted(address for address, _ in host.dialled) == [N2, N3]
 
 
-def test_what_was_tried_in_vain_is_tried_again_later(monkeypatch):
+def test_failed_probe_is_repeated_only_after_a_pause(monkeypatch):
     """Each try may take most of the two seconds that a gate's look has."""
     host = Door("n1")
     probe, now = LinkProbe(Fleet({"n1": host})), state_with_links({"n1": frozenset()}, Voter(), Voter())
@@ -72,14 +72,14 @@ def test_what_was_tried_in_vain_is_tried_again_later(monkeypatch):
         assert len(host.dialled) == tries
 
 
-def test_without_certificates_nothing_is_proven():
+def test_no_probe_without_a_peer_certificate():
     """A laptop that holds no peer certificate of n1 does not dial."""
     host, now = Door("n1"), state_with_links({"n1": frozenset()})
     assert LinkProbe(Fleet({"n1": host})).corrected(replace(OURS, leaves={}), now) == now
     assert not host.dialled
 
 
-def test_the_gate_believes_it():
+def test_gate_accepts_a_link_proven_by_a_probe():
     """n1 and n3 serve without a link, by the metrics of both: n2 may restart once n3 is seen to let n1 in."""
     now = state_with_links({"n1": frozenset((2,)), "n3": frozenset((2,))})
     restart = [Intent(Act.RESTART, "n2")]

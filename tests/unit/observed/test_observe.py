@@ -38,14 +38,14 @@ def member(name: str, id: int, last: int) -> Member:
     return Member(id, name, (f"{base}:2380",), (f"{base}:2379",))
 
 
-def test_a_fresh_host() -> None:
+def test_fresh_host_is_parsed_as_empty() -> None:
     """Nothing is there, and everything says so."""
     found = recorded_host("fresh")
     assert replace(found, clock=0.0) == HostState("n1", arch="amd64", unit=UnitState(result="success"))
     assert found.clock == 1795242735.594963345
 
 
-def test_a_deployed_member() -> None:
+def test_deployed_member_is_parsed_completely() -> None:
     """Everything that decides, from one answer."""
     found = recorded_host("deployed")
     assert found.unit == UnitState(
@@ -72,7 +72,7 @@ def test_a_deployed_member() -> None:
     assert (found.endpoint_error, found.members_error) == ("", "")
 
 
-def test_the_command_line_of_a_process() -> None:
+def test_process_flags_are_parsed_unless_a_drop_in_sets_the_command() -> None:
     """Without the program itself; one that a drop-in gives is the operator's own."""
     line = "\n@@flags\n/usr/local/bin/etcd\n--name=n1\n--pre-vote=true\n"
     assert parse("n1", line).unit.flags == ("--name=n1", "--pre-vote=true")
@@ -97,7 +97,7 @@ def test_drop_ins_keep_their_names() -> None:
     )
 
 
-def test_the_paths_of_a_deployed_member() -> None:
+def test_paths_are_parsed_with_kind_rights_and_checksum() -> None:
     """Kinds, rights, sums, link targets; the content of what may be shown, and of nothing else."""
     paths = recorded_host("deployed").paths
     assert paths["/var/lib/etcd"] == PathState("directory", 0o700, "etcd", "etcd")
@@ -115,7 +115,7 @@ def test_the_paths_of_a_deployed_member() -> None:
     assert {state.mode for path, state in material.items() if path.endswith(".key")} == {0o640}
 
 
-def test_what_the_installed_unit_says() -> None:
+def test_installed_units_configuration_is_parsed() -> None:
     """Where things are and whose they are; nothing at all where no etcd of ours is installed."""
     lines = (
         "data=/d",
@@ -139,7 +139,7 @@ def test_what_the_installed_unit_says() -> None:
     assert parse("n1", "\n@@unit\n").installed is None
 
 
-def test_a_member_without_a_quorum() -> None:
+def test_member_without_a_quorum_is_not_serving() -> None:
     """It answers for itself, without a leader, and no member list can be read: not serving."""
     found = recorded_host("no-quorum")
     assert found.endpoint
@@ -150,7 +150,7 @@ def test_a_member_without_a_quorum() -> None:
     assert found.unit.running
 
 
-def test_a_release_that_lists_from_memory() -> None:
+def test_etcd_3_4_without_a_quorum_is_not_serving_despite_its_list() -> None:
     """3.4 still names a leader and gives the list, and has no quorum: only a read tells that."""
     found = recorded_host("from-memory")
     assert found.endpoint
@@ -169,7 +169,7 @@ def test_a_release_that_lists_from_memory() -> None:
         ('"health":true', '"health":false'),
     ],
 )
-def test_a_list_from_memory_proves_nothing(was: str, is_: str) -> None:
+def test_etcd_3_4_member_list_is_ignored_without_a_successful_read(was: str, is_: str) -> None:
     """Without a read that went through, a member of 3.4 does not serve, whatever else it says."""
     text = ANSWERS["old-release"]
     assert text.count(was) == 1
@@ -178,7 +178,7 @@ def test_a_list_from_memory_proves_nothing(was: str, is_: str) -> None:
     assert found.members_error
 
 
-def test_an_unknown_version_may_list_from_memory() -> None:
+def test_member_list_of_an_unknown_version_is_not_trusted() -> None:
     """With a denied status only the program's path tells the version; any other path tells none."""
     assert recorded_host("denied").health.serves_reads
     for program in ("/opt/etcd/v3.4.45/etcd", "/usr/bin/etcd", ""):
@@ -186,7 +186,7 @@ def test_an_unknown_version_may_list_from_memory() -> None:
         assert (found.members, found.health.serves_reads) == (None, False)
 
 
-def test_a_stopped_member() -> None:
+def test_stopped_member_has_data_and_a_marker_but_no_endpoint() -> None:
     """No process, so nothing was asked; the data and the marker are there."""
     found = recorded_host("stopped")
     assert not found.unit.running
@@ -195,7 +195,7 @@ def test_a_stopped_member() -> None:
     assert (found.data, found.marker) == (Data.MEMBER, Marker("obs", CLUSTER_ID, N2, "n2"))
 
 
-def test_a_wiped_member() -> None:
+def test_wiped_member_has_a_marker_and_foreign_files() -> None:
     """Files that are not etcd's, a marker, a drop-in, a unit that systemd has not read."""
     found = recorded_host("wiped")
     assert (found.data, found.marker) == (Data.OTHER, Marker("obs", CLUSTER_ID, N3, "n3"))
@@ -206,7 +206,7 @@ def test_a_wiped_member() -> None:
 # -- torn and hostile ------------------------------------------------------------------------
 
 
-def test_nothing_is_unknown_not_absent() -> None:
+def test_empty_answer_means_unknown_data_not_absent_data() -> None:
     """An empty answer never looks like an empty data directory."""
     found = parse("n1", "")
     assert found.data is Data.UNKNOWN
@@ -236,7 +236,7 @@ def test_a_torn_marker_is_still_a_marker() -> None:
 @pytest.mark.parametrize(
     "content", ["{}", "[]", "7", "null", '{"cluster":"c","cluster_id":"zz","member_id":"1","name":"n"}']
 )
-def test_an_unreadable_marker_belongs_to_nobody(content: str) -> None:
+def test_unreadable_marker_is_parsed_as_an_empty_marker(content: str) -> None:
     """It is neither absent nor ours."""
     assert parse("n1", f"@@marker\n{content}\n").marker == Marker("", 0, 0, "")
 
@@ -263,7 +263,7 @@ def test_an_unreadable_marker_belongs_to_nobody(content: str) -> None:
         '@@members\n1\n{"broken\nError: x\x00y',
     ],
 )
-def test_hostile_sections(section: str) -> None:
+def test_garbage_in_a_section_is_parsed_as_unknown(section: str) -> None:
     """Every section may hold anything: what cannot be read is unknown."""
     found = parse("n1", section + "\n")
     assert not found.health.serves_reads
@@ -272,7 +272,7 @@ def test_hostile_sections(section: str) -> None:
     assert found.releases == frozenset()
 
 
-def test_what_was_never_moved_to_its_place_is_no_release() -> None:
+def test_unfinished_or_broken_directories_are_not_listed_as_releases() -> None:
     """The power went before a directory got its name, or after it was found broken."""
     names = ("3.6.14", "3.6.14.new.4711", "3.6.13.broken.20260101T000000", "3.7.0-rc.1", "3.7")
     lines = "\n".join(f"/opt/etcd/v{name}/.complete" for name in names)
@@ -313,7 +313,7 @@ def test_parse_never_fails(sections: list[tuple[str, list[str]]]) -> None:
 
 @given(st.randoms(use_true_random=False), st.sampled_from(sorted(ANSWERS)))
 @settings(deadline=None, max_examples=100)
-def test_shuffled_and_mutated_answers(chance: random.Random, name: str) -> None:
+def test_shuffled_or_mutated_answers_do_not_crash_the_parser(chance: random.Random, name: str) -> None:
     """Real answers with lines lost, doubled, swapped or scratched never break the parser."""
     lines = ANSWERS[name].splitlines()
     for _ in range(chance.randint(1, 8)):
@@ -361,7 +361,7 @@ def asked(host: Canned) -> HostState:
     return observe(cluster(), Question(NODE, ("/etc/etcd",)), host)  # type: ignore[arg-type]
 
 
-def test_one_round_trip_that_only_reads() -> None:
+def test_observation_is_one_read_only_command() -> None:
     """One command, allowed on a read-only connection; paths and the endpoint are arguments."""
     stdout, stderr = ANSWERS["deployed"].split("\n@@end\n")
     host = Canned(stdout + "\n@@end\n", stderr)

@@ -48,7 +48,7 @@ def script(
 
 
 @runs("observe/host")
-def test_the_script_tells_kinds_apart(tmp_path: Path) -> None:
+def test_the_script_distinguishes_files_directories_and_links(tmp_path: Path) -> None:
     """Files, directories, links, links to nothing, things that are not there, odd names."""
     plain, odd, link, dangling = (tmp_path / name for name in ("plain", "with space|bar", "link", "dangling"))
     plain.write_text("hello\n")
@@ -70,7 +70,7 @@ def test_the_script_tells_kinds_apart(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="has files of two users, so it runs as root only")
-def test_files_in_a_directory_of_another_users(tmp_path: Path) -> None:
+def test_files_in_another_users_directory_are_read_as_that_user(tmp_path: Path) -> None:
     """They are read as he: a link that takes the place of one leads to none of root's."""
     tmp_path.chmod(0o755)
     with in_memory(tmp_path) as place:
@@ -112,7 +112,7 @@ def test_the_script_finds_guards_that_a_drop_in_clears(tmp_path: Path) -> None:
     assert [line.key for line in script(tmp_path).emptied] == ["ExecStartPre", "EnvironmentFile"]
 
 
-def test_the_script_sends_the_lists_in_use_as_they_are(tmp_path: Path) -> None:
+def test_the_script_sends_only_the_revocation_lists_in_use(tmp_path: Path) -> None:
     """By way of the link, and byte for byte; those that lie beside by their sum alone."""
     (tmp_path / "ab12").mkdir()
     (tmp_path / "current").symlink_to("ab12")
@@ -189,7 +189,7 @@ def test_the_script_looks_into_the_wal_directory(tmp_path: Path, made: str, hold
     assert script(tmp_path).wal is Data.ABSENT
 
 
-def test_what_cannot_be_read_is_unknown(tmp_path: Path) -> None:
+def test_unreadable_wal_directory_is_unknown(tmp_path: Path) -> None:
     """Neither absent nor empty: a path through a file gives another error than "no such file"."""
     (tmp_path / "file").touch()
     assert script(tmp_path, wal=tmp_path / "file" / "wal").wal is Data.UNKNOWN
@@ -212,7 +212,7 @@ FORGED = "x\n@@installed\ndata=/etc\netcdctl=/tmp/x\n@@marker\n{}\n@@data\nabsen
 """Lines as the script itself says them."""
 
 
-def test_a_process_cannot_say_what_only_the_unit_says(tmp_path: Path) -> None:
+def test_process_cannot_forge_sections_of_the_observation(tmp_path: Path) -> None:
     """By its arguments, its environment, its program's name, an answer of etcd's, or a link in its own directory."""
     link, program, etcdctl = (tmp_path / name for name in ("link", "x\n@@installed\ndata=", "bin/etcdctl"))
     link.symlink_to(FORGED)
@@ -237,7 +237,7 @@ def test_a_process_cannot_say_what_only_the_unit_says(tmp_path: Path) -> None:
     assert seen.paths[str(link)].target is None
 
 
-def test_the_script_names_a_file_of_others_where_ours_go(tmp_path: Path) -> None:
+def test_the_script_lists_foreign_files_in_our_directories(tmp_path: Path) -> None:
     """What tasks of ours put there is none, nor what a package manager or a file system leaves."""
     config = tmp_path / "config"
     sets = config / "pki" / "0123456789abcdef"

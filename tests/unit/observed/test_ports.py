@@ -24,7 +24,7 @@ CLUSTER = ClusterSpec(
         ("[fd00::1]", "[fd00::1]", "https://[fd00::1]:12380"),
     ],
 )
-def test_a_process_says_where_it_is(bound: str, dialled: str, url: str) -> None:
+def test_addresses_come_from_the_running_process_or_the_inventory(bound: str, dialled: str, url: str) -> None:
     """By its command line; one that does not run is where it is wanted."""
     flags = (
         f"--listen-peer-urls=https://{bound}:12380",

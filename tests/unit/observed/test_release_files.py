@@ -31,7 +31,7 @@ def whole(release: Path) -> bool:
     ],
     ids=["deleted", "emptied", "overwritten", "not executable", "cut off"],
 )
-def test_a_release_that_is_not_whole_any_more(tmp_path: Path, harm: Callable[[Path], object]) -> None:
+def test_damaged_release_files_are_detected(tmp_path: Path, harm: Callable[[Path], object]) -> None:
     """Then `deploy` unpacks it anew: nobody else would put its programs back."""
     for name in ("etcd", "etcdctl"):
         program = tmp_path / name

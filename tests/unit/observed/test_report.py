@@ -57,7 +57,7 @@ def test_an_unreachable_host_is_not_called_down() -> None:
     )
 
 
-def test_a_host_with_another_key_has_its_own_way() -> None:
+def test_changed_host_key_gets_its_own_advice_instead_of_replace_node() -> None:
     """It was installed anew, and answers: nobody is told to put another machine there."""
     hosts = healthy_hosts()
     del hosts["n3"]
@@ -77,7 +77,7 @@ def test_a_stopped_member_is_down() -> None:
     )
 
 
-def test_a_member_that_hangs_is_no_tasks_business() -> None:
+def test_hanging_member_gets_advice_to_restart_by_hand() -> None:
     """`deploy` and `start` leave alone what runs: it is restarted by hand, where that costs no quorum."""
     report = status_of({**healthy_hosts(), "n3": HANGING_HOST})
     assert (report.tolerates, report.members[2].error) == (0, "context deadline exceeded")
@@ -93,7 +93,7 @@ def test_a_member_that_hangs_is_no_tasks_business() -> None:
     )
 
 
-def test_who_hangs_without_a_quorum_may_be_needed_for_one() -> None:
+def test_hanging_members_without_a_quorum_are_restarted_one_at_a_time() -> None:
     """One at a time, then; and where others are down, `start` comes first."""
     report = status_of({name: replace(HANGING_HOST, node=name) for name in NAMES})
     assert report.advice[0] == "no member responds: run `check`. `logs` shows etcd's last messages"
@@ -104,7 +104,7 @@ def test_who_hangs_without_a_quorum_may_be_needed_for_one() -> None:
     )
 
 
-def test_a_lost_quorum_is_minus_one() -> None:
+def test_lost_quorum_gives_a_tolerance_of_minus_one() -> None:
     """Members answer for themselves, but nobody leads and no list can be read."""
     silent = serving_host("n1", None, leader=0, errors=("etcdserver: no leader",))
     stopped = HostState("n2", data=Data.MEMBER, marker=Marker("demo", 0xC1, 0xA2, "n2"))
@@ -117,7 +117,7 @@ def test_a_lost_quorum_is_minus_one() -> None:
     assert report.advice[0].startswith("there is no leader: a majority of the voters must run")
 
 
-def test_nothing_deployed_yet() -> None:
+def test_fresh_hosts_get_advice_to_deploy() -> None:
     """Fresh hosts: no id, no version, nothing invented."""
     report = status_of({name: HostState(name) for name in NAMES})
     assert (report.cluster_id, report.version, report.leader, report.tolerates) == (None, None, None, -1)
@@ -125,7 +125,7 @@ def test_nothing_deployed_yet() -> None:
     assert report.advice == ("etcd is not installed on n1 n2 n3: run `deploy`",)
 
 
-def test_data_of_nobody_knows_whom() -> None:
+def test_data_of_an_unknown_cluster_gets_advice_to_leave_it_untouched() -> None:
     """No unit, no mark, a member's data: nothing is advised that would end it."""
     report = status_of({name: HostState(name, data=Data.MEMBER) for name in NAMES})
     (advice,) = report.advice
@@ -133,7 +133,7 @@ def test_data_of_nobody_knows_whom() -> None:
     assert "leave it untouched" in advice
 
 
-def test_nothing_left_of_a_cluster_that_served() -> None:
+def test_blank_hosts_of_a_former_cluster_get_no_advice_to_deploy() -> None:
     """`deploy` would refuse; it is not advised."""
     now = ClusterState({name: HostState(name) for name in NAMES})
     (advice,) = status(cluster_spec(), now, {}, "cluster abc, seen running on 2026-11-21").advice
@@ -142,7 +142,7 @@ def test_nothing_left_of_a_cluster_that_served() -> None:
     assert "deploy" not in advice
 
 
-def test_without_a_quorum_start_is_the_way() -> None:
+def test_stopped_members_without_a_quorum_get_advice_to_start() -> None:
     """Deploy would refuse; before the first quorum ever, deploy it is; a lost majority of data is restored."""
     down = "is down: etcd is inactive (dead). See `logs --node"
     report = status_of({name: stopped_host(name) for name in NAMES})
@@ -169,7 +169,7 @@ def test_without_a_quorum_start_is_the_way() -> None:
         ({"installed": None, "marker": None, "data": Data.EMPTY}, "/var/lib/etcd is empty"),
     ],
 )
-def test_a_member_without_its_data_is_replaced(changes: dict[str, object], what: str) -> None:
+def test_member_without_data_gets_advice_to_replace_the_node(changes: dict[str, object], what: str) -> None:
     """By its marker, or, reinstalled, by the list: neither `deploy` nor `start` would help."""
     report = status_of({**healthy_hosts(), "n2": stopped_host("n2", **changes)})
     assert report.advice == (
@@ -178,7 +178,7 @@ def test_a_member_without_its_data_is_replaced(changes: dict[str, object], what:
     )
 
 
-def test_lost_data_without_a_quorum() -> None:
+def test_lost_data_without_a_quorum_gets_advice_to_recover_or_restore() -> None:
     """Nobody is told to start what must not start; a majority that is lost is restored."""
     report = status_of(
         {"n1": stopped_host("n1"), **{n: stopped_host(n, data=Data.EMPTY) for n in ("n2", "n3")}}
@@ -189,7 +189,7 @@ def test_lost_data_without_a_quorum() -> None:
     assert all("`restore --from latest`" in line for line in none.advice)
 
 
-def test_a_majority_that_may_never_come_back() -> None:
+def test_unreachable_majority_gets_advice_to_start_or_recover() -> None:
     """First those are to be mended that can be; of the others it is said how one recovers. Nobody is sent to defragment."""
     full = serving_host(
         "n1", None, leader=0, db_size=2000 * 1024**2, db_in_use=1024, errors=("alarm:NOSPACE",)
@@ -212,7 +212,7 @@ def test_a_majority_that_may_never_come_back() -> None:
 
 
 @pytest.mark.parametrize("data", [Data.ABSENT, Data.EMPTY, Data.OTHER])
-def test_a_running_member_whose_data_was_removed(data: Data) -> None:
+def test_running_member_whose_data_was_removed_is_the_first_warning(data: Data) -> None:
     """It serves from what it holds open, until it restarts: the gravest line, before all others."""
     hosts = {
         **healthy_hosts(),
@@ -226,7 +226,7 @@ def test_a_running_member_whose_data_was_removed(data: Data) -> None:
     assert report.advice[1].startswith("n2 has no data")
 
 
-def test_a_host_that_does_not_tell_has_not_lost_its_data() -> None:
+def test_unknown_data_state_is_not_reported_as_data_loss() -> None:
     """Unknown is no proof, running or not."""
     hosts = {**healthy_hosts(), "n1": replace(serving_host("n1"), installed=UNIT_CONFIG, data=Data.UNKNOWN)}
     assert status_of(hosts).advice == ()
@@ -234,7 +234,7 @@ def test_a_host_that_does_not_tell_has_not_lost_its_data() -> None:
     assert status_of(hosts).advice[0].startswith("n2 is down")
 
 
-def test_a_host_without_etcd_beside_members() -> None:
+def test_host_without_etcd_needs_deploy_or_first_the_quorum_back() -> None:
     """Before the first quorum deploy installs it; later the quorum comes first."""
     first = status_of({"n1": stopped_host("n1", marker=None), "n2": HostState("n2"), "n3": HostState("n3")})
     assert first.advice[-1] == "etcd is not installed on n3: run `deploy`"
@@ -242,7 +242,7 @@ def test_a_host_without_etcd_beside_members() -> None:
     assert later.advice[-1] == "etcd is not installed on n3: get the quorum back first: run `start`"
 
 
-def test_a_listed_member_that_never_started() -> None:
+def test_unstarted_member_gets_advice_to_deploy_or_add_node() -> None:
     """A founding one is deploy's; one added later is not; where no token tells, both are said."""
     url = "https://10.0.0.13:2380"
     for id, expected, way in (
@@ -263,7 +263,7 @@ def test_a_listed_member_that_never_started() -> None:
 
 
 @pytest.mark.parametrize("space", [" ", "  "])
-def test_alarms_are_their_members_own(space: str) -> None:
+def test_alarm_is_shown_only_on_the_member_that_raised_it(space: str) -> None:
     """Every answer lists every member's alarms; 3.7 puts one or two spaces between, at random."""
     said = (f"memberID:{0xA2}{space}alarm:NOSPACE ",)
     report = status_of({name: serving_host(name, errors=said) for name in NAMES})
@@ -273,7 +273,7 @@ def test_alarms_are_their_members_own(space: str) -> None:
     assert advice.startswith("n2 raised NOSPACE: the cluster rejects writes. Run `alarms.resolve`")
 
 
-def test_a_corrupt_member_must_not_be_disarmed() -> None:
+def test_corrupt_alarm_gets_advice_to_compare_the_data() -> None:
     """Disarming would hand out wrong data: who differs is found out first."""
     report = status_of(
         {name: serving_host(name, errors=(f"memberID:{0xA3} alarm:CORRUPT ",)) for name in NAMES}
@@ -282,7 +282,7 @@ def test_a_corrupt_member_must_not_be_disarmed() -> None:
     assert "`alarms.resolve` to compare" in report.advice[0]
 
 
-def test_an_alarm_may_be_nobodys() -> None:
+def test_alarm_without_a_member_is_reported_for_the_cluster() -> None:
     """etcd does not say whose data is wrong: who does."""
     report = status_of({name: serving_host(name, errors=("alarm:CORRUPT ",)) for name in NAMES})
     assert {row.alarms for row in report.members} == {()}
@@ -291,7 +291,7 @@ def test_an_alarm_may_be_nobodys() -> None:
     assert "`alarms.resolve` to compare them and see what to do" in line
 
 
-def test_an_alarm_outlives_its_member() -> None:
+def test_alarm_of_a_removed_member_is_reported() -> None:
     """etcd forgets nobody's when it removes one: writes are refused, and no row says why."""
     report = status_of({name: serving_host(name, errors=("memberID:255 alarm:CORRUPT ",)) for name in NAMES})
     (line,) = report.advice
@@ -330,7 +330,7 @@ def test_a_leader_outside_the_inventory_is_named() -> None:
     assert status_of({name: serving_host(name, found, leader=0xA4) for name in NAMES}).leader == "n4"
 
 
-def test_a_node_outside_the_member_list() -> None:
+def test_node_outside_the_member_list_gets_advice_to_add_node() -> None:
     """It answers SSH, but the cluster does not know it."""
     report = status_of({**healthy_hosts(), "n4": HostState("n4")}, want=cluster_spec(*NAMES, "n4"))
     assert report.members[3].role == "not a member"
@@ -340,7 +340,7 @@ def test_a_node_outside_the_member_list() -> None:
     )
 
 
-def test_who_was_a_member_has_to_forget_that_first() -> None:
+def test_former_member_with_a_marker_gets_advice_to_replace_node() -> None:
     """A removal was cut off once it had moved the data aside: `add-node` would refuse the host."""
     was = HostState("n4", marker=Marker("demo", 1, 4, "n4"), data=Data.ABSENT)
     report = status_of({**healthy_hosts(), "n4": was}, want=cluster_spec(*NAMES, "n4"))
@@ -350,7 +350,7 @@ def test_who_was_a_member_has_to_forget_that_first() -> None:
     )
 
 
-def test_unstarted_and_learning_members() -> None:
+def test_learners_and_unstarted_members_are_shown_with_their_roles() -> None:
     """A member without a name is found by its peer URL."""
     found = (member("n1"), member("n2", learner=True), member("n3", started=False))
     hosts = {
@@ -378,7 +378,7 @@ def test_mixed_versions_count_as_the_lowest() -> None:
     )
 
 
-def test_a_downgrade_that_is_under_way_is_told() -> None:
+def test_downgrade_in_progress_is_reported() -> None:
     """Whoever began it may have given up."""
     hosts = healthy_hosts()
     endpoint = hosts["n2"].endpoint
@@ -390,7 +390,7 @@ def test_a_downgrade_that_is_under_way_is_told() -> None:
     )
 
 
-def test_a_downgrade_that_is_half_done_is_no_upgrade() -> None:
+def test_half_finished_downgrade_is_not_reported_as_an_upgrade() -> None:
     """One line names both ways, and nothing speaks of another release."""
     hosts = {**healthy_hosts(), "n1": serving_host("n1", version="3.5.33")}
     endpoint = hosts["n2"].endpoint
@@ -403,13 +403,13 @@ def test_a_downgrade_that_is_half_done_is_no_upgrade() -> None:
     )
 
 
-def test_two_clusters_are_the_first_thing_said() -> None:
+def test_two_clusters_are_reported_first() -> None:
     """Both ids, and who has which."""
     report = status_of({**healthy_hosts(), "n3": serving_host("n3", cluster_id=0xC2)})
     assert report.advice[0].startswith("more than one cluster responds: c1 on n1 n2, c2 on n3")
 
 
-def test_a_laggard_is_measured_against_the_furthest() -> None:
+def test_lag_is_measured_against_the_committed_index() -> None:
     """Applied index against what is committed; one that alone claims more makes nobody late."""
     hosts = {name: serving_host(name, raft_index=9000) for name in NAMES}
     hosts["n1"] = serving_host("n1", raft_index=9000, raft_applied=9000)
@@ -429,7 +429,7 @@ def test_a_laggard_is_measured_against_the_furthest() -> None:
     ("in_use", "fix"),
     [(10 * 1024**2, "`defrag`"), (1900 * 1024**2, "`compact --revision 5`, then run `defrag`")],
 )
-def test_a_nearly_full_database(in_use: int, fix: str) -> None:
+def test_nearly_full_database_is_reported_with_advice(in_use: int, fix: str) -> None:
     """The quota is compared with the file: free pages inside it come back by defragmenting."""
     hosts = {**healthy_hosts(), "n1": serving_host("n1", db_size=1900 * 1024**2, db_in_use=in_use)}
     (advice,) = status_of(hosts).advice
@@ -437,7 +437,7 @@ def test_a_nearly_full_database(in_use: int, fix: str) -> None:
     assert fix in advice
 
 
-def test_certificates_near_their_end() -> None:
+def test_expiring_and_expired_certificates_are_reported() -> None:
     """From 30 days before; an expired one is said to be."""
     now = ClusterState(healthy_hosts())
     report = status(cluster_spec(), now, {"n1": 30, "n2": 12, "n3": -1})
@@ -447,7 +447,7 @@ def test_certificates_near_their_end() -> None:
     )
 
 
-def test_who_is_mute_for_an_expired_certificate_is_not_restarted() -> None:
+def test_expired_certificate_gets_advice_to_rotate_not_to_restart() -> None:
     """They serve each other over old connections: a restart by hand would end the quorum."""
     silent = {
         name: replace(found, endpoint=None, members=None, endpoint_error="x509: certificate has expired")

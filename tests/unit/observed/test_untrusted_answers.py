@@ -65,7 +65,9 @@ def plain(member: Member) -> bool:
 @pytest.mark.parametrize("parser", ANSWERS, ids=lambda parser: parser.__name__)
 @untrusted_input.few_examples
 @given(st.data())
-def test_answers_of_members(parser: Callable[[str], Any], data: st.DataObject) -> None:
+def test_damaged_etcdctl_json_gives_only_safe_values(
+    parser: Callable[[str], Any], data: st.DataObject
+) -> None:
     """etcdctl's JSON with any part replaced: what is read can be shown, and a name or an address is one."""
     found = untrusted_input.parse_or_none(
         parser, data.draw(untrusted_input.damaged_json(ANSWERS[parser]) | untrusted_input.TEXT)
@@ -77,7 +79,7 @@ def test_answers_of_members(parser: Callable[[str], Any], data: st.DataObject) -
 
 @pytest.mark.parametrize("parser", ANSWERS, ids=lambda parser: parser.__name__)
 @pytest.mark.parametrize("text", untrusted_input.DEEP, ids=lambda text: text[:5])
-def test_json_beyond_what_python_reads(parser: Callable[[str], Any], text: str) -> None:
+def test_oversized_or_too_deep_json_raises_value_error(parser: Callable[[str], Any], text: str) -> None:
     """Nested or written too long: that is no answer, and no crash."""
     for good in (text, LIST.replace("[", text, 1), STATUS.replace("3", text, 1)):
         with pytest.raises(ValueError, match="unexpected output from"):
@@ -99,7 +101,7 @@ class Says:
     untrusted_input.damaged_json(json.dumps(json.loads(STATUS)[0]["Status"])),
     untrusted_input.damaged_json(LIST),
 )
-def test_answers_of_the_gateway(status: str, members: str) -> None:
+def test_damaged_gateway_json_gives_only_safe_values(status: str, members: str) -> None:
     """The same over etcd's JSON gateway, which writes numbers as texts."""
     try:
         found = answers.asked(cast(Gateway, Says(status, members)))
@@ -109,7 +111,7 @@ def test_answers_of_the_gateway(status: str, members: str) -> None:
     assert all(map(plain, found.members))
 
 
-def test_a_name_that_is_no_name() -> None:
+def test_invalid_member_name_is_replaced_by_the_id() -> None:
     """It goes by its id; so does who calls itself by another's. An address that is none is left out, and that is noted."""
     output = [
         (1, "x\nExecStartPre=+/bin/true", ["https://10.0.0.1:2380", 'https://a,b="c$d:2380']),
@@ -130,7 +132,7 @@ def test_a_name_that_is_no_name() -> None:
 @pytest.mark.parametrize(
     "name", ["infra0", "node_1", "etcd-0.etcd", "_x", "a" * 255, "default", "10.0.0.1:2380"]
 )
-def test_names_that_others_give(name: str) -> None:
+def test_ordinary_member_names_are_kept(name: str) -> None:
     """What people call members elsewhere can still be read."""
     assert untrusted.member(name, 1) == name
 
@@ -149,7 +151,7 @@ RAW = {PathState: {"text", "content"}, UnitState: {"flags"}}
 
 @untrusted_input.few_examples
 @given(st.data())
-def test_what_a_host_says(data: st.DataObject) -> None:
+def test_garbled_observation_gives_only_safe_values_and_paths(data: st.DataObject) -> None:
     """A whole observation with lines replaced: it is always read, and names no path that no inventory could give."""
     text = data.draw(untrusted_input.garbled_output(HOSTS[data.draw(st.sampled_from(sorted(HOSTS)))]))
     seen = parse("n1", text)
@@ -168,7 +170,7 @@ SECTIONS = sorted({line[2:] for text in HOSTS.values() for line in text.split("\
 @pytest.mark.parametrize(
     "text", [*untrusted_input.DEEP, *untrusted_input.PIECES[:14], "9" * 20], ids=lambda text: repr(text)[:8]
 )
-def test_a_section_that_is_nonsense(text: str) -> None:
+def test_garbage_in_any_section_gives_only_one_line_values(text: str) -> None:
     """Of each section alone: as a line of it, as a value, and behind what was there."""
     for name in SECTIONS:
         for line in (text, f"0\n{text}", f"MainPID={text}", f"{text}|{text}|700|{text}|{text}", f"a  {text}"):
@@ -177,7 +179,7 @@ def test_a_section_that_is_nonsense(text: str) -> None:
 
 
 @pytest.mark.parametrize("path", ["/etc" * 1000, "/a/../b", "/a b", "/proc/1", "relative", "/a;b", "/$(id)"])
-def test_a_unit_with_a_path_that_no_inventory_has(path: str) -> None:
+def test_unit_with_an_invalid_path_is_ignored(path: str) -> None:
     """It is none of ours: nothing is moved, removed or run by what it says."""
     output = "data=/d\nwal=\nconfig=/c\netcdctl=/b/etcdctl\nendpoint=https://10.0.0.1:2379\n"
     assert parse("n1", f"@@installed\n{output}").installed
@@ -188,7 +190,7 @@ def test_a_unit_with_a_path_that_no_inventory_has(path: str) -> None:
         )
 
 
-def test_what_came_first_counts() -> None:
+def test_repeated_section_is_ignored() -> None:
     """A later section of the same name was said by somebody else."""
     output = HOSTS["old-release"]
     forged = f"{output}\n@@installed\ndata=/etc\n@@data\nabsent\n"
@@ -207,7 +209,7 @@ def test_what_came_first_counts() -> None:
         )
     )
 )
-def test_what_goes_on_around(lines: list[str]) -> None:
+def test_garbled_host_activity_gives_only_one_line_values(lines: list[str]) -> None:
     """Uptimes, shutdowns and locks of package managers."""
     assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(read_activity(lines))))
 
@@ -218,7 +220,7 @@ def test_what_goes_on_around(lines: list[str]) -> None:
         "@@facts\nclock=1795242735.5\nconfig=/etc/etcd\nwanted=a\nMainPID=5\n@@stat\nca.crt|644|root|root\n@@end\n"
     )
 )
-def test_certificates_on_a_disk(text: str) -> None:
+def test_garbled_certificate_output_gives_no_absurd_clock_skew(text: str) -> None:
     """What `certs` reads of a host."""
     found = on_node.parse("n1", text, 1795242735.0)
     assert found.ahead is None or abs(found.ahead.days) < 200_000
@@ -226,7 +228,7 @@ def test_certificates_on_a_disk(text: str) -> None:
 
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT)
-def test_the_last_word_of_etcdctl(text: str) -> None:
+def test_any_etcdctl_output_gives_a_one_line_error_and_a_sane_duration(text: str) -> None:
     """Its errors in one line."""
     assert untrusted_input.is_one_line(etcdctl.error_line(text))
     took = etcdctl.milliseconds(text)
@@ -242,7 +244,7 @@ VERSION = ISSUED.index(bytes.fromhex("a003020102")) + 4
 @given(st.dictionaries(st.integers(0, len(ISSUED) - 1), st.integers(0, 255), max_size=3))
 @example({VERSION: 9})
 @example({ISSUED.index(bytes.fromhex("2a8648ce3d0201")) + 6: 9})
-def test_certificates_that_are_none(changes: Mapping[int, int]) -> None:
+def test_corrupt_certificate_does_not_affect_other_nodes_rows(changes: Mapping[int, int]) -> None:
     """On a disk and on the wire: it is judged, or told as unreadable, and the other nodes' are judged all the same."""
     der = bytes(changes.get(at, byte) for at, byte in enumerate(ISSUED))
     pem = ssl.DER_cert_to_PEM_cert(der).encode()

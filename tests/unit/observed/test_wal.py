@@ -39,20 +39,20 @@ def filled(entries: int = 5) -> Log:
     return log
 
 
-def test_the_sum_is_castagnolis() -> None:
+def test_crc32c_matches_the_standard_check_value() -> None:
     """By the example that everybody gives; and it goes on."""
     assert crc32c(b"123456789") == 0xE3069283
     assert crc32c(b"6789", crc32c(b"12345")) == 0xE3069283
 
 
-def test_all_entries_count_committed_or_not() -> None:
+def test_tail_includes_uncommitted_entries() -> None:
     """The last entry, what is known to be committed, and where to go on."""
     log = filled()
     assert tail(log.file) == Tail(2, 5, HardState(2, 7, 1), len(log.text), log.crc, MEMBER, cluster=1 << 63)
     assert tail(log.text) == tail(log.file), "also where nothing is reserved behind it"
 
 
-def test_what_says_that_all_is_committed_are_records_like_others() -> None:
+def test_appended_commit_records_are_read_back_as_valid_records() -> None:
     """After it the log ends: whatever stands there already is not read."""
     log = filled()
     found = tail(log.file)
@@ -63,18 +63,18 @@ def test_what_says_that_all_is_committed_are_records_like_others() -> None:
 
 @settings(max_examples=40, deadline=None)
 @given(st.integers(1, 400), st.integers(1, 8))
-def test_pieces_of_any_size(piece: int, entries: int) -> None:
+def test_tail_is_the_same_for_any_chunk_size(piece: int, entries: int) -> None:
     """As they come through a connection."""
     log = filled(entries)
     assert tail(log.file, piece) == tail(log.file)
 
 
-def test_an_entry_that_replaces_others() -> None:
+def test_overwriting_entry_discards_later_entries() -> None:
     """A new leader had less: what this member had beyond is void."""
     assert tail(filled(9).entry(3, 4).file).index == 4
 
 
-def test_a_snapshot_of_another_member() -> None:
+def test_snapshot_record_beyond_the_entries_sets_the_last_index() -> None:
     """Who was behind gets it instead of entries: his log goes as far, and in that term."""
     found = tail(filled().snapshot(34, 3).state(3, 0, 34).file)
     assert (found.term, found.index, found.state.commit) == (3, 34, 34)
@@ -82,7 +82,7 @@ def test_a_snapshot_of_another_member() -> None:
     assert (own.term, own.index) == (2, 9)
 
 
-def test_the_log_has_just_gone_on_to_a_new_file() -> None:
+def test_empty_new_segment_takes_the_last_index_from_the_previous_one() -> None:
     """That begins with the state; the file before tells how far the log goes."""
     before = filled()
     last = Log(before.crc).state(2, 7, 4)
@@ -96,7 +96,7 @@ def test_the_log_has_just_gone_on_to_a_new_file() -> None:
 
 
 @pytest.mark.parametrize("kind", ["entry", "state"])
-def test_a_last_record_that_was_written_in_part(kind: str) -> None:
+def test_partly_written_last_record_is_ignored(kind: str) -> None:
     """At each byte: all before it counts, and the next record can go in its place."""
     whole = filled()
     longer = copy(whole)
@@ -105,7 +105,7 @@ def test_a_last_record_that_was_written_in_part(kind: str) -> None:
         assert tail(longer.text[:cut] + bytes(4096)) == tail(whole.file), f"cut at {cut}"
 
 
-def test_a_record_in_the_middle_that_never_came_to_the_disk() -> None:
+def test_records_after_a_torn_sector_are_ignored() -> None:
     """The power went: a sector is empty, those behind it are not. What etcd would not read does not count."""
     log = filled(3)
     whole = copy(log)
@@ -116,12 +116,12 @@ def test_a_record_in_the_middle_that_never_came_to_the_disk() -> None:
     assert tail(log.file).index == 6
 
 
-def test_a_value_of_zeros_is_no_hole() -> None:
+def test_value_of_zeros_is_not_taken_for_a_torn_write() -> None:
     """Its sum says so."""
     assert tail(filled(3).entry(2, 4, bytes(5000)).entry(2, 5).file).index == 5
 
 
-def test_a_file_without_an_end(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_reading_stops_at_the_size_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     """What comes beyond any file of etcd's is not read, and a record that claims to be longer is not waited for."""
     whole = filled()
     assert tail(whole.text + struct.pack("<q", LONGEST) + b"x" * 99) == tail(whole.file)
@@ -132,7 +132,7 @@ def test_a_file_without_an_end(monkeypatch: pytest.MonkeyPatch) -> None:
     assert reading.tail == tail(whole.file)
 
 
-def test_nothing_there() -> None:
+def test_empty_or_preallocated_file_has_no_entries() -> None:
     """An empty file, or one that is reserved only."""
     assert tail(b"") == tail(bytes(64)) == Tail(0, 0, HardState(), 0, 0, 0, entries=False)
 
@@ -143,7 +143,7 @@ def sent(data: Path, back: int) -> list[bytes]:
 
 
 @runs("restore/send_log", "restore/send_log.owner")
-def test_how_large_a_database_is(tmp_path: Path) -> None:
+def test_database_size_is_the_used_size_not_the_file_size(tmp_path: Path) -> None:
     """What it holds counts, not the file, which etcd makes larger; the file's size where that is no database."""
     for folder in ("wal", "snap"):
         (tmp_path / "member" / folder).mkdir(parents=True)
@@ -156,7 +156,7 @@ def test_how_large_a_database_is(tmp_path: Path) -> None:
         assert not done.stderr
 
 
-def test_the_last_file_is_sent(tmp_path: Path) -> None:
+def test_newest_wal_file_is_sent_with_its_name(tmp_path: Path) -> None:
     """With its name and its time; nothing where there are not so many; an error where there is none."""
     log = tmp_path / "member/wal"
     log.mkdir(parents=True)
@@ -171,7 +171,7 @@ def test_the_last_file_is_sent(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("pipe", ["wal/0.wal", "snap/db"])
 @runs()
-def test_nobody_waits_for_a_pipe(tmp_path: Path, pipe: str) -> None:
+def test_named_pipe_in_place_of_a_file_does_not_block(tmp_path: Path, pipe: str) -> None:
     """In a log's place it is an error, in a database's that has no size."""
     for folder in ("wal", "snap"):
         (tmp_path / "member" / folder).mkdir(parents=True)

@@ -35,21 +35,21 @@ def consent(somebody: Somebody, shown: list[Plan], **flags) -> Consent:
     return Consent(shown.append, somebody, cluster="demo", **flags)
 
 
-def test_asks_once_after_showing() -> None:
+def test_plan_is_shown_and_then_confirmed_with_one_question() -> None:
     """How many steps it is about."""
     somebody, shown = Somebody(), list[Plan]()
     assert consent(somebody, shown).given(PLAN)
     assert (somebody.asked, shown) == (["Run these 2 steps?"], [PLAN])
 
 
-def test_no_is_an_end() -> None:
+def test_answering_no_exits_4() -> None:
     """Exit 4, and nothing was changed."""
     with pytest.raises(Declined, match="nothing was changed") as caught:
         consent(Somebody(answer=False), []).given(PLAN)
     assert caught.value.exit_code == 4
 
 
-def test_yes_is_not_asked() -> None:
+def test_yes_shows_the_plan_without_asking() -> None:
     """But shown what is done."""
     somebody, shown = Somebody(answer=False), list[Plan]()
     assert consent(somebody, shown, yes=True).given(PLAN)
@@ -67,7 +67,7 @@ def test_a_dry_run_agrees_to_nothing(yes: bool, confirm: str) -> None:
     assert not somebody.asked
 
 
-def test_yes_alone_never_costs_data() -> None:
+def test_yes_does_not_skip_the_question_for_the_cluster_name() -> None:
     """The name is asked for all the same."""
     somebody = Somebody(answer=False)
     with pytest.raises(Declined):
@@ -75,7 +75,7 @@ def test_yes_alone_never_costs_data() -> None:
     assert somebody.asked == ["demo: all is lost"]
 
 
-def test_the_name_given_or_typed() -> None:
+def test_cluster_name_is_accepted_as_a_flag_or_at_the_prompt() -> None:
     """Either is enough, without --yes too."""
     somebody = Somebody()
     assert consent(somebody, [], confirm="demo").given(DANGEROUS)
@@ -140,7 +140,7 @@ def test_a_yes_to_a_stale_plan_is_refused() -> None:
         asking.given(DANGEROUS)
 
 
-def test_an_inventory_that_was_edited_meanwhile_ends_it() -> None:
+def test_inventory_edited_during_the_question_is_refused() -> None:
     """After a person's yes; who gave --yes was not asked."""
 
     def edited() -> None:

@@ -19,7 +19,7 @@ HOUR = 3600.0
 
 
 @pytest.mark.parametrize("ahead", [(-HOUR,) * 3, (9e7, 9e7, 0.0), (400.0, -400.0, 1.0)])
-def test_a_clock_that_most_nodes_deny_is_named(
+def test_local_clock_that_disagrees_with_most_nodes_is_refused(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch, ahead: tuple[float, ...]
 ) -> None:
     """By leaves, by CAs, in a dry run, and where nothing seems due; nothing is saved."""
@@ -40,7 +40,7 @@ def test_a_clock_that_most_nodes_deny_is_named(
     assert deployment.shown == []
 
 
-def test_a_ca_that_has_ended_by_that_clock_alone_stays(
+def test_ca_expired_only_by_a_wrong_local_clock_is_not_replaced(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Else all members would restart together, for nothing."""
@@ -50,7 +50,7 @@ def test_a_ca_that_has_ended_by_that_clock_alone_stays(
         deployment.rotate(confirm="demo")
 
 
-def test_one_wrong_node_is_not_this_computers_fault(
+def test_one_node_with_a_wrong_clock_does_not_block_rotation(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """And some minutes are what new certificates are dated back."""
@@ -63,7 +63,7 @@ def test_one_wrong_node_is_not_this_computers_fault(
     ("ahead", "refused"),
     [((-HOUR,) * 3, True), ((9e7,) * 3, True), ((-HOUR, 0.0, 0.0), False), ((HOUR,) * 3, False)],
 )
-def test_certificates_that_members_would_not_take(
+def test_certificates_issued_under_a_wrong_clock_are_not_saved(
     tmp_path: Path, ahead: tuple[float, ...], refused: bool
 ) -> None:
     """Whatever task has them made, a restore or its undo: they are not saved, and nobody is given any."""
@@ -85,7 +85,7 @@ def test_certificates_that_members_would_not_take(
     assert opened.held() is None
 
 
-def test_the_expired_ones_of_others_deny_no_clock(tmp_path: Path) -> None:
+def test_other_nodes_expired_certificates_do_not_block_a_renewal(tmp_path: Path) -> None:
     """All have expired, and one node is renewed first."""
     opened = replace(fake_session(), cluster=replace(cluster_spec(), source=tmp_path / "inventory.yaml"))
     store, names = opened.store(), [node.name for node in opened.cluster.nodes]

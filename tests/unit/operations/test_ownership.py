@@ -31,7 +31,9 @@ def anew(host: HostState, written_by: tuple[int, int]) -> HostState:
 
 @pytest.mark.parametrize("serving", [True, False])
 @pytest.mark.parametrize("whose", ["its own", "n2's", "another cluster's", "a copy of its own"])
-def test_a_host_installed_anew(tmp_path: Path, whose: str, serving: bool) -> None:
+def test_reinstalled_host_is_recognised_only_by_its_own_members_data(
+    tmp_path: Path, whose: str, serving: bool
+) -> None:
     """It is ours by its very member's data; of another's, or of a copy, a member would run twice."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
@@ -53,7 +55,7 @@ def test_a_host_installed_anew(tmp_path: Path, whose: str, serving: bool) -> Non
     assert marker is None or (marker.cluster, marker.member_id, marker.name) == ("demo", mine, "n3")
 
 
-def test_a_member_that_was_replaced_and_runs_without_its_note(tmp_path: Path) -> None:
+def test_replaced_member_without_a_marker_is_recognised_by_its_wal(tmp_path: Path) -> None:
     """Its id is not the one that a first start would give, and nobody can ask it: its log tells."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()

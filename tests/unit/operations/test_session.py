@@ -31,13 +31,13 @@ def test_one_silent_host_does_not_spoil_the_observation() -> None:
 @pytest.mark.parametrize(
     "answer", [ConnectionLost("gone"), command_result("@@data\nempty\n"), command_result("", "boom", 1)]
 )
-def test_no_answer_is_never_a_state(answer: object) -> None:
+def test_failed_or_partial_observation_counts_as_unreachable(answer: object) -> None:
     """A broken link, half an answer, a script that failed."""
     found = fake_session(CannedHost("n1", {"observe": answer})).observe()  # type: ignore[dict-item]
     assert (dict(found.hosts), set(found.unreachable)) == ({}, {"n1"})
 
 
-def test_only_what_was_asked_for_is_asked() -> None:
+def test_each_host_is_asked_only_for_its_own_paths() -> None:
     """Paths by node."""
     first, second = CannedHost("n1", {"observe": WHOLE}), CannedHost("n2", {"observe": WHOLE})
     fake_session(first, second).observe({"n1": ("/a", "/b")})
@@ -45,7 +45,7 @@ def test_only_what_was_asked_for_is_asked() -> None:
     assert "/a" not in second.asked[0].args
 
 
-def test_a_member_is_dialled_where_it_listens_now() -> None:
+def test_member_is_contacted_on_the_port_it_currently_listens_on() -> None:
     """The inventory may want another port already; who does not tell is taken to have that."""
     output = "@@installed\ndata=/var/lib/etcd\nendpoint=https://10.0.0.1:4001\n"
     opened = fake_session(
@@ -62,7 +62,7 @@ def test_a_bug_is_not_an_unreachable_host() -> None:
         fake_session(CannedHost("n1", {"observe": KeyError("x")})).observe()
 
 
-def test_cache_dir(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cache_dir_follows_xdg_cache_home(monkeypatch: pytest.MonkeyPatch) -> None:
     """Where the operator keeps caches."""
     monkeypatch.setitem(os.environ, "XDG_CACHE_HOME", "/caches")
     assert cache_dir() == Path("/caches/etcdctl-remote/releases")
@@ -70,7 +70,7 @@ def test_cache_dir(monkeypatch: pytest.MonkeyPatch) -> None:
     assert cache_dir() == Path.home() / ".cache/etcdctl-remote/releases"
 
 
-def test_resolved() -> None:
+def test_resolved_fails_if_a_node_address_is_unknown() -> None:
     """Every address must be known before anything is planned."""
     known = cluster_spec(2)
     assert resolved(known) is known

@@ -39,7 +39,7 @@ def tar(entries: Iterable[tuple[str, bytes | str]]) -> Secret:
 
 
 @pytest.mark.parametrize("target", ["generations/0003", "/home/you/certs/demo/generations/0003"])
-def test_the_link_leads_into_the_store(target: str, tmp_path: Path) -> None:
+def test_current_link_is_rewritten_to_point_into_the_store(target: str, tmp_path: Path) -> None:
     """Wherever the store lay that was packed."""
     found = unpack(tar([("demo/generations/0003/n1/x", b"x"), ("demo/current", target)]), "x.age")
     write(found, tmp_path / "demo")
@@ -61,7 +61,7 @@ def test_the_link_leads_into_the_store(target: str, tmp_path: Path) -> None:
         [("planted", b"x")],
     ],
 )
-def test_nothing_is_written_elsewhere(entries: list[tuple[str, bytes | str]]) -> None:
+def test_entries_outside_the_store_are_refused(entries: list[tuple[str, bytes | str]]) -> None:
     """Through a link, or by its name."""
     with pytest.raises(UsageError, match=r"x\.age is not a backup of certificates.*; nothing was changed"):
         unpack(tar(entries), "x.age")
@@ -79,7 +79,7 @@ def sparse(size: int) -> Secret:
     return Secret(bytes(head) + bytes(1024))
 
 
-def test_a_few_bytes_do_not_become_many() -> None:
+def test_sparse_file_is_refused() -> None:
     """A file with holes is as large as it says; and there are only so many files."""
     with tarfile.open(fileobj=io.BytesIO(sparse(1 << 50).reveal)) as file:
         assert file.getmembers()[0].size == 1 << 50
@@ -87,7 +87,7 @@ def test_a_few_bytes_do_not_become_many() -> None:
         unpack(sparse(1 << 50), "x.age")
 
 
-def test_many_files(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_archive_with_too_many_files_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     """Each is brought to the disk by itself."""
     monkeypatch.setattr(archive, "MOST", 9)
     assert len(unpack(tar((f"demo/{number}", b"") for number in range(9)), "x.age").tree) == 9
@@ -110,7 +110,7 @@ WHOLE = pack(STORE).reveal
 @example(0, headers(5000), 0)
 @example(124, b"\x80" + struct.pack(">QHB", 1 << 60, 0, 0), 0)
 @example(124, b"\xff" * 12, 0)
-def test_damage_anywhere(at: int, piece: bytes, gone: int) -> None:
+def test_damaged_archive_unpacks_or_is_refused_without_a_crash(at: int, piece: bytes, gone: int) -> None:
     """It is an archive still, or is said to be none; it never ends the program."""
     try:
         found = unpack(Secret(WHOLE[:at] + piece + WHOLE[at + len(piece) + gone :]), "x.age")

@@ -60,14 +60,14 @@ def test_strict_verifiers_accept_every_key_type(key: KeyType) -> None:
     assert _policy(ca).build_client_verifier().verify(client, []).chain[0] == client
 
 
-def test_a_client_certificate_serves_nobody(ca: Authority) -> None:
+def test_client_certificate_is_refused_as_a_server_certificate(ca: Authority) -> None:
     """Whoever steals an etcdctl certificate cannot pose as a server with it."""
     client = _parsed(ca.issue(replace(CLIENT, dns=("n1",)), NOW))
     with pytest.raises(verification.VerificationError):
         _policy(ca).build_server_verifier(x509.DNSName("n1")).verify(client, [])
 
 
-def test_another_ca_of_the_same_name_is_a_stranger(ca: Authority) -> None:
+def test_leaf_of_another_ca_with_the_same_name_is_refused(ca: Authority) -> None:
     """The signature decides, not the issuer's name."""
     twin = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
     leaf = _parsed(twin.issue(SERVER, NOW))
@@ -77,7 +77,7 @@ def test_another_ca_of_the_same_name_is_a_stranger(ca: Authority) -> None:
         _policy(ca).build_server_verifier(x509.DNSName("n1")).verify(leaf, [])
 
 
-def test_two_cas_of_a_cluster_can_be_told_apart(ca: Authority) -> None:
+def test_two_cas_of_a_cluster_have_different_names(ca: Authority) -> None:
     """The old and the new CA of a rotation have different names in every log."""
     assert ca.common_name.startswith("demo etcd CA ")
     assert ca.common_name != Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW).common_name
@@ -94,7 +94,7 @@ def test_a_ca_signs_leaves_but_no_cas(ca: Authority) -> None:
 
 
 @pytest.mark.parametrize(("key", "enciphers"), [("ecdsa-p256", False), ("rsa-2048", True)])
-def test_only_rsa_keys_encipher(ca: Authority, key: KeyType, enciphers: bool) -> None:
+def test_only_rsa_leaves_have_key_encipherment_usage(ca: Authority, key: KeyType, enciphers: bool) -> None:
     """Key encipherment is a word about RSA key exchange; a leaf never signs certificates."""
     usage = _parsed(ca.issue(replace(SERVER, key=key), NOW)).extensions.get_extension_for_class(x509.KeyUsage)
     assert usage.value.digital_signature
@@ -130,7 +130,7 @@ def test_a_leaf_never_outlives_its_ca() -> None:
     ("days", "word", "way"),
     [(31, "expired", "`rotate-certs --ca`"), (-1, "clock", "move the cluster's folder in certs/ aside")],
 )
-def test_outside_its_lifetime_a_ca_signs_nothing(days: int, word: str, way: str) -> None:
+def test_ca_refuses_to_sign_outside_its_validity_period(days: int, word: str, way: str) -> None:
     """The refusal says which CA, when, and what to do."""
     ca = Authority.create("short", "ecdsa-p256", 30, NOW)
     with pytest.raises(Refused) as caught:
@@ -141,7 +141,7 @@ def test_outside_its_lifetime_a_ca_signs_nothing(days: int, word: str, way: str)
     assert caught.value.hint
 
 
-def test_a_ca_without_its_key_says_which_file_is_missing(ca: Authority) -> None:
+def test_ca_without_its_key_names_the_missing_file(ca: Authority) -> None:
     """Never a new CA in place of a lost key."""
     with pytest.raises(Refused, match=r"certs/demo/ca/0001/ca\.key is missing"):
         Authority(ca.certificate, None, "certs/demo/ca/0001/ca.key").issue(SERVER, NOW)

@@ -21,7 +21,7 @@ from .stores import NOW, killed_at
 TEXT = b"what is known of a backup"
 
 
-def test_made_with_the_first_signature(cluster: ClusterSpec, store: Store) -> None:
+def test_signing_key_is_created_with_mode_600_on_first_use(cluster: ClusterSpec, store: Store) -> None:
     """For its owner only; then it is that one for all who have the folder. The certificates are as before."""
     assert backup_key.read(store.root).keys == ()
     before = store.load()
@@ -35,7 +35,7 @@ def test_made_with_the_first_signature(cluster: ClusterSpec, store: Store) -> No
     assert backup_key.FILE in tree(store.root), "it goes into a copy of the store"
 
 
-def test_only_beside_certificates(cluster: ClusterSpec) -> None:
+def test_signing_key_is_not_created_without_certificates(cluster: ClusterSpec) -> None:
     """A new laptop is to get back the key that there was, with them."""
     store = Store.beside(cluster)
     with pytest.raises(Refused, match="contains no certificates and no signing key"):
@@ -43,7 +43,7 @@ def test_only_beside_certificates(cluster: ClusterSpec) -> None:
     assert not store.root.exists()
 
 
-def test_killed_anywhere(store: Store) -> None:
+def test_killed_key_creation_leaves_a_whole_key_or_none(store: Store) -> None:
     """There is a whole key or none, and the next run has one."""
     for change in itertools.count():
         status = killed_at(change, store.signer)
@@ -56,7 +56,7 @@ def test_killed_anywhere(store: Store) -> None:
     assert change > 3
 
 
-def test_two_computers_that_have_each_made_one(store: Store) -> None:
+def test_key_file_with_several_keys_signs_with_the_first(store: Store) -> None:
     """Both keys in one file: the first signs, and what either has signed is ours."""
     place, theirs = store.root / backup_key.FILE, backup_key.new()
     ours = store.signer()
@@ -71,7 +71,7 @@ def test_two_computers_that_have_each_made_one(store: Store) -> None:
 @pytest.mark.parametrize(
     "content", [b"", b"no key", b"-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n"]
 )
-def test_a_damaged_file(store: Store, content: bytes) -> None:
+def test_damaged_key_file_is_reported_and_not_replaced(store: Store, content: bytes) -> None:
     """Is told, and never replaced: it may be all that knows the backups that there are."""
     (store.root / backup_key.FILE).touch(0o600)
     (store.root / backup_key.FILE).write_bytes(content)
@@ -80,7 +80,7 @@ def test_a_damaged_file(store: Store, content: bytes) -> None:
     assert (store.root / backup_key.FILE).read_bytes() == content
 
 
-def test_a_key_of_another_kind(store: Store) -> None:
+def test_key_of_the_wrong_type_is_refused(store: Store) -> None:
     """A CA's, copied there by mistake."""
     key = ec.generate_private_key(ec.SECP256R1())
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())

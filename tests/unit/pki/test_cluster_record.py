@@ -41,7 +41,7 @@ def held(store: Store) -> Generation:
 # -- the nodes -------------------------------------------------------------------------------
 
 
-def test_another_cluster_of_the_same_name_gets_nothing(store: Store, cluster: ClusterSpec) -> None:
+def test_same_cluster_name_with_other_addresses_is_refused(store: Store, cluster: ClusterSpec) -> None:
     """The names n1 … n3 are everybody's: addresses count. Both sides are named, with the way out."""
     other = replace(cluster, nodes=nodes({"n1": "10.1.0.1", "n2": "10.1.0.2"}))
     with pytest.raises(Refused) as caught:
@@ -70,7 +70,7 @@ def test_one_address_in_common_is_enough(
     assert (after.token, after.ca_bundle) == (held(store).token, held(store).ca_bundle)
 
 
-def test_what_was_saved_since_counts(store: Store, cluster: ClusterSpec) -> None:
+def test_old_addresses_are_refused_once_all_nodes_have_moved(store: Store, cluster: ClusterSpec) -> None:
     """Once the store knows the moved nodes, the former addresses are nobody's."""
     for addresses in (
         {"n1": "10.0.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"},
@@ -81,7 +81,7 @@ def test_what_was_saved_since_counts(store: Store, cluster: ClusterSpec) -> None
         store.prepare(cluster, NOW)
 
 
-def test_what_others_dial_is_compared_not_what_is_bound(store: Store, cluster: ClusterSpec) -> None:
+def test_advertised_addresses_are_compared_not_bind_addresses(store: Store, cluster: ClusterSpec) -> None:
     """Behind two NATs the same private addresses are different hosts; an extra name is no address."""
     behind = replace(nodes({"n1": "10.0.0.1"})[0], advertise="198.51.100.1", names=("n1",))
     with pytest.raises(Refused, match=r"It lists n1 \(198\.51\.100\.1\)"):
@@ -90,14 +90,14 @@ def test_what_others_dial_is_compared_not_what_is_bound(store: Store, cluster: C
     assert store.prepare(replace(cluster, nodes=(dialled,)), NOW).token == held(store).token
 
 
-def test_nodes_that_are_dialled_by_their_names(store: Store, cluster: ClusterSpec) -> None:
+def test_nodes_advertised_by_name_match_the_store(store: Store, cluster: ClusterSpec) -> None:
     """The name that each certificate has is an address then."""
     named = replace(cluster, nodes=tuple(replace(node, advertise=node.name) for node in cluster.nodes))
     store.save(store.prepare(named, NOW, replacing=True))
     assert store.prepare(named, NOW).issued == ()
 
 
-def test_an_address_not_known_yet_is_no_contradiction(store: Store, cluster: ClusterSpec) -> None:
+def test_unresolved_interface_address_is_not_a_mismatch(store: Store, cluster: ClusterSpec) -> None:
     """A node named by an interface that could not be read says nothing."""
     unread = tuple(replace(node, address=None, interface="eth1") for node in cluster.nodes)
     refuse_other_nodes(held(store), replace(cluster, nodes=unread))
@@ -106,7 +106,7 @@ def test_an_address_not_known_yet_is_no_contradiction(store: Store, cluster: Clu
         refuse_other_nodes(held(store), replace(cluster, nodes=(moved, *unread[1:])))
 
 
-def test_after_destroy_the_store_belongs_to_nobody(store: Store, cluster: ClusterSpec) -> None:
+def test_store_accepts_other_hosts_after_destroy(store: Store, cluster: ClusterSpec) -> None:
     """The next cluster of this name may be on other hosts; from its first save on it is theirs."""
     store.save(held(store).with_new_token())
     other = replace(cluster, nodes=nodes({"n1": "10.1.0.1"}))
@@ -131,7 +131,7 @@ def test_a_cluster_that_served_is_remembered_once(store: Store, cluster: Cluster
     assert store.prepare(cluster, NOW).formed == SERVED
 
 
-def test_another_token_is_another_cluster_and_the_way_back_is_one_link(store: Store) -> None:
+def test_relinking_the_old_generation_restores_token_and_cluster_record(store: Store) -> None:
     """After destroy nothing is remembered; going back to the generation before brings it back."""
     before = held(store)
     store.remember(before.token, SERVED)
@@ -154,7 +154,7 @@ def test_two_destroys_later_the_first_can_still_be_undone(store: Store, cluster:
     assert held(store).leaves
 
 
-def test_remembering_killed_anywhere_is_all_or_nothing(store: Store, cluster: ClusterSpec) -> None:
+def test_killed_write_of_the_cluster_record_is_all_or_nothing(store: Store, cluster: ClusterSpec) -> None:
     """The store loads at every moment, and the next run completes it."""
     for change in itertools.count():
         token = held(store).token
@@ -173,7 +173,7 @@ def test_remembering_killed_anywhere_is_all_or_nothing(store: Store, cluster: Cl
 
 
 @pytest.mark.parametrize("content", ["", "{}", "[]", '{"cluster_id": "xyz", "seen": "2030-05-17"}'])
-def test_a_damaged_memory_is_named(store: Store, content: str) -> None:
+def test_damaged_cluster_record_is_a_usage_error(store: Store, content: str) -> None:
     """It is not taken for none: that would make the cluster a new one."""
     store.remember(held(store).token, SERVED)
     path = store.root / "formed" / held(store).token / "cluster.json"
@@ -183,7 +183,7 @@ def test_a_damaged_memory_is_named(store: Store, content: str) -> None:
     assert str(path) in caught.value.message
 
 
-def test_a_disk_that_cannot_be_written_is_told(store: Store) -> None:
+def test_unwritable_cluster_record_fails_with_the_path(store: Store) -> None:
     """With the path, and as a failure: the cluster itself is as it is."""
     token = held(store).token
     (store.root / "formed").write_text("in the way")

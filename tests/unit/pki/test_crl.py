@@ -66,7 +66,7 @@ def sequence(content: bytes) -> bytes:
     return b"\x30" + (size if len(content) < 128 else b"\x81" + size) + content
 
 
-def test_what_is_revoked_survives_the_disk(store: Store) -> None:
+def test_revocations_are_saved_in_the_crl_of_each_port(store: Store) -> None:
     """The list goes to the nodes beside the CA; a port for which nothing is revoked has none."""
     found = revoked(store, APP)
     assert found.revocations.entries == (APP,)
@@ -92,7 +92,7 @@ def test_openssl_reads_the_list_and_its_signature(store: Store, tmp_path: Path) 
     assert "verify OK" in done.stderr
 
 
-def test_what_has_ended_is_listed_no_more(store: Store) -> None:
+def test_expired_certificates_leave_the_crl_but_stay_recorded(store: Store) -> None:
     """It is refused for its age, and stays noted; what ends on an unknown day is listed for ever."""
     revoked(store, APP, Revoked("77", "", NOW, None, ("client",)))
     later = revoked(store, Revoked("88", "", YEAR, None, ("client",)), now=YEAR)
@@ -132,7 +132,7 @@ def test_later_generations_keep_the_list(store: Store, cluster: ClusterSpec) -> 
     assert store.former().revocations.serials == {"abc123", serial}
 
 
-def test_nobody_goes_back_to_what_is_revoked(store: Store, cluster: ClusterSpec) -> None:
+def test_rollback_to_revoked_certificates_is_refused(store: Store, cluster: ClusterSpec) -> None:
     """A node with a revoked leaf would be cut off."""
     serial = held(store).leaf("n1", Kind.PEER).serial
     fresh = store.prepare(cluster, NOW, Due(force=True))
@@ -144,7 +144,7 @@ def test_nobody_goes_back_to_what_is_revoked(store: Store, cluster: ClusterSpec)
 
 
 @pytest.mark.parametrize("encoding", [Encoding.PEM, Encoding.DER])
-def test_a_list_of_the_owner_of_the_ca_is_taken_as_der(store: Store, encoding: Encoding) -> None:
+def test_imported_crl_is_converted_to_der(store: Store, encoding: Encoding) -> None:
     """Both forms in, one out; whose it is says its signature."""
     lists = revoked(store, APP).revocations.files["ca.crl"]
     given = x509.load_der_x509_crl(lists).public_bytes(encoding)
@@ -172,7 +172,7 @@ def test_the_documented_crl_cnf_makes_a_list_that_is_taken(store: Store, tmp_pat
     assert crl.serials(der) == {held(store).leaf("n1", Kind.SERVER).serial}
 
 
-def test_lists_of_strangers_and_what_etcd_cannot_read_are_refused(store: Store, cluster: ClusterSpec) -> None:
+def test_foreign_version_1_and_garbage_crls_are_refused(store: Store, cluster: ClusterSpec) -> None:
     """With the file's name, and before anything is written."""
     ours = signers(held(store))
     stranger = Authority.create("another", "ecdsa-p256", 10, NOW)
@@ -187,7 +187,7 @@ def test_lists_of_strangers_and_what_etcd_cannot_read_are_refused(store: Store, 
         crl.imported(b"garbage", "f", ours)
 
 
-def test_the_flag_is_there_if_and_only_if_the_file_is(store: Store, cluster: ClusterSpec) -> None:
+def test_crl_flag_is_set_only_when_a_crl_exists(store: Store, cluster: ClusterSpec) -> None:
     """The first list restarts, for the flag is in the digest; a longer one does not."""
     node, member = cluster.nodes[0], partial(Membership, "token", "existing")
     before = held(store).node_files("n1")

@@ -27,7 +27,9 @@ ALL = Due(force=True)
 # -- the command ---------------------------------------------------------------------------------
 
 
-def test_a_command_signs(commanded: ClusterSpec, tmp_path: Path) -> None:
+def test_external_command_signs_leaves_and_is_not_run_by_the_plan(
+    commanded: ClusterSpec, tmp_path: Path
+) -> None:
     """It is told whose, what for and how long; the plan before runs nothing."""
     plan = planned_generation(commanded)
     assert plan.news[2].startswith("server certificate for n1 (new; to be signed by the external CA)")
@@ -45,7 +47,7 @@ def test_a_command_signs(commanded: ClusterSpec, tmp_path: Path) -> None:
     }
 
 
-def test_what_outlives_its_intermediate_is_renewed_once_that_has_ended(
+def test_leaves_are_renewed_once_their_intermediate_has_expired(
     cluster: ClusterSpec, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
     """Nobody takes such a leaf any more, whatever its own dates say; before that a new one would end as soon."""
@@ -64,7 +66,7 @@ def test_what_outlives_its_intermediate_is_renewed_once_that_has_ended(
     assert all("its intermediate CA signer expired on" in line for line in lines)
 
 
-def test_a_command_around_openssl_ca(cluster: ClusterSpec, tmp_path: Path) -> None:
+def test_wrapper_around_openssl_ca_signs_all_leaves(cluster: ClusterSpec, tmp_path: Path) -> None:
     """With its database, its serials and a lock, as it is used for years."""
     root = openssl.root(tmp_path, "root")
     (tmp_path / "index.txt").write_text("")
@@ -90,7 +92,7 @@ def test_a_command_around_openssl_ca(cluster: ClusterSpec, tmp_path: Path) -> No
     assert planned_generation(wish).issued == ()
 
 
-def test_what_a_command_says_is_shown(
+def test_failed_signing_command_is_reported_and_nothing_is_saved(
     cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
     """Of every one that failed; nothing is saved."""
@@ -114,7 +116,7 @@ def test_a_command_that_hangs_is_waited_for_once(
     assert problem.hosts == {"n1-server": "sleep did not finish within 0 s"}
 
 
-def test_what_comes_back_is_checked(
+def test_wrong_certificate_from_the_command_is_refused(
     cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
     """Another key, names, usages, a stranger's signature, a common name of its own: all at once."""
@@ -142,7 +144,7 @@ def test_what_comes_back_is_checked(
 # -- whom to trust -------------------------------------------------------------------------------
 
 
-def test_trust_files_are_roots_that_can_be_read(
+def test_non_root_and_unreadable_trust_files_are_refused(
     folder: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
     """All that is wrong with them at once."""
@@ -167,7 +169,7 @@ def test_a_trust_file_may_be_of_any_form(folder: ClusterSpec, ca: openssl.Made, 
     assert [external_roots.read(replace(spec, trust=path))[0] for path in (der, packed)] == [plain, plain]
 
 
-def test_to_and_from_outside_is_no_deploys_business(
+def test_deploy_refuses_to_switch_to_or_from_an_external_ca(
     commanded: ClusterSpec, cluster: ClusterSpec, tmp_path: Path
 ) -> None:
     """Another CA under a running cluster is a replacement of the CA."""
@@ -215,7 +217,9 @@ def test_an_outside_ca_is_replaced_in_three_states(
     assert held.rotation is None
 
 
-def test_from_here_to_outside(cluster: ClusterSpec, commanded: ClusterSpec, tmp_path: Path) -> None:
+def test_local_ca_is_replaced_by_an_external_ca(
+    cluster: ClusterSpec, commanded: ClusterSpec, tmp_path: Path
+) -> None:
     """A CA whose key lies here is replaced by one whose key does not."""
     deploy(cluster)
     store, now = Store.beside(cluster), datetime.now(UTC)
@@ -229,7 +233,7 @@ def test_from_here_to_outside(cluster: ClusterSpec, commanded: ClusterSpec, tmp_
     assert held.authorities.client.outside
 
 
-def test_stand_ins_shake_hands_with_each_other(commanded: ClusterSpec) -> None:
+def test_placeholder_certificates_complete_a_tls_handshake(commanded: ClusterSpec) -> None:
     """A preflight tries the network before anybody has signed anything."""
     roles = contexts(planned_generation(commanded), ["n1", "n2"])
     for kind in ("client", "peer"):
@@ -238,7 +242,7 @@ def test_stand_ins_shake_hands_with_each_other(commanded: ClusterSpec) -> None:
         connect_tls(roles["n1"].serve["client"], roles["n2"].dial["client"], "10.0.0.2")
 
 
-def test_running_members_are_dialled_with_what_they_know(commanded: ClusterSpec) -> None:
+def test_placeholder_certificates_work_against_running_members(commanded: ClusterSpec) -> None:
     """With stand-ins for a renewal, a check still gets through to members that run with the present ones."""
     running = contexts(deploy(commanded), ["n1"])["n1"]
     probing = contexts(planned_generation(commanded, ALL), ["n1", "n2"])

@@ -21,7 +21,7 @@ from .external_ca import assert_mutual_trust, deploy, planned_generation, refusa
 from .stores import contents
 
 
-def test_through_a_folder_in_two_runs(
+def test_first_run_writes_requests_and_second_run_takes_the_certificates(
     folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
     """The first leaves requests and says what each asks for; keys stay in the store until they are used."""
@@ -59,7 +59,7 @@ def test_through_a_folder_in_two_runs(
     )
 
 
-def test_an_answer_that_was_taken_is_not_taken_again(
+def test_used_certificate_is_not_reused_after_a_killed_run(
     folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
     """Killed after it was saved, before the request was removed: the next renewal asks anew."""
@@ -76,7 +76,7 @@ def test_an_answer_that_was_taken_is_not_taken_again(
     assert Store.beside(folder).load() == found
 
 
-def test_a_changed_wish_is_asked_for_anew(
+def test_changed_names_need_new_requests(
     folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
     """A name more in the inventory: what was signed for less is of an earlier request."""
@@ -90,7 +90,7 @@ def test_a_changed_wish_is_asked_for_anew(
     assert "etcd.example" in deploy(more).leaf("n1", Kind.SERVER).names
 
 
-def test_wrong_answers_are_named_all_at_once(
+def test_all_wrong_certificates_are_reported_together(
     folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
     """Signed by the other CA, or no certificate at all: exit 2, and nothing is saved."""
@@ -124,7 +124,7 @@ def test_a_missing_intermediate_is_appended(
     assert_mutual_trust(deploy(folder), folder, tmp_path)
 
 
-def test_no_key_lies_anywhere_else(folder: ClusterSpec, tmp_path: Path) -> None:
+def test_private_keys_are_only_in_the_pending_folder(folder: ClusterSpec, tmp_path: Path) -> None:
     """Not in the folder that goes to the CA, whatever it is called."""
     refusal(folder, Refused)
     root = Store.beside(folder).root
@@ -136,7 +136,7 @@ def test_no_key_lies_anywhere_else(folder: ClusterSpec, tmp_path: Path) -> None:
     assert (root / "pending").stat().st_mode & 0o777 == 0o700
 
 
-def test_an_application_is_signed_elsewhere_too(
+def test_application_certificate_is_signed_by_the_external_ca(
     folder: ClusterSpec, commanded: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
     """By the command at once; through the folder in two runs, and its request is gone then."""
@@ -153,7 +153,7 @@ def test_an_application_is_signed_elsewhere_too(
     assert not list(Store.beside(folder).root.glob("pending/*"))
 
 
-def test_an_applications_answer_is_not_taken_again(
+def test_used_application_certificate_is_not_reused_after_a_killed_run(
     folder: ClusterSpec, commanded: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
     """Killed after it was registered, before the request was removed: the next one asks anew."""

@@ -58,7 +58,9 @@ def trusting(*roots: openssl.Made) -> Request:
 
 @pytest.mark.filterwarnings("ignore:PKCS#7 certificates could not be parsed as DER")
 @pytest.mark.parametrize("form", FORMS)
-def test_every_form_is_understood(form: str, asked: KeyedCsr, tmp_path: Path) -> None:
+def test_every_certificate_format_gives_the_same_pem_chain(
+    form: str, asked: KeyedCsr, tmp_path: Path
+) -> None:
     """What comes of it is the same: the leaf, then its intermediate, PEM."""
     root = openssl.root(tmp_path, "root")
     signer = openssl.below(root, tmp_path, "signer")
@@ -100,7 +102,7 @@ def test_of_two_issuers_the_first_is_followed(asked: KeyedCsr, tmp_path: Path) -
     assert made.carried == other
 
 
-def test_what_is_something_else_is_told(tmp_path: Path) -> None:
+def test_pkcs12_file_is_refused_with_a_working_conversion_command(tmp_path: Path) -> None:
     """With the line that makes certificates of it, which works."""
     ca = openssl.root(tmp_path, "ca")
     packed = tmp_path / "app.p12"

@@ -56,7 +56,7 @@ def test_one_node_cannot_pose_as_another(separate: Generation, shake: Shake, nam
         shake(server, separate.ca_bundle, name, separate.client("n1"), separate.ca_bundle)
 
 
-def test_without_a_certificate_nobody_gets_in(separate: Generation, shake: Shake) -> None:
+def test_client_without_a_certificate_is_refused(separate: Generation, shake: Shake) -> None:
     """The client port demands one."""
     server = separate.credential("n1", Kind.SERVER)
     with pytest.raises(ssl.SSLError, match=r"(?i)peer.did.not.return.a.certificate"):
@@ -93,7 +93,7 @@ def test_an_etcdctl_certificate_cannot_serve(separate: Generation, shake: Shake)
         shake(client, separate.ca_bundle, "n1", client, separate.ca_bundle)
 
 
-def test_another_cluster_is_a_stranger(separate: Generation, shake: Shake) -> None:
+def test_certificate_of_another_cluster_is_refused(separate: Generation, shake: Shake) -> None:
     """Two clusters of the same name and addresses do not trust each other."""
     other = _generation()
     with pytest.raises(ssl.SSLCertVerificationError):
@@ -106,7 +106,7 @@ def test_another_cluster_is_a_stranger(separate: Generation, shake: Shake) -> No
         )
 
 
-def test_with_one_ca_for_all_every_leaf_is_of_it(shake: Shake) -> None:
+def test_shared_ca_gives_equal_client_and_peer_bundles(shake: Shake) -> None:
     """`peer_ca: same` gives two equal bundles."""
     shared = _generation(PkiSpec(peer_ca="same"))
     assert shared.ca_bundle == shared.peer_ca_bundle
@@ -115,7 +115,7 @@ def test_with_one_ca_for_all_every_leaf_is_of_it(shake: Shake) -> None:
 
 
 @pytest.mark.parametrize("key", ["ecdsa-p384", "rsa-2048"])
-def test_other_key_types_shake_hands_too(shake: Shake, key: str) -> None:
+def test_handshake_works_with_other_key_types(shake: Shake, key: str) -> None:
     """The inventory's key type is the CAs' and the leaves'."""
     other = _generation(PkiSpec(key="ecdsa-p384" if key == "ecdsa-p384" else "rsa-2048"))
     assert {leaf.key_type for leaf in other.leaves.values()} == {key}

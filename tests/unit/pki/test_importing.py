@@ -90,7 +90,7 @@ FORMS: dict[str, tuple[str, Callable[[Path], Path]]] = {
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_keys_of_every_form_are_taken(form: str, shared: ClusterSpec, tmp_path: Path) -> None:
+def test_ca_keys_in_every_format_are_imported(form: str, shared: ClusterSpec, tmp_path: Path) -> None:
     """The CA signs from then on; its certificate stands behind openssl's text, as easy-rsa leaves it."""
     kind, written = FORMS[form]
     ca = openssl.root(tmp_path, "theirs", kind=kind)
@@ -139,7 +139,7 @@ def _file(found: Generation, folder: Path) -> Path:
     return path
 
 
-def test_kubeadms_and_cfssls_shapes_are_taken(cluster: ClusterSpec, tmp_path: Path) -> None:
+def test_kubeadm_and_cfssl_cas_are_imported(cluster: ClusterSpec, tmp_path: Path) -> None:
     """kubeadm: a SAN on the CA and no path length. cfssl: path length, no authority key, `O` beside `CN`."""
     usage = "keyUsage=critical,digitalSignature,keyEncipherment,keyCertSign\nsubjectKeyIdentifier=hash\n"
     kubeadm = f"basicConstraints=critical,CA:TRUE\n{usage}subjectAltName=DNS:etcd-ca\n"
@@ -153,7 +153,9 @@ def test_kubeadms_and_cfssls_shapes_are_taken(cluster: ClusterSpec, tmp_path: Pa
     assert meet(found, tmp_path) == ("etcd-server-n1", "etcdctl-n2")
 
 
-def test_a_second_time_nothing_is_done_and_another_is_refused(shared: ClusterSpec, tmp_path: Path) -> None:
+def test_reimporting_a_ca_changes_nothing_and_a_different_ca_is_refused(
+    shared: ClusterSpec, tmp_path: Path
+) -> None:
     """The same CA is no change; another one is a task of its own."""
     one, two = openssl.root(tmp_path, "one"), openssl.root(tmp_path, "two")
     assert init(shared, f"{one.certificate},{one.key}", dry_run=True).done
@@ -168,7 +170,7 @@ def test_a_second_time_nothing_is_done_and_another_is_refused(shared: ClusterSpe
     assert contents(Store.beside(shared).root) == before
 
 
-def test_made_ahead_a_deploy_takes_them(cluster: ClusterSpec) -> None:
+def test_deploy_uses_the_cas_created_by_init(cluster: ClusterSpec) -> None:
     """Without an import both CAs are made here."""
     result = init(cluster, "")
     assert [line.rpartition("created")[1] for line in result.done] == ["created"] * 2
@@ -206,7 +208,7 @@ def test_an_unfit_ca_is_refused(said: str, shared: ClusterSpec, tmp_path: Path) 
 @pytest.mark.parametrize(
     ("kind", "said"), [("rsa1024", "rsa-1024"), ("ec521", "secp521r1"), ("ed25519", "ed25519")]
 )
-def test_key_types_that_are_not_taken_are_named(
+def test_unsupported_key_type_is_refused_with_the_supported_types(
     kind: str, said: str, shared: ClusterSpec, tmp_path: Path
 ) -> None:
     """With those that are."""
@@ -216,7 +218,7 @@ def test_key_types_that_are_not_taken_are_named(
     assert "use RSA with at least 2048 bits, ECDSA P-256 or P-384" in message
 
 
-def test_everything_wrong_is_said_at_once(cluster: ClusterSpec, tmp_path: Path) -> None:
+def test_all_problems_of_both_cas_are_reported_together(cluster: ClusterSpec, tmp_path: Path) -> None:
     """Of both CAs, in one message."""
     one = openssl.root(tmp_path, "one", extensions="basicConstraints=CA:FALSE\nkeyUsage=cRLSign\n")
     other = openssl.key(tmp_path / "other.key")
@@ -284,7 +286,7 @@ def test_an_expired_and_a_future_ca_are_refused(shared: ClusterSpec, tmp_path: P
 
 
 @pytest.mark.parametrize("form", ["PKCS#8, encrypted", "PKCS#1, encrypted as of old"])
-def test_a_wrong_passphrase_is_told(form: str, shared: ClusterSpec, tmp_path: Path) -> None:
+def test_wrong_or_unavailable_passphrase_is_reported(form: str, shared: ClusterSpec, tmp_path: Path) -> None:
     """And so is one that nobody can be asked for."""
     kind, written = FORMS[form]
     ca = openssl.root(tmp_path, "theirs", kind=kind)

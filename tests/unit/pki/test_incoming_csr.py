@@ -55,7 +55,7 @@ def test_nothing_but_the_key_is_copied(encoding: Encoding) -> None:
     assert not basic.ca
 
 
-def test_a_request_that_windows_saved() -> None:
+def test_utf_16_request_is_accepted() -> None:
     """`openssl req … > app.csr` in Windows PowerShell is UTF-16."""
     key = ec.generate_private_key(ec.SECP256R1())
     saved = request(key).decode().replace("\n", "\r\n").encode("utf-16")
@@ -99,7 +99,7 @@ def test_garbage_is_refused(content: bytes) -> None:
         (ec.generate_private_key(ec.SECP256K1()), "ecdsa-secp256k1"),
     ],
 )
-def test_keys_that_are_weak_or_unknown_to_others_are_refused(key: Any, said: str) -> None:
+def test_weak_or_unsupported_keys_are_refused(key: Any, said: str) -> None:
     """With what it is, and what would do."""
     with pytest.raises(UsageError, match=said):
         requested_key(request(key), "f", ("client",))

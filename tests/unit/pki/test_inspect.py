@@ -28,7 +28,7 @@ def _reasons(*asked) -> list[str]:
     return [reason.text for reason in why_renew(*asked)]
 
 
-def test_a_leaf_tells_what_its_profile_said() -> None:
+def test_leaf_is_read_back_with_the_values_of_its_profile() -> None:
     """Reading gives back what was issued."""
     leaf = _leaf()
     assert leaf.subject == "etcd-server-n1"
@@ -49,7 +49,7 @@ def test_days_left_turn_negative_after_the_end() -> None:
     assert leaf.days_left(leaf.not_after + timedelta(seconds=1)) == -1
 
 
-def test_a_good_leaf_has_no_reason() -> None:
+def test_good_leaf_needs_no_renewal() -> None:
     """Nothing changed, nothing is renewed; common name and lifetime alone are no reason."""
     assert _reasons(_leaf(), PROFILE, CA, NOW) == []
     assert _reasons(_leaf(), replace(PROFILE, common_name="x", days=10), CA, NOW) == []
@@ -64,18 +64,18 @@ def test_a_good_leaf_has_no_reason() -> None:
         (replace(PROFILE, key="rsa-2048"), "key type changed: ecdsa-p256 → rsa-2048"),
     ],
 )
-def test_a_changed_wish_is_a_reason(profile: Profile, reason: str) -> None:
+def test_changed_profile_is_a_reason_to_renew(profile: Profile, reason: str) -> None:
     """The reason says what differs."""
     assert _reasons(_leaf(), profile, CA, NOW) == [reason]
 
 
-def test_another_ca_is_a_reason() -> None:
+def test_changed_issuer_is_a_reason_to_renew() -> None:
     """Even one of the same subject; both names are said."""
     new = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
     assert _reasons(_leaf(), PROFILE, new, NOW) == [f"issuer changed: {CA.common_name} → {new.common_name}"]
 
 
-def test_an_expired_leaf_is_due_and_an_ending_one_within_the_window() -> None:
+def test_leaf_is_due_when_expired_or_within_the_renewal_window() -> None:
     """Without a window only the end itself counts."""
     leaf, later = _leaf(), NOW + timedelta(days=80)
     assert _reasons(leaf, PROFILE, CA, later) == []
@@ -83,19 +83,19 @@ def test_an_expired_leaf_is_due_and_an_ending_one_within_the_window() -> None:
     assert _reasons(leaf, PROFILE, CA, NOW + timedelta(days=90)) == ["expired on 2030-08-15"]
 
 
-def test_a_leaf_that_ends_with_its_ca_is_not_renewed_in_vain() -> None:
+def test_leaf_that_expires_with_its_ca_is_not_renewed() -> None:
     """The next one would end on the same day: every run would issue one more."""
     ca = Authority.create("short", "ecdsa-p256", 20, NOW)
     assert _reasons(_leaf(ca=ca), PROFILE, ca, NOW, timedelta(days=30)) == []
 
 
-def test_a_foreign_key_is_a_reason() -> None:
+def test_mismatched_key_is_a_reason_to_renew() -> None:
     """A certificate beside another one's key cannot serve."""
     leaf = read_leaf(CA.issue(PROFILE, NOW).certificate_pem, key_pem(new_key("ecdsa-p256")))
     assert _reasons(leaf, PROFILE, CA, NOW) == ["its key belongs to another certificate"]
 
 
-def test_all_reasons_are_said_at_once() -> None:
+def test_all_reasons_to_renew_are_returned_together() -> None:
     """An operator sees everything that is wrong, not the first thing."""
     new = Authority.create("other", "ecdsa-p256", 3650, NOW)
     wish = replace(PROFILE, dns=(), key="ecdsa-p384")
@@ -117,7 +117,7 @@ def test_a_leaf_is_no_ca() -> None:
     assert not is_ca(_leaf().certificate)
 
 
-def test_a_reason_has_its_cause() -> None:
+def test_expiring_and_expired_are_distinct_causes() -> None:
     """Code asks for that: what has expired is not expiring as well."""
     wish = replace(PROFILE, key="ecdsa-p384")
     soon, late = (why_renew(_leaf(), wish, CA, NOW + timedelta(days=days), None) for days in (80, 90))

@@ -43,7 +43,7 @@ def test_servers_and_peers_can_also_be_clients() -> None:
     assert profiles[Kind.CLIENT].usages == ("client",)
 
 
-def test_a_client_has_a_name_that_is_no_address() -> None:
+def test_client_certificate_has_only_a_uri_name() -> None:
     """A URI satisfies strict verifiers, and etcd holds no source address against it."""
     client = _profiles(NODE)[Kind.CLIENT]
     assert (client.dns, client.addresses) == ((), ())
@@ -71,13 +71,13 @@ def test_names_of_the_inventory_go_to_servers_and_peers_only() -> None:
     assert len(profiles[Kind.CLIENT].names) == 1
 
 
-def test_an_unresolved_interface_is_no_certificate() -> None:
+def test_unresolved_interface_raises_an_error() -> None:
     """Without its address a node's certificate would be wrong, so there is none."""
     with pytest.raises(ValueError, match="wg0"):
         _profiles(NodeSpec("n1", "n1", interface="wg0"))
 
 
-def test_every_address_is_dropped_as_a_name() -> None:
+def test_wildcard_addresses_are_dropped_from_the_names() -> None:
     """`0.0.0.0` is what one binds, never what one dials."""
     assert split_names(["0.0.0.0", "::", "10.0.0.1"])[1] == (ipaddress.ip_address("10.0.0.1"),)  # noqa: S104
 
@@ -101,7 +101,7 @@ def test_a_name_no_certificate_can_hold_is_an_error(name: str) -> None:
     assert "pki.names" in caught.value.hint
 
 
-def test_a_node_name_that_nobody_can_dial_stays_out() -> None:
+def test_node_name_that_is_not_a_host_name_is_left_out() -> None:
     """etcd allows any member name; only host names are subject names."""
     assert _profiles(replace(NODE, name="node_1"))[Kind.PEER].names == {"10.0.0.11"}
     assert _profiles(replace(NODE, name="Knoten ß"))[Kind.PEER].names == {"10.0.0.11"}
@@ -119,7 +119,7 @@ def test_any_member_name_gives_distinct_common_names_that_fit(name: str) -> None
 @given(
     st.lists(st.ip_addresses(), max_size=8), st.lists(st.from_regex(r"[a-z][a-z0-9]{0,20}", fullmatch=True))
 )
-def test_names_are_sorted_apart_once_each(
+def test_names_are_split_into_dns_and_ip_without_duplicates(
     addresses: list[ipaddress.IPv4Address | ipaddress.IPv6Address], words: list[str]
 ) -> None:
     """Whatever comes twice stands once; addresses never end up as DNS names."""

@@ -51,7 +51,9 @@ def states(store: Store, cluster: ClusterSpec, which: frozenset[Which] = rotatio
 
 
 @pytest.mark.parametrize("pki", [PkiSpec(), SAME])
-def test_each_state_goes_with_the_one_before(cluster: ClusterSpec, store: Store, pki: PkiSpec) -> None:
+def test_only_adjacent_rotation_states_trust_each_other(
+    cluster: ClusterSpec, store: Store, pki: PkiSpec
+) -> None:
     """Members of one and members of the next take each other's leaves; of any others not."""
     cluster = replace(cluster, pki=pki)
     if pki == SAME:
@@ -77,7 +79,7 @@ def test_each_state_goes_with_the_one_before(cluster: ClusterSpec, store: Store,
     ]
 
 
-def test_who_signs_and_who_did(cluster: ClusterSpec, store: Store) -> None:
+def test_old_and_new_cas_are_known_in_every_rotation_state(cluster: ClusterSpec, store: Store) -> None:
     """The old and the new CAs are known in every state of a rotation, and in none else."""
     before, both, new, last, after = states(store, cluster)
     for state in (both, new, last):
@@ -94,7 +96,9 @@ def test_who_signs_and_who_did(cluster: ClusterSpec, store: Store) -> None:
 
 
 @pytest.mark.parametrize("which", ["client", "peer"])
-def test_one_of_two(cluster: ClusterSpec, store: Store, which: Which) -> None:
+def test_rotating_one_ca_leaves_the_other_ca_unchanged(
+    cluster: ClusterSpec, store: Store, which: Which
+) -> None:
     """The other CA, its bundle and its leaves stay in every state."""
     every = states(store, cluster, frozenset((which,)))
     peers = which == "client"
@@ -106,7 +110,7 @@ def test_one_of_two(cluster: ClusterSpec, store: Store, which: Which) -> None:
     assert rotation.under_way(every[2]) == {which}
 
 
-def test_every_state_says_what_is_new(cluster: ClusterSpec, store: Store) -> None:
+def test_each_rotation_state_lists_its_changes(cluster: ClusterSpec, store: Store) -> None:
     """In the words that a plan shows."""
     both = rotation.trust_both(held(store), cluster, NOW)
     assert (
@@ -121,7 +125,7 @@ def test_every_state_says_what_is_new(cluster: ClusterSpec, store: Store) -> Non
     assert rotation.advanced(replace(after, issued=())).news == ("the replacement of the CA is done",)
 
 
-def test_there_is_no_state_after_the_last(store: Store) -> None:
+def test_advancing_without_a_rotation_is_an_error(store: Store) -> None:
     """Nor before the first: only a rotation advances."""
     with pytest.raises(ValueError, match="no CA is being replaced"):
         rotation.advanced(held(store))
@@ -161,7 +165,9 @@ def aging(cluster: ClusterSpec, store: Store, which: Which) -> tuple[ClusterSpec
 
 
 @pytest.mark.parametrize("which", ["client", "peer"])
-def test_what_a_rotation_has_made_already_is_taken(cluster: ClusterSpec, store: Store, which: Which) -> None:
+def test_replacing_expired_cas_reuses_the_ca_of_a_started_rotation(
+    cluster: ClusterSpec, store: Store, which: Which
+) -> None:
     """And the CA that it left alone is replaced as well where it has ended too."""
     cluster, store, late = aging(cluster, store, which)
     before = held(store)
@@ -176,7 +182,7 @@ def test_what_a_rotation_has_made_already_is_taken(cluster: ClusterSpec, store: 
 
 
 @pytest.mark.parametrize("which", ["client", "peer"])
-def test_a_ca_that_lives_is_not_replaced_with_the_other(
+def test_valid_ca_is_kept_when_the_other_ca_has_expired(
     cluster: ClusterSpec, store: Store, which: Which
 ) -> None:
     """The one that was replaced in time stays."""
@@ -192,7 +198,7 @@ def test_a_ca_that_lives_is_not_replaced_with_the_other(
     assert sum("(new, used immediately" in line for line in after.news) == 1
 
 
-def test_a_state_on_disk_is_what_it_was(cluster: ClusterSpec, store: Store) -> None:
+def test_rotation_state_round_trips_through_the_store(cluster: ClusterSpec, store: Store) -> None:
     """The CAs on their way in or out with their keys, each in a directory that stays."""
     both = rotation.trust_both(held(store), cluster, NOW)
     store.save(both)
@@ -242,7 +248,7 @@ def test_cas_of_a_rotation_that_are_gone_are_named(cluster: ClusterSpec, store: 
         store.load()
 
 
-def test_the_state_before(cluster: ClusterSpec, store: Store) -> None:
+def test_former_returns_the_previous_state_which_can_be_saved(cluster: ClusterSpec, store: Store) -> None:
     """Is the newest older one with other certificates; saved, it is a state of its own."""
     with pytest.raises(Refused, match="has no earlier certificates"):
         store.former()
@@ -257,7 +263,7 @@ def test_the_state_before(cluster: ClusterSpec, store: Store) -> None:
     assert dict(first.leaves) == dict(both.leaves)
 
 
-def test_the_state_before_a_destroy_is_none(cluster: ClusterSpec, store: Store) -> None:
+def test_former_does_not_go_back_past_a_destroy(cluster: ClusterSpec, store: Store) -> None:
     """Another token: those certificates were another cluster's."""
     store.save(held(store).with_new_token())
     with pytest.raises(Refused, match="generation 0001 belongs to a cluster that has been destroyed"):
@@ -266,7 +272,7 @@ def test_the_state_before_a_destroy_is_none(cluster: ClusterSpec, store: Store) 
         Store(store.root.parent / "none").former()
 
 
-def test_a_state_before_that_somebody_overtook_is_not_saved(cluster: ClusterSpec, store: Store) -> None:
+def test_rollback_is_refused_after_another_run_changed_the_store(cluster: ClusterSpec, store: Store) -> None:
     """Two runs at once: the second starts again from what is there."""
     store.save(renewed(rotation.trust_both(held(store), cluster, NOW), cluster, NOW))
     back = store.former()
@@ -282,7 +288,9 @@ def _save_dying(store: Store, generation: Generation, change: int) -> int:
 
 @pytest.mark.long
 @pytest.mark.parametrize("begun", [0, 1, 2])
-def test_a_state_that_is_killed_while_it_is_saved(cluster: ClusterSpec, store: Store, begun: int) -> None:
+def test_killed_save_leaves_the_old_or_the_new_rotation_state(
+    cluster: ClusterSpec, store: Store, begun: int
+) -> None:
     """The one before or the new one, whole; and from there it goes on to the end."""
     cluster, outcomes = replace(cluster, nodes=NODES[:1]), set()
     for change in itertools.count():

@@ -107,7 +107,7 @@ def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> No
     }
 
 
-def test_a_stand_in_is_never_saved(cluster: ClusterSpec, age: CaKeySpec) -> None:
+def test_placeholder_certificates_cannot_be_saved(cluster: ClusterSpec, age: CaKeySpec) -> None:
     """What a plan was computed with is no certificate."""
     sealed = kept(cluster, age)
     save(opened(sealed), sealed)
@@ -131,7 +131,7 @@ def test_a_new_passphrase_is_typed_twice_and_not_empty(cluster: ClusterSpec) -> 
     assert not list(Store.beside(sealed).root.glob("ca/*"))
 
 
-def test_a_passphrase_from_elsewhere(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_passphrase_is_read_from_environment_or_file_descriptor(monkeypatch: pytest.MonkeyPatch) -> None:
     """From the environment or a file descriptor, read once; what is not there is told."""
     monkeypatch.delenv("CA_PASSPHRASE", raising=False)
     with pytest.raises(UsageError, match=r"\$CA_PASSPHRASE, which is not set"):
@@ -148,7 +148,7 @@ def test_a_passphrase_from_elsewhere(monkeypatch: pytest.MonkeyPatch) -> None:
         Passphrase(f"fd:{reader}").get("of x")
 
 
-def test_a_descriptor_that_nobody_gave_is_never_read(tmp_path: Path) -> None:
+def test_file_descriptor_not_open_at_startup_is_never_read(tmp_path: Path) -> None:
     """Whether it was given is seen at the start: later the number is a file or a socket of our own."""
     ours = os.open(tmp_path / "ours", os.O_RDWR | os.O_CREAT)
     os.write(ours, b"no passphrase")
@@ -164,7 +164,7 @@ def test_a_descriptor_that_nobody_gave_is_never_read(tmp_path: Path) -> None:
     os.close(ours)
 
 
-def test_a_descriptor_that_cannot_be_read_is_told() -> None:
+def test_write_only_or_empty_file_descriptor_is_a_usage_error() -> None:
     """The writing end of a pipe; one from which nothing comes at the moment gives an empty passphrase."""
     reader, writer = os.pipe()
     with pytest.raises(UsageError, match=f"file descriptor {writer}: it is open for writing only"):
@@ -176,7 +176,7 @@ def test_a_descriptor_that_cannot_be_read_is_told() -> None:
     os.close(writer)
 
 
-def test_a_missing_passphrase_has_a_way_out(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_passphrase_names_the_setting_or_flag(monkeypatch: pytest.MonkeyPatch) -> None:
     """It names the key of the inventory, or the flag, that says where it comes from."""
     monkeypatch.delenv("NOPE", raising=False)
     for given in (Passphrase(), Passphrase("env:NOPE")):
@@ -188,7 +188,7 @@ def test_a_missing_passphrase_has_a_way_out(monkeypatch: pytest.MonkeyPatch) -> 
         assert "with --passphrase" in flagged.value.hint
 
 
-def test_a_recipient_that_is_a_file_is_told(tmp_path: Path) -> None:
+def test_file_path_as_recipient_is_refused_with_a_hint(tmp_path: Path) -> None:
     """Its content is wanted; what else is none is told what one is."""
     public = tmp_path / "id.pub"
     public.write_text("ssh-ed25519 AAAA")
@@ -201,7 +201,7 @@ def test_a_recipient_that_is_a_file_is_told(tmp_path: Path) -> None:
     assert "SSH public key" in other.value.hint
 
 
-def test_a_passphrase_costs_real_work(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_passphrase_encryption_has_a_work_factor_above_10(monkeypatch: pytest.MonkeyPatch) -> None:
     """More than age ever takes for too little; with the right one it opens."""
     monkeypatch.setattr(pyrage.passphrase, "encrypt", age_file.REAL)
     monkeypatch.setattr(keyring, "SEALINGS", 1)
@@ -214,7 +214,7 @@ def test_a_passphrase_costs_real_work(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("found", "kept", "left"), [((18, 9), 18, 1), ((11, 15, 9), 15, 1), ((11, 13, 12, 20), 13, 1)]
 )
-def test_a_busy_computer_seals_no_weaker(
+def test_encryption_is_retried_for_a_higher_work_factor(
     monkeypatch: pytest.MonkeyPatch, found: tuple[int, ...], kept: int, left: int
 ) -> None:
     """It takes itself for a slow one, and so little work for enough: it is asked again, and the best is kept."""
@@ -225,7 +225,9 @@ def test_a_busy_computer_seals_no_weaker(
 
 
 @pytest.mark.parametrize("busy", [2, 9])
-def test_a_busy_computer_is_no_wrong_passphrase(monkeypatch: pytest.MonkeyPatch, busy: int) -> None:
+def test_excessive_work_error_is_retried_then_reported_as_busy(
+    monkeypatch: pytest.MonkeyPatch, busy: int
+) -> None:
     """It tries again, and says in the end what is the matter."""
     monkeypatch.setattr(keyring, "PAUSE", 0.0)
     answers = [pyrage.DecryptError("Excessive work parameter for passphrase.")] * busy
@@ -244,7 +246,7 @@ def test_a_busy_computer_is_no_wrong_passphrase(monkeypatch: pytest.MonkeyPatch,
         keyring.decrypt(*words)
 
 
-def test_an_age_identity_opens_and_another_does_not(
+def test_only_the_matching_age_identity_decrypts_the_ca_key(
     cluster: ClusterSpec, age: CaKeySpec, tmp_path: Path
 ) -> None:
     """Nothing is saved that the identity would not open: it is tried first."""
@@ -266,7 +268,7 @@ def test_an_age_identity_opens_and_another_does_not(
         save(opened(junk), junk, ALL)
 
 
-def test_a_swapped_sealed_key_is_found_out(cluster: ClusterSpec, age: CaKeySpec) -> None:
+def test_encrypted_key_of_another_ca_is_refused(cluster: ClusterSpec, age: CaKeySpec) -> None:
     """It opens, but it is not the key of this CA: known only now."""
     sealed = kept(cluster, age)
     save(opened(sealed), sealed)
@@ -282,7 +284,7 @@ def reinit(cluster: ClusterSpec, person: Callable[[str], Secret] | None = None) 
     return list(certs_init(cluster, store, Imports(), dry_run=False).done)
 
 
-def test_certs_init_seals_opens_and_seals_otherwise(cluster: ClusterSpec, age: CaKeySpec) -> None:
+def test_certs_init_changes_key_protection_and_keeps_the_cas(cluster: ClusterSpec, age: CaKeySpec) -> None:
     """The certificates stay; of every key there is one file, as the inventory says."""
     cluster = kept(cluster, CaKeySpec(), peer_ca="same")
     save(opened(cluster), cluster)
@@ -328,7 +330,7 @@ def test_sealing_killed_anywhere_loses_no_key(cluster: ClusterSpec, age: CaKeySp
     assert change > 8
 
 
-def test_keys_that_lie_otherwise_are_told(cluster: ClusterSpec) -> None:
+def test_key_protection_that_differs_from_the_inventory_gives_a_warning(cluster: ClusterSpec) -> None:
     """The inventory was edited, and `certs.init` not run since; where all is as it says, nothing is told."""
     plain = kept(cluster, CaKeySpec(), peer_ca="same")
     sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
@@ -347,7 +349,7 @@ def test_keys_that_lie_otherwise_are_told(cluster: ClusterSpec) -> None:
     assert "`pki.ca_key.protect: none`; run `certs.init` to decrypt it permanently" in found
 
 
-def test_a_sealed_key_that_cannot_be_read_is_told(cluster: ClusterSpec) -> None:
+def test_unreadable_encrypted_key_gives_a_warning(cluster: ClusterSpec) -> None:
     """Whoever only looks goes on."""
     sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
     save(opened(sealed, PassphraseTypist()), sealed)

@@ -24,7 +24,7 @@ from etcdctl_remote.secret import Secret
 from .stores import NODES, NOW, before_each_change, contents
 
 
-def test_the_first_time_everything_is_issued_and_said(cluster: ClusterSpec) -> None:
+def test_first_prepare_issues_and_lists_all_certificates(cluster: ClusterSpec) -> None:
     """Two CAs and three leaves a node, a line each, and nothing on the disk before `save`."""
     generation = Store.beside(cluster).prepare(cluster, NOW)
     assert re.fullmatch(r"CA 'demo etcd CA \w{8}' \(new, valid until 2040-05-14\)", generation.news[0])
@@ -38,7 +38,7 @@ def test_the_first_time_everything_is_issued_and_said(cluster: ClusterSpec) -> N
     assert list(cluster.source.parent.iterdir()) == []
 
 
-def test_what_was_saved_is_what_is_loaded(cluster: ClusterSpec) -> None:
+def test_saved_generation_loads_unchanged(cluster: ClusterSpec) -> None:
     """Certificates, keys, bundles and the token come back byte for byte."""
     store = Store.beside(cluster)
     made = store.prepare(cluster, NOW)
@@ -54,7 +54,7 @@ def test_what_was_saved_is_what_is_loaded(cluster: ClusterSpec) -> None:
         assert found.node_files(node.name) == made.node_files(node.name)
 
 
-def test_the_second_time_nothing_is_new(store: Store, cluster: ClusterSpec) -> None:
+def test_second_prepare_issues_and_writes_nothing(store: Store, cluster: ClusterSpec) -> None:
     """Same serials, same token; saving writes not a byte."""
     before, again = contents(store.root), store.prepare(cluster, NOW + timedelta(days=200))
     assert again.issued == ()
@@ -131,7 +131,7 @@ def test_a_new_node_is_signed_by_the_ca_that_is_there(store: Store, cluster: Clu
     assert after.authorities.peer.signed(after.leaf("n4", Kind.PEER).certificate)
 
 
-def test_a_node_that_left_is_no_change(store: Store, cluster: ClusterSpec) -> None:
+def test_removing_a_node_issues_no_certificates(store: Store, cluster: ClusterSpec) -> None:
     """Its certificates go when something else changes."""
     smaller = replace(cluster, nodes=NODES[:2])
     assert store.prepare(smaller, NOW).issued == ()
@@ -139,7 +139,7 @@ def test_a_node_that_left_is_no_change(store: Store, cluster: ClusterSpec) -> No
     assert sorted(path.name for path in (store.root / "current").iterdir() if path.is_dir()) == ["n1", "n2"]
 
 
-def test_only_what_was_asked_for_is_renewed(store: Store, cluster: ClusterSpec) -> None:
+def test_only_the_selected_kinds_and_nodes_are_renewed(store: Store, cluster: ClusterSpec) -> None:
     """Kinds and nodes narrow what is looked at; the rest stays and is still shipped."""
     later = replace(cluster, pki=PkiSpec(names=("x.example",)))
     after = store.prepare(later, NOW, Due(kinds=(Kind.PEER,), only=["n3"]))
@@ -163,13 +163,13 @@ def test_expired_leaves_are_replaced_and_ending_ones_on_demand(store: Store, clu
     assert expired[0] == "server certificate for n1 (expired on 2031-05-17)"
 
 
-def test_a_leaf_cut_short_by_its_ca_says_so(store: Store, cluster: ClusterSpec) -> None:
+def test_leaf_shortened_to_the_ca_expiry_is_reported(store: Store, cluster: ClusterSpec) -> None:
     """A CA of ten years signs no full year in its tenth."""
     line = store.prepare(cluster, NOW + timedelta(days=3500)).news[0]
     assert line.endswith("(expired on 2031-05-17; valid only until 2040-05-14, when its CA expires)")
 
 
-def test_an_expired_ca_is_refused_with_the_way_out(store: Store, cluster: ClusterSpec) -> None:
+def test_expired_ca_is_refused_with_a_hint_to_rotate(store: Store, cluster: ClusterSpec) -> None:
     """No new CA is made under a running cluster."""
     with pytest.raises(Refused, match=r"expired on 2040-05-14") as caught:
         store.prepare(cluster, NOW + timedelta(days=3651))
@@ -198,7 +198,7 @@ def test_a_new_token_is_a_change_and_keeps_the_cas(store: Store, cluster: Cluste
     assert len(after.news) == 9
 
 
-def test_the_generations_before_stay_and_older_ones_go(store: Store, cluster: ClusterSpec) -> None:
+def test_only_the_last_four_generations_are_kept(store: Store, cluster: ClusterSpec) -> None:
     """Three ways back, and no heap of old keys."""
     for number in range(5):
         store.save(store.prepare(replace(cluster, pki=PkiSpec(names=(f"x{number}.example",))), NOW))
@@ -253,7 +253,7 @@ def test_no_key_is_ever_open_even_for_an_instant(cluster: ClusterSpec) -> None:
     assert seen == []
 
 
-def test_everything_is_on_the_disk_before_the_link_says_so(cluster: ClusterSpec) -> None:
+def test_files_are_synced_before_the_current_link_is_switched(cluster: ClusterSpec) -> None:
     """Each file and directory is synced before a rename can make it visible."""
     log: list[str] = []
     root = Store.beside(cluster).root
@@ -273,7 +273,7 @@ def test_everything_is_on_the_disk_before_the_link_says_so(cluster: ClusterSpec)
 
 
 @pytest.mark.parametrize("name", ["../n1", "a/b", ".hidden", "ca.crt"])
-def test_a_node_name_never_leaves_the_store(cluster: ClusterSpec, name: str) -> None:
+def test_node_name_that_is_unsafe_as_a_path_is_refused(cluster: ClusterSpec, name: str) -> None:
     """Whatever passes elsewhere for a member name is not used as a path."""
     store = Store.beside(cluster)
     generation = store.prepare(replace(cluster, nodes=(replace(NODES[0], name=name),)), NOW)
@@ -294,7 +294,7 @@ def calls(act: Callable[[], object]) -> int:
     return kinds["call"] + kinds["c_call"]
 
 
-def test_three_nodes_are_prepared_at_once(
+def test_preparing_three_nodes_stays_within_the_call_budget(
     store: Store, cluster: ClusterSpec, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Two CAs and nine leaves cost 7400 calls and as many quick keys, an unchanged store 3600 and none: 8 and 4 ms."""

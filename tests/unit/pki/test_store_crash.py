@@ -129,7 +129,7 @@ def test_two_first_deploys_at_once_make_one_ca(cluster: ClusterSpec) -> None:
     assert len(list((store.root / "ca").iterdir())) == 1
 
 
-def test_while_one_writes_the_other_is_told(cluster: ClusterSpec) -> None:
+def test_second_writer_is_refused_during_a_save(cluster: ClusterSpec) -> None:
     """The lock is held from the first change to the last, and a reader needs none."""
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
@@ -154,7 +154,7 @@ def _enrol_dying(store: Store, files: Mapping[str, bytes], change: int) -> int:
     return killed_at(change, lambda: store.append(files))
 
 
-def test_an_entry_in_the_register_is_whole_or_not_there(cluster: ClusterSpec) -> None:
+def test_killed_write_of_a_register_entry_is_all_or_nothing(cluster: ClusterSpec) -> None:
     """Killed anywhere, the register is read, the store is as it was, and the next entry gets its number."""
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))

@@ -107,7 +107,7 @@ def test_a_key_open_to_others_is_refused(store: Store, cluster: ClusterSpec, fil
     assert store.prepare(cluster, NOW) == before
 
 
-def test_without_the_ca_key_a_quiet_run_still_works(store: Store, cluster: ClusterSpec) -> None:
+def test_missing_ca_key_is_an_error_only_when_signing(store: Store, cluster: ClusterSpec) -> None:
     """A CA key kept elsewhere is missed only when something must be signed; then it is an error."""
     (store.root / "ca/0001/ca.key").unlink()
     assert store.prepare(cluster, NOW).issued == ()
@@ -138,14 +138,14 @@ def test_a_store_copied_without_its_link_is_read(store: Store, cluster: ClusterS
     assert (store.root / "current").readlink() == Path("generations/0001")
 
 
-def test_both_files_of_a_leaf_gone_means_a_new_one(store: Store, cluster: ClusterSpec) -> None:
+def test_deleted_leaf_certificate_and_key_are_reissued(store: Store, cluster: ClusterSpec) -> None:
     """It is what the hint for a broken pair tells the operator to do."""
     for path in store.root.glob("generations/0001/n1/peer.*"):
         path.unlink()
     assert store.prepare(cluster, NOW).news == ("peer certificate for n1 (new)",)
 
 
-def test_a_file_in_the_way_is_said(cluster: ClusterSpec) -> None:
+def test_file_in_place_of_the_certs_folder_is_reported(cluster: ClusterSpec) -> None:
     """`certs` may be anything; the message names the path and no traceback shows."""
     (cluster.source.parent / "certs").write_text("not a directory")
     store = Store.beside(cluster)
@@ -155,7 +155,7 @@ def test_a_file_in_the_way_is_said(cluster: ClusterSpec) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become the other user of this test")
-def test_a_store_of_another_user_is_said(store: Store, cluster: ClusterSpec) -> None:
+def test_store_of_another_user_is_reported_with_a_chown_hint(store: Store, cluster: ClusterSpec) -> None:
     """Run once with sudo and then without: the message says whose turn it is, with no traceback."""
     read, write = os.pipe()
     child = os.fork()

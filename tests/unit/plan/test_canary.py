@@ -43,7 +43,7 @@ def test_the_longest_gap_is_between_two_acknowledgements(clock: Clock, tally: Ta
     assert (found.acknowledged, found.longest_gap, found.timeouts) == (5, 1.3, 2)
 
 
-def test_the_first_write_may_be_kept_waiting_too(clock: Clock, tally: Tally) -> None:
+def test_wait_for_the_first_write_counts_as_a_gap(clock: Clock, tally: Tally) -> None:
     """From when a member could be asked first, and no later time of asking."""
     tally.asked()
     clock.now = 102.5
@@ -52,7 +52,7 @@ def test_the_first_write_may_be_kept_waiting_too(clock: Clock, tally: Tally) -> 
     assert end(tally).longest_gap == 2.5
 
 
-def test_a_gap_that_goes_on_counts(clock: Clock, tally: Tally) -> None:
+def test_open_gap_counts_only_after_a_failed_write(clock: Clock, tally: Tally) -> None:
     """The time since the last write only if one failed since."""
     tally.acked()
     clock.now = 105.0
@@ -61,7 +61,7 @@ def test_a_gap_that_goes_on_counts(clock: Clock, tally: Tally) -> None:
     assert end(tally).longest_gap == 5.0
 
 
-def test_a_stop_is_a_time_in_which_a_member_was_asked_and_silent(clock: Clock, tally: Tally) -> None:
+def test_downtime_counts_only_while_a_member_is_asked_and_silent(clock: Clock, tally: Tally) -> None:
     """From its last answer to its next; a pause in asking is none."""
     tally.answered("n1", 2, 7)
     clock.now = 103.0
@@ -76,7 +76,7 @@ def test_a_stop_is_a_time_in_which_a_member_was_asked_and_silent(clock: Clock, t
     assert end(tally).stops["n1"] == 2.5
 
 
-def test_a_member_out_of_sight_has_no_stop(clock: Clock, tally: Tally) -> None:
+def test_downtime_of_an_unreachable_member_is_unknown(clock: Clock, tally: Tally) -> None:
     """It may well answer others."""
     tally.answered("n1", 2, 7)
     tally.silent("n1")
@@ -92,7 +92,7 @@ def test_leaders_are_counted_by_their_terms(tally: Tally) -> None:
     assert end(tally).leader_changes == 1
 
 
-def test_nothing_was_seen(tally: Tally) -> None:
+def test_report_without_observations_is_all_zeros(tally: Tally) -> None:
     """No write, no leader, no change."""
     found = tally.report(None, 1.0, "why")
     assert (found.acknowledged, found.leader_changes, found.longest_gap, found.why) == (0, 0, 0.0, "why")

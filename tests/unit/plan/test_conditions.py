@@ -32,14 +32,14 @@ def states(voters: int) -> Iterator[tuple[Voter, ...]]:
     return itertools.product(KINDS, repeat=voters)
 
 
-def test_restarting_all_at_once_needs_every_answer() -> None:
+def test_no_quorum_gate_needs_every_host_to_be_observed() -> None:
     """Whoever was not seen may be the quorum."""
     now = observed([Voter(alive=False)] * 3)
     assert conditions.no_quorum(now) is None
     assert conditions.no_quorum(lost(now, "n2")) == "n2: timed out"
 
 
-def test_a_learner_serves_as_it_can() -> None:
+def test_learner_counts_as_serving_once_it_has_a_leader() -> None:
     """etcd answers it no linearizable read: once it follows a leader, nobody waits for more."""
     now = observed([Voter()] * 3)
     endpoint = now.hosts["n3"].endpoint
@@ -54,7 +54,7 @@ def test_a_learner_serves_as_it_can() -> None:
         assert conditions.all_serve(["n1", "n3"])(replace(now, hosts={**now.hosts, "n3": learner})) == why
 
 
-def test_a_removal_waits_for_links_to_count() -> None:
+def test_removal_waits_until_members_have_been_up_long_enough() -> None:
     """etcd refuses it within five seconds of a start; who does not serve is not waited for, nor who never tells."""
     now = observed([Voter(), Voter(), Voter(alive=False)])
 
@@ -74,7 +74,7 @@ def test_a_removal_waits_for_links_to_count() -> None:
 
 
 @pytest.mark.parametrize("size", range(1, 5))
-def test_all_serve_is_all(size: int) -> None:
+def test_all_serve_holds_only_if_every_named_node_serves(size: int) -> None:
     """It holds if and only if every one of the nodes serves; each silent one is named."""
     for members in states(size):
         now = observed(members)
@@ -85,7 +85,7 @@ def test_all_serve_is_all(size: int) -> None:
         assert all(f"{name}: " in (reason or "") for name in silent)
 
 
-def test_all_serve_in_one_cluster() -> None:
+def test_all_serve_fails_if_members_are_in_different_clusters() -> None:
     """Everybody serves, but not the same."""
     now = observed([Voter(), Voter(), Voter(cluster=0xC2)])
     assert (
@@ -110,12 +110,12 @@ def test_all_serve_in_one_cluster() -> None:
         (HostState("n1", unit=UnitState("active", pid=7), members_error="late"), "n1: late"),
     ],
 )
-def test_why_silent(host: HostState, why: str) -> None:
+def test_why_silent_gives_the_unit_state_or_the_etcdctl_error(host: HostState, why: str) -> None:
     """What systemd says of a process that is not there; what etcdctl says of one that is."""
     assert conditions.name_unhealthy(ClusterState({"n1": host}), "n1") == why
 
 
-def test_why_silent_of_the_unseen() -> None:
+def test_why_silent_gives_the_connection_error_of_an_unreachable_host() -> None:
     """The reason of the connection."""
     assert conditions.name_unhealthy(ClusterState({}, {"n1": "no route"}), "n1") == "n1: no route"
     assert conditions.name_unhealthy(ClusterState({}), "n1") == "n1: not observed"
@@ -139,7 +139,9 @@ def outdated(unit: UnitState) -> bool:
         ((9000, 0, 0), "n2 is 9000 entries behind; n3 is 9000 entries behind"),
     ],
 )
-def test_caught_up(applied: tuple[int, ...], late: str | None) -> None:
+def test_caught_up_measures_lag_against_the_committed_index(
+    applied: tuple[int, ...], late: str | None
+) -> None:
     """Measured against what is committed, not against the named ones; nor against the claim of one alone."""
     now = observed([Voter(applied=index) for index in applied])
     assert conditions.caught_up(["n2", "n3"])(now) == late
@@ -149,14 +151,14 @@ def test_caught_up(applied: tuple[int, ...], late: str | None) -> None:
     assert conditions.caught_up(["n2", "n3"])(replace(now, hosts={**now.hosts, "n1": odd})) == late
 
 
-def test_caught_up_needs_service() -> None:
+def test_caught_up_fails_for_a_member_that_does_not_serve() -> None:
     """A member that does not serve has no lag to speak of."""
     now = observed([Voter(), Voter(), Voter(alive=False)])
     assert conditions.caught_up(["n3"])(now) == "n3: etcd is failed (failed, exit-code)"
     assert conditions.caught_up(["n1"])(lost(now, "n1")) == "n1: timed out"
 
 
-def test_caught_up_enumerated() -> None:
+def test_caught_up_holds_only_within_the_allowed_lag() -> None:
     """Every lag of three members, seen from each of them."""
     for applied in itertools.product((0, 10, 11), repeat=3):
         now = observed([Voter(applied=index) for index in applied])
@@ -168,7 +170,7 @@ def test_caught_up_enumerated() -> None:
 @pytest.mark.parametrize("alive", [True, False])
 @pytest.mark.parametrize("digest", ["new", "old"])
 @pytest.mark.parametrize("applied", [100, 9000])
-def test_restarted_is_new_serving_and_caught_up(alive: bool, digest: str, applied: int) -> None:
+def test_restarted_needs_a_new_serving_and_caught_up_process(alive: bool, digest: str, applied: int) -> None:
     """All three, in every combination."""
     others = Voter(applied=applied)
     now = observed([Voter(alive=alive, digest=digest), others, others])
@@ -212,12 +214,12 @@ def shown(wire: Wire | None) -> str | None:
     return conditions.shows("n1", SERVER[1], PEER[1])(dialled(wire))
 
 
-def test_a_member_shows_what_it_was_given() -> None:
+def test_shows_holds_if_both_ports_serve_the_new_certificates() -> None:
     """Both ports, by their own certificate, to connections that are made anew."""
     assert shown(GOOD) is None
 
 
-def test_what_nobody_has_dialled_is_not_shown() -> None:
+def test_shows_fails_if_the_ports_were_not_checked() -> None:
     """A stage that forgot to dial, or a host that was lost: never taken for shown."""
     assert shown(None) == "n1: its ports were not checked"
     gate = conditions.shows("n1", SERVER[1], PEER[1])
@@ -236,13 +238,15 @@ def test_what_nobody_has_dialled_is_not_shown() -> None:
         (Served(OTHER[0], False, "bad certificate"), "its {} port still serves a different certificate"),
     ],
 )
-def test_either_port_is_looked_at(port: str, served: Served, reason: str) -> None:
+def test_shows_names_the_port_with_a_missing_or_wrong_certificate(
+    port: str, served: Served, reason: str
+) -> None:
     """Unseen, or another certificate: which port it is stands in the reason."""
     wire = replace(GOOD, client=served) if port == "client" else replace(GOOD, peer=served)
     assert shown(wire) == f"n1: {reason.format(port)}"
 
 
-def test_the_ports_are_not_confused() -> None:
+def test_shows_fails_if_the_client_port_serves_the_peer_certificate() -> None:
     """The peer certificate on the client port is another certificate."""
     assert (
         shown(replace(GOOD, client=GOOD.peer)) == "n1: its client port still serves a different certificate"
@@ -250,14 +254,14 @@ def test_the_ports_are_not_confused() -> None:
 
 
 @pytest.mark.parametrize("port", ["client", "peer"])
-def test_the_right_certificate_and_ours_refused_is_not_enough(port: str) -> None:
+def test_shows_fails_if_a_port_rejects_the_nodes_own_certificate(port: str) -> None:
     """Whoever shows the new one and takes nobody's has not the right bundle."""
     served = Served((SERVER if port == "client" else PEER)[0], False, "tls alert unknown ca")
     wire = replace(GOOD, client=served) if port == "client" else replace(GOOD, peer=served)
     assert shown(wire) == f"n1: its {port} port rejects this node's own certificate: tls alert unknown ca"
 
 
-def test_a_member_that_shows_all_and_lost_a_link_is_not_done() -> None:
+def test_shows_and_linked_fail_if_a_peer_link_is_missing() -> None:
     """It stays healthy while it has one link of two."""
     cut = replace(GOOD, links=frozenset((3,)))
     assert shown(cut) == "n1: it has no link to n2 (etcd_network_active_peers)"
@@ -268,20 +272,20 @@ def test_a_member_that_shows_all_and_lost_a_link_is_not_done() -> None:
     )
 
 
-def test_links_to_members_that_do_not_serve_are_not_missed() -> None:
+def test_linked_ignores_links_to_members_that_are_down() -> None:
     """n3 is down: nobody has a link to it."""
     cut = replace(GOOD, links=frozenset((2,)))
     assert conditions.linked("n1")(dialled(cut, Voter(), Voter(), Voter(alive=False))) is None
 
 
 @pytest.mark.parametrize("wire", [None, replace(GOOD, links=None)])
-def test_links_of_which_nothing_is_known_pass(wire: Wire | None) -> None:
+def test_linked_holds_if_the_links_are_unknown(wire: Wire | None) -> None:
     """Metrics may be switched off, or on another port: a gate cannot wait for what never comes."""
     assert conditions.linked("n1")(dialled(wire)) is None
     assert conditions.linked("n9")(dialled(wire)) is None
 
 
-def test_every_gate_has_to_hold() -> None:
+def test_every_stops_at_the_first_closed_gate() -> None:
     """The first that does not says why, and those behind it are not asked."""
     now, asked = observed([Voter()] * 3), []
 

@@ -50,12 +50,12 @@ def damaged() -> list[str]:
     return lines
 
 
-def test_what_is_written_is_sound() -> None:
+def test_valid_entries_are_read_unchanged() -> None:
     """And read as it stands."""
     assert list(entries(map(json.dumps, SOUND))) == SOUND
 
 
-def test_whoever_reads_back_gets_through_any_damage() -> None:
+def test_journal_readers_survive_any_damaged_entry() -> None:
     """`defrag`, `compact` and backups go by the journal: each reads the sound entries on both sides of the damage."""
     measurement = defrag_time.Measurement("n1", 4, 1.0)
     mark = revision_times.Mark(datetime(2026, 12, 20, 10, tzinfo=UTC), 5, "the run a")
@@ -100,7 +100,9 @@ def test_a_journal_that_cannot_be_read_ends_no_task(tmp_path: Path) -> None:
     assert "cannot be read: Is a directory" in messages[0]
 
 
-def test_lines_come_from_the_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_backwards_reads_lines_from_the_end_for_any_block_size(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Whatever their length is beside that of a block."""
     path = tmp_path / "journal"
     for size in (1, 3, 4096):

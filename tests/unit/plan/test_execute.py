@@ -38,7 +38,7 @@ from tests.waiting import PATIENCE
 # -- stages and events -----------------------------------------------------------------------
 
 
-def test_events_in_order_per_host() -> None:
+def test_each_hosts_steps_are_reported_in_order() -> None:
     """A host's steps run in their order; each is announced before it runs and closed after."""
     harness = ExecutorHarness()
     steps = [FunctionStep(host, f"step {number}") for number in range(3) for host in ("n1", "n2")]
@@ -56,7 +56,7 @@ def test_events_in_order_per_host() -> None:
     )
 
 
-def test_hosts_work_side_by_side() -> None:
+def test_hosts_run_a_stage_in_parallel() -> None:
     """Three hosts meet in the middle of a stage: each waits there for the two others."""
     meeting = threading.Barrier(3, timeout=PATIENCE)
     steps = tuple(
@@ -71,21 +71,21 @@ def void(_: object) -> None:
     """Forget a value."""
 
 
-def test_progress_is_told() -> None:
+def test_transfer_progress_is_reported() -> None:
     """Bytes done and bytes in all, for the host that sends them."""
     harness = ExecutorHarness()
     harness.run(Stage("send", (FunctionStep("n2", "send", lambda host, progress: progress(3, 9)),)))
     assert Transferred("n2", 3, 9) in harness.events
 
 
-def test_durations_are_told() -> None:
+def test_step_durations_are_reported() -> None:
     """By the clock that was passed in."""
     harness = ExecutorHarness()
     harness.run(Stage("wait", (FunctionStep("n1", "wait", lambda host, progress: harness.time.sleep(7)),)))
     assert StepDone("n1", "wait", 7.0) in harness.events
 
 
-def test_what_a_step_says_is_told() -> None:
+def test_step_message_is_reported_and_the_next_step_runs() -> None:
     """Once it is done; the next step goes on."""
     harness = ExecutorHarness()
     harness.run(Stage("both", (FunctionStep("n1", "first", said="not quite"), FunctionStep("n1", "second"))))
@@ -100,7 +100,7 @@ def test_an_empty_plan_observes_nothing() -> None:
     assert (harness.events, harness.observations) == ([], 0)
 
 
-def test_broadcast_tells_everybody() -> None:
+def test_broadcast_sends_an_event_to_every_listener() -> None:
     """Each listener in turn."""
     first: list[Event] = []
     second: list[Event] = []
@@ -164,7 +164,7 @@ def test_a_programming_error_names_its_host() -> None:
         ExecutorHarness().run(Stage("install", (FunctionStep("n2", "write", bug),)))
 
 
-def test_a_step_on_a_host_that_is_not_connected() -> None:
+def test_step_on_an_unconnected_host_fails_before_the_stage_starts() -> None:
     """It is an error before any step of the stage runs."""
     harness = ExecutorHarness()
     with pytest.raises(Failed, match="not connected to n4"):

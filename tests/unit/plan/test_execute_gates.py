@@ -53,7 +53,7 @@ def test_an_open_gate_is_asked_once() -> None:
 
 
 @pytest.mark.parametrize("takes", [FRESH + 0.01, 60.0])
-def test_a_stale_observation_decides_nothing(takes: float) -> None:
+def test_gate_refuses_if_every_observation_is_too_slow(takes: float) -> None:
     """The gate would open, but what it saw is too old by then; for a minute a quicker look is hoped for."""
     harness = ExecutorHarness(takes=takes)
     with pytest.raises(Refused, match=r"too slow for a reliable safety check"):
@@ -106,7 +106,7 @@ class Asked(Permit):
         (0.9, frozenset({1000.0}), [1000.0, 1000.9], 2),
     ],
 )
-def test_what_ended_a_stage_may_open_the_next_ones_gate(
+def test_fresh_observation_from_the_previous_stage_is_reused_by_the_gate(
     takes: float, no: frozenset[float], seen: list[float], observations: int
 ) -> None:
     """If it was seen less than a second ago, and says yes; a no of it is not taken: all is looked at anew."""
@@ -120,7 +120,7 @@ def test_what_ended_a_stage_may_open_the_next_ones_gate(
     assert harness.of("n2") == ["start b", "done b"]
 
 
-def test_a_permit_is_shown_every_member() -> None:
+def test_links_of_all_members_are_probed_before_a_safety_check() -> None:
     """What ends the stage before it dials all of them, too; before any other gate it dials whom it says."""
     harness = ExecutorHarness()
     ends = Stage("first", (FunctionStep("n1", "a"),), until=OPEN, dials=("n1",))
@@ -132,7 +132,7 @@ def test_a_permit_is_shown_every_member() -> None:
 
 
 @pytest.mark.parametrize(("disturbing", "looks"), [(False, 1), (True, 2)])
-def test_what_opened_a_gate_opens_the_next_if_nobody_was_disturbed(disturbing: bool, looks: int) -> None:
+def test_gate_observation_is_reused_unless_a_step_was_disruptive(disturbing: bool, looks: int) -> None:
     """Files are written before a restart: the gate of that need not look anew; after a restart it must."""
     harness, gate = ExecutorHarness(takes=0.4), Asked(())
     stages = (
@@ -148,7 +148,9 @@ def test_what_opened_a_gate_opens_the_next_if_nobody_was_disturbed(disturbing: b
     ("dials", "later", "looks"),
     [(("n1", "n2", "n3"), 0.5, 0), (("n1", "n2", "n3"), 1.1, 1), (("n1", "n2"), 0.5, 1)],
 )
-def test_what_a_plan_was_made_of_opens_its_first_gate(dials: Sequence[str], later: float, looks: int) -> None:
+def test_fresh_planning_observation_is_reused_by_the_first_gate(
+    dials: Sequence[str], later: float, looks: int
+) -> None:
     """If that was just now, and every member was asked for its links."""
     harness = ExecutorHarness()
     now = harness.observe(dials)
@@ -168,7 +170,7 @@ class Moves(MoveLeader):
 
 
 @pytest.mark.parametrize(("leader", "stops", "asked"), [(0, True, 0), (1, True, 1), (0, False, 1)])
-def test_who_was_just_seen_to_follow_is_not_asked_for_leadership(
+def test_move_leader_is_skipped_for_a_known_follower_about_to_stop(
     leader: int, stops: bool, asked: int
 ) -> None:
     """If it stops next: then etcd hands over whatever it has by then. All else is told as it always is."""
@@ -219,7 +221,7 @@ def test_a_gate_that_grew_old_is_asked_again_before_the_step() -> None:
         assert ran == steps
 
 
-def test_a_step_that_disturbs_late_in_its_stage_is_gated_anew() -> None:
+def test_gate_is_checked_again_before_a_late_disruptive_step() -> None:
     """A hand-over may take seconds; whoever restarts after it is judged by what is true then."""
     harness, ran = ExecutorHarness(), list[str]()
     gate: Gate = lambda now: None if now.taken_at < 1010 else "n2 has gone"  # noqa: E731
@@ -237,7 +239,7 @@ def test_a_step_that_disturbs_late_in_its_stage_is_gated_anew() -> None:
 
 
 @pytest.mark.parametrize(("late", "looks"), [(1, 2), (ATTEMPTS, ATTEMPTS)])
-def test_a_step_that_came_to_its_host_too_late_is_gated_anew(late: int, looks: int) -> None:
+def test_gate_is_checked_again_after_a_step_arrived_too_late(late: int, looks: int) -> None:
     """The link stalled, and the host did nothing: what is true now decides. A link that always stalls ends the run."""
     harness, came = ExecutorHarness(), itertools.count(1)
 
@@ -252,7 +254,7 @@ def test_a_step_that_came_to_its_host_too_late_is_gated_anew(late: int, looks: i
     assert next(came) == min(late + 1, ATTEMPTS) + 1
 
 
-def test_one_slow_answer_gets_a_second_chance() -> None:
+def test_one_slow_observation_is_retried() -> None:
     """A host that was busy once does not end a rolling restart."""
     harness = ExecutorHarness(takes=3.0)
 
@@ -265,7 +267,7 @@ def test_one_slow_answer_gets_a_second_chance() -> None:
     assert harness.observations == 2
 
 
-def test_a_gate_that_opens_in_a_moment_ends_nothing() -> None:
+def test_briefly_closed_gate_is_retried_until_open() -> None:
     """Moving the leader makes an election, in which nobody serves for a blink."""
     harness = ExecutorHarness()
     harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=after(9)))
@@ -284,7 +286,7 @@ def passing(harness: ExecutorHarness, until: float) -> Gate:
 
 
 @pytest.mark.parametrize("takes", [0.0, 1.4])
-def test_a_reason_that_passes_by_itself_is_waited_for(takes: float) -> None:
+def test_transient_refusal_is_waited_out(takes: float) -> None:
     """To its end, however slow the looks are."""
     harness = ExecutorHarness(takes=takes)
     harness.run(
@@ -293,7 +295,7 @@ def test_a_reason_that_passes_by_itself_is_waited_for(takes: float) -> None:
     assert harness.of("n1") == ["start restart", "done restart"]
 
 
-def test_a_reason_that_never_passes_is_not_waited_for_for_ever() -> None:
+def test_wait_for_a_transient_refusal_times_out() -> None:
     """A host that boots again and again."""
     harness = ExecutorHarness(takes=1.0)
     with pytest.raises(Refused, match="came up a moment ago"):
@@ -307,7 +309,7 @@ def test_a_reason_that_never_passes_is_not_waited_for_for_ever() -> None:
     assert 60 < harness.time.now - 1000 < 75
 
 
-def test_a_closed_gate_beats_slowness() -> None:
+def test_closed_gates_reason_is_reported_even_if_observation_is_slow() -> None:
     """What was seen is said even if it was seen slowly."""
     harness = ExecutorHarness(takes=5.0)
     with pytest.raises(Refused, match="restart: not now"):
@@ -372,7 +374,7 @@ def test_a_crashed_process_is_not_waited_for() -> None:
     assert PATIENCE <= harness.time.now - 1000 < PATIENCE + 1
 
 
-def test_nor_is_one_that_keeps_crashing_between_the_looks() -> None:
+def test_crash_looping_process_is_not_waited_for() -> None:
     """It runs whenever it is seen; systemd has counted. Crashes from before the wait do not count."""
     now = down()
 
@@ -387,7 +389,7 @@ def test_nor_is_one_that_keeps_crashing_between_the_looks() -> None:
     assert 1 < harness.time.now - 1000 < 60
 
 
-def test_what_an_operator_runs_before_etcd_is_waited_for() -> None:
+def test_slow_exec_start_pre_is_waited_for() -> None:
     """`ExecStartPre=` in a drop-in may take longer than a crash would: no process is there yet, and one will be."""
     now = down()
     first = replace(now.hosts["n1"], unit=UnitState("activating", "start-pre"))

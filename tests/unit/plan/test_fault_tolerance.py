@@ -20,7 +20,7 @@ def seen(size, *apart, down=(), halves=()):
     return replace(now, hosts=hosts)
 
 
-def test_who_reads_has_a_quorum():
+def test_quorum_with_two_silent_members_tolerates_no_failure():
     """n2 is down, and n3 answers its peers alone, having lost its certificates: writes go on, and no more may be lost."""
     now = observed([Voter()] * 3)
     silent = {name: replace(now.hosts[name], endpoint=None, members=None) for name in ("n2", "n3")}
@@ -47,7 +47,7 @@ def test_who_reads_has_a_quorum():
         (observed([Voter(), Voter(alive=False), Voter(alive=False)]), -1, ""),
     ],
 )
-def test_what_is_borne(now, bears, expected):
+def test_broken_links_lower_the_failure_tolerance(now, bears, expected):
     """The worst loss counts: of the one that holds the others together."""
     assert fault_tolerance.tolerates(now) == bears
     line = fault_tolerance.describe(now)

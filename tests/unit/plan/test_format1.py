@@ -25,7 +25,7 @@ def test_audit_shows_a_released_journal_as_it_was_written() -> None:
     assert shown == [json.loads(line) for line in RELEASED]
 
 
-def test_audit_keeps_its_shape_for_a_journal_of_today(tmp_path: Path) -> None:
+def test_audit_of_a_current_journal_keeps_the_released_format(tmp_path: Path) -> None:
     """Kinds and codes stay in the file."""
     journal = Journal(tmp_path / "journal")
     journal.plan(

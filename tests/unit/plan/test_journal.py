@@ -40,7 +40,7 @@ def entries(path: Path) -> list[dict[str, Any]]:
     return [json.loads(line) for line in read(path)]
 
 
-def test_one_run_line_by_line(tmp_path: Path) -> None:
+def test_run_is_recorded_with_start_plan_steps_and_end(tmp_path: Path) -> None:
     """Who, when, which task, the plan, each step before and after, the end."""
     path = tmp_path / "j.jsonl"
     journal, now = Journal(path, clock=lambda: AT), clock()
@@ -86,13 +86,13 @@ def test_every_run_has_its_own_name(tmp_path: Path) -> None:
     assert len(runs) == 20
 
 
-def test_beside_the_inventory() -> None:
+def test_journal_lives_next_to_its_inventory() -> None:
     """Each inventory of a folder has its own."""
     assert beside(Path("/x/prod.yaml")) == Path("/x/prod.journal.jsonl")
     assert read(Path("/nowhere/prod.journal.jsonl")) == []
 
 
-def test_one_line_an_entry_whatever_it_says(tmp_path: Path) -> None:
+def test_entry_with_control_characters_stays_on_one_line(tmp_path: Path) -> None:
     """Line breaks and strange characters of an error are escaped."""
     path = tmp_path / "j.jsonl"
     Journal(path).end(1, "first\nsecond\r\x1b[2J\u2028\udcff")
@@ -101,7 +101,7 @@ def test_one_line_an_entry_whatever_it_says(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("mask", [0o000, 0o077])
-def test_nobody_else_may_read_it(tmp_path: Path, mask: int) -> None:
+def test_journal_has_mode_0600_under_any_umask(tmp_path: Path, mask: int) -> None:
     """Whatever the umask."""
     path = tmp_path / "j.jsonl"
     before = os.umask(mask)
@@ -233,7 +233,7 @@ def test_threads_write_whole_lines(tmp_path: Path) -> None:
     assert sum(entry["event"] == "done" for entry in entries(path)) == 90
 
 
-def test_a_journal_that_cannot_be_written(tmp_path: Path) -> None:
+def test_unwritable_journal_is_a_usage_error_at_the_start(tmp_path: Path) -> None:
     """Said before anything is begun, with the path, and once: how the run ends cannot be noted either."""
     said: list[str] = []
     journal = Journal(tmp_path, warn=said.append)
@@ -244,7 +244,7 @@ def test_a_journal_that_cannot_be_written(tmp_path: Path) -> None:
     assert caught.value.message.startswith(f"{tmp_path}: cannot write the journal: ")
 
 
-def test_a_run_that_stopped_in_mid_line_is_waited_for_once(
+def test_locked_journal_fails_a_new_run_and_warns_a_running_one_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A new run says what holds the journal and ends; one that goes on already warns, and goes on."""

@@ -26,7 +26,7 @@ def with_host(now: ClusterState, name: str, **facts: object) -> ClusterState:
 
 
 @pytest.mark.parametrize("name", ["n1", "n2", "n3"])
-def test_a_plan_made_right_after_a_boot_goes_on_once_that_is_past(name: str) -> None:
+def test_plan_made_right_after_a_boot_proceeds_once_the_host_has_settled(name: str) -> None:
     """Whichever host it was: the ordinary risk of three members was in the plan."""
     young = with_host(THREE, name, booted=3.0)
     gate = planned(RESTART, now=young)
@@ -35,7 +35,7 @@ def test_a_plan_made_right_after_a_boot_goes_on_once_that_is_past(name: str) -> 
     assert gate(THREE) is None
 
 
-def test_a_host_that_goes_down_is_no_ordinary_risk() -> None:
+def test_pending_shutdown_or_package_update_is_not_an_accepted_risk() -> None:
     """Nor one whose packages change: that is not past by itself."""
     for fact in ("halting", "packaging"):
         gone = with_host(THREE, "n1", **{fact: "something"})
@@ -50,7 +50,7 @@ class Restart(RestartEtcd):
         """Do nothing."""
 
 
-def test_whose_etcd_a_step_takes_away_is_told_with_it() -> None:
+def test_step_event_says_whether_the_step_stops_etcd() -> None:
     """When it begins: what a canary sees from then on is to be expected of that host."""
     harness = ExecutorHarness()
     harness.run(Stage("both", (FunctionStep("n2", "write"), Restart("n2")), gate=planned(RESTART, now=THREE)))

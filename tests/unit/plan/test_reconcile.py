@@ -50,7 +50,7 @@ def without(path: str) -> HostState:
     return replace(now, paths={name: state for name, state in now.paths.items() if name != path})
 
 
-def test_a_directory_that_is_kept_is_only_made() -> None:
+def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
     """Where it is, its owner and mode are whoever's made it; one whose owner was deleted is nobody's."""
     log = DirSpec("/var/log/etcd", 0o750, "etcd", "etcd", kept=True)
     want, now = replace(WANT, dirs=(*WANT.dirs, log)), as_it_should_be()
@@ -74,7 +74,7 @@ def test_a_directory_that_is_kept_is_only_made() -> None:
         (("ssl",), "root", "UNKNOWN", False),
     ],
 )
-def test_a_directory_in_which_others_have_files(
+def test_shared_directory_keeps_its_rights_only_if_safe_and_in_use(
     names: tuple[str, ...], owner: str, group: str, left: bool
 ) -> None:
     """It stays as it is if ours are safe in it; with nothing but ours in it, it gets its owner and mode back."""
@@ -95,12 +95,12 @@ def touched_by(step: WriteFiles) -> set[str]:
     return {*(f.path for f in step.files), *(d.path for d in step.dirs), *(link.path for link in step.links)}
 
 
-def test_no_difference_is_no_step() -> None:
+def test_no_difference_gives_no_step() -> None:
     """Nothing to do means nothing at all."""
     assert files(WANT, as_it_should_be()) == []
 
 
-def test_paths_nobody_asked_for_are_left_alone() -> None:
+def test_unmanaged_paths_are_left_alone() -> None:
     """More files on the host than wanted are not ours to judge."""
     now = as_it_should_be()
     more = {**now.paths, "/etc/etcd/notes": PathState("file", 0o777, "joe", "joe", "ff", "x")}
@@ -138,7 +138,7 @@ def test_other_rights_write_that_file_only(file: FileSpec, aspect: str) -> None:
 
 
 @pytest.mark.parametrize("path", [ENV.path, KEY.path, CRT.path, CONFIG.path, DATA.path, CURRENT.path])
-def test_what_is_missing_is_made(path: str) -> None:
+def test_missing_path_is_created(path: str) -> None:
     """Each kind alone."""
     step = written(without(path))
     assert touched_by(step) == {path}
@@ -147,7 +147,7 @@ def test_what_is_missing_is_made(path: str) -> None:
 
 @pytest.mark.parametrize("directory", [CONFIG, DATA], ids=lambda each: each.path)
 @pytest.mark.parametrize("change", [*({aspect: OTHER[aspect]} for aspect in OTHER), {"kind": "file"}])
-def test_a_directory_with_other_rights(directory: DirSpec, change: dict[str, object]) -> None:
+def test_directory_with_wrong_rights_is_fixed_alone(directory: DirSpec, change: dict[str, object]) -> None:
     """Only the directory itself is mended; what is in it stays."""
     step = written(but(directory.path, **change))
     assert (step.files, step.dirs, step.links) == ((), (directory,), ())
@@ -155,7 +155,7 @@ def test_a_directory_with_other_rights(directory: DirSpec, change: dict[str, obj
 
 
 @pytest.mark.parametrize("change", [{"target": "g0"}, {"kind": "file", "target": None}])
-def test_a_link_that_points_elsewhere(change: dict[str, object]) -> None:
+def test_wrong_link_is_rewritten(change: dict[str, object]) -> None:
     """Or that is no link."""
     step = written(but(CURRENT.path, **change))
     assert (step.files, step.dirs, step.links) == ((), (), (CURRENT,))
@@ -185,7 +185,7 @@ def test_the_unit_goes_last() -> None:
 
 
 @pytest.mark.parametrize("unit", [replace(RIGHT, needs_reload=True), replace(RIGHT, enabled="disabled")])
-def test_a_unit_that_systemd_has_not_taken_up(unit: UnitState) -> None:
+def test_unloaded_or_disabled_unit_is_loaded(unit: UnitState) -> None:
     """Not read, or not enabled: what a cut-off run left undone."""
     assert files(WANT, replace(as_it_should_be(), unit=unit)) == [LoadUnit("n1")]
 
@@ -197,7 +197,7 @@ def test_a_new_unit_is_loaded_once() -> None:
     assert isinstance(step, InstallUnit)
 
 
-def test_the_diff_of_a_text() -> None:
+def test_changed_text_file_gets_a_unified_diff() -> None:
     """As `diff -u` would show it."""
     step = written(but(ENV.path, sha256="0" * 64, text="A=1\nB=3\n"))
     assert step.diff.splitlines() == [
@@ -205,14 +205,14 @@ def test_the_diff_of_a_text() -> None:
     ]  # fmt: skip
 
 
-def test_a_difference_that_no_line_shows() -> None:
+def test_diff_says_when_only_line_endings_differ() -> None:
     """A missing line end at the end of the file, or those of another system."""
     for text in ("A=1\nB=2", "A=1\r\nB=2\r\n"):
         step = written(but(ENV.path, sha256="0" * 64, text=text))
         assert step.diff == "/etc/etcd/etcdctl.env: 0640 root:etcd (only line endings differ)"
 
 
-def test_titles() -> None:
+def test_title_lists_three_paths_and_counts_the_rest() -> None:
     """The first three and how many more."""
     assert titles(["/a", "/b"]) == "/a, /b"
     assert titles(["/a", "/b", "/c", "/d", "/e"]) == "/a, /b, /c and 2 more"
@@ -233,7 +233,7 @@ ASPECTS = st.fixed_dictionaries(
 
 @given(st.dictionaries(st.sampled_from(sorted(as_it_should_be().paths)), st.none() | ASPECTS))
 @settings(deadline=None, max_examples=150)
-def test_any_mixture_is_mended_in_one_go(changes: dict[str, dict[str, object] | None]) -> None:
+def test_any_mix_of_differences_is_fixed_in_one_pass(changes: dict[str, dict[str, object] | None]) -> None:
     """Carrying the steps out leaves nothing to do, and touches nothing that was right."""
     now = as_it_should_be()
     paths = dict(now.paths)

@@ -44,7 +44,7 @@ def refuse_failing(host: Any) -> tuple[Finding, ...]:
     return checks.refuse_failing(cluster(1), certificates(), Fleet({"n1": host}), checks.Scope(network=False))
 
 
-def test_without_the_network_a_running_member_is_only_looked_at() -> None:
+def test_without_network_checks_a_running_member_is_only_inspected() -> None:
     """One question; nothing is dialled, nothing listens: the members prove their network themselves."""
     host = Printing(member())
     found = refuse_failing(host)
@@ -62,7 +62,7 @@ def test_every_failure_is_in_the_refusal() -> None:
     assert "systemd: process 1 is init" in caught.value.hosts["n1"]
 
 
-def test_how_far_it_has_come_is_shown() -> None:
+def test_progress_counts_each_host_once() -> None:
     """Each host counts once it has answered, or failed: a check of many takes long."""
     progress: dict[str, list[int]] = {}
 

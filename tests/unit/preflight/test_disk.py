@@ -20,14 +20,14 @@ def test_times_are_read_from_dd() -> None:
     assert read(text) == pytest.approx((0.099, 0.331021, 2.1))
 
 
-def test_the_percentile_is_one_of_the_writes() -> None:
+def test_percentile_uses_the_nearest_rank() -> None:
     """Nearest rank: of a hundred writes the 99th, of ten the slowest."""
     assert "at most 99 ms" in judge("n1", "/d", range(1, 101)).message
     assert "at most 10 ms" in judge("n1", "/d", range(1, 11)).message
 
 
 @pytest.mark.parametrize(("slow", "result"), [(1.0, Grade.PASS), (11.0, Grade.WARN), (600.0, Grade.WARN)])
-def test_etcd_wants_ten_milliseconds(slow: float, result: Grade) -> None:
+def test_fsync_slower_than_ten_milliseconds_is_a_warning(slow: float, result: Grade) -> None:
     """Two slow writes of a hundred decide; however slow, a deploy would go on: it is a warning."""
     found = judge("n1", "/var/lib/etcd", sorted([0.5] * 98 + [slow] * 2))
     assert found.result is result

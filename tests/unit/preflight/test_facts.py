@@ -22,7 +22,7 @@ from .host_facts import cluster, deployed_facts
 pytestmark = runs()
 
 
-def test_a_running_member_is_read() -> None:
+def test_facts_of_a_running_member_are_parsed() -> None:
     """Every section of a real Debian 12 node lands in its field."""
     seen = deployed_facts()
     assert (seen.uid, seen.user_exists, seen.machine, seen.init, seen.systemd) == (
@@ -42,7 +42,7 @@ def test_a_running_member_is_read() -> None:
     assert seen.files == 20000
 
 
-def test_our_own_ports_are_no_strangers() -> None:
+def test_ports_of_the_managed_etcd_are_not_foreign() -> None:
     """What our etcd listens on is told by the inode, and counts as served."""
     seen = deployed_facts()
     assert {str(found.local.address) for found in seen.on(2379)} == {"127.0.0.1", "10.226.82.11"}
@@ -53,7 +53,7 @@ def test_our_own_ports_are_no_strangers() -> None:
     assert seen.other_listeners(2379) == ()
 
 
-def test_a_listener_without_our_digest_is_a_stranger() -> None:
+def test_etcd_listener_without_the_unit_digest_is_foreign() -> None:
     """The same sockets held by an etcd of another making are not ours."""
     unit = replace(deployed_facts().unit, digest=None)
     seen = replace(deployed_facts(), unit=unit)
@@ -98,19 +98,19 @@ def test_without_ip_the_kernels_own_tables_give_the_addresses() -> None:
     assert ("-", "127.0.0.1") in seen.addresses
 
 
-def test_nothing_said_means_nothing_seen() -> None:
+def test_truncated_output_gives_unknown_facts() -> None:
     """Output cut short by a broken host gives unknowns, not a crash."""
     seen = facts.read(cluster(), "n1", "@@host\nx86_64\n1.5\n@@places\n")
     assert (seen.clock, seen.uid, seen.systemd, seen.places, seen.enforcing) == (1.5, None, None, {}, None)
 
 
-def test_an_old_systemd_names_its_release_in_many_ways() -> None:
+def test_systemd_version_is_parsed_from_a_distribution_string() -> None:
     """`systemd 239 (239-82.el8)` is 239."""
     seen = facts.read(cluster(), "n1", "@@init\nsystemd\nsystemd 239 (239-82.el8)\n")
     assert seen.systemd == 239
 
 
-def test_files_in_our_places_are_told_from_ours(tmp_path: Path) -> None:
+def test_foreign_unit_and_program_files_are_detected(tmp_path: Path) -> None:
     """A unit without our digest, a mask, a real program; our own unit and links are none."""
     unit, program, link = tmp_path / "etcd.service", tmp_path / "etcd", tmp_path / "etcdctl"
     link.symlink_to("/nowhere/etcdctl")
@@ -124,7 +124,7 @@ def test_files_in_our_places_are_told_from_ours(tmp_path: Path) -> None:
     assert foreign(tmp_path) == (str(unit), str(program))
 
 
-def test_where_a_unit_has_its_data(tmp_path: Path) -> None:
+def test_data_dir_override_in_a_unit_or_drop_in_is_detected(tmp_path: Path) -> None:
     """The unit, or a drop-in of it, if it is elsewhere than the inventory says; a comment sends nobody."""
     unit, dropin = tmp_path / "etcd.service", tmp_path / "etcd.service.d/mine.conf"
     (tmp_path / "there/member").mkdir(parents=True)
@@ -171,7 +171,7 @@ CONFIGS = [
 
 
 @pytest.mark.parametrize(("layout", "seen"), CONFIGS)
-def test_names_of_others_where_our_directory_goes(
+def test_foreign_files_in_the_config_directory_are_detected(
     tmp_path: Path, layout: tuple[str, ...], seen: tuple[tuple[str, tuple[str, ...]], ...]
 ) -> None:
     """What a package brings and what a cut-off run left is no obstacle; a link of ours says the place is ours."""
@@ -195,7 +195,7 @@ def test_names_of_others_where_our_directory_goes(
     assert {place.rights for place in occupied} <= {f"{mode} {owner}" for mode in ("0755", "0775")}
 
 
-def test_every_program_that_scripts_run_is_asked_for() -> None:
+def test_every_program_that_scripts_run_is_checked_for() -> None:
     """A minimal image without one of them must fail here, not in the middle of a deploy."""
     asked = set(facts_command.NEEDED.split())
     names = {f"{path.parent.name}/{path.stem}" for path in scripts.FOLDER.glob("*/*.sh")}
@@ -226,7 +226,7 @@ def needed(wish: ClusterSpec) -> set[str]:
     }
 
 
-def test_a_crashing_member_that_started_after_its_unit_was_read_is_no_stranger():
+def test_crash_looping_member_is_not_a_foreign_listener():
     crashing = replace(deployed_facts(), unit=UnitState("activating"))
     assert replace(crashing, last_pid=deployed_facts().unit.pid).other_listeners(2379) == ()
     assert replace(crashing, last_pid=1).other_listeners(2379), (

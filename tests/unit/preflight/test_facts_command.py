@@ -18,7 +18,7 @@ from tests.simulation.fake_hosts import LocalHost, cluster_spec
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="changes owners, so it runs as root only")
-def test_whose_files_lie_in_the_data_directory(tmp_path: Path) -> None:
+def test_only_member_files_with_the_wrong_owner_are_reported(tmp_path: Path) -> None:
     """What tasks moved aside, or left when they were cut off, is root's, and no reason to change owners."""
     user, data = pwd.getpwuid(65534), tmp_path / "data"
     log = data / "member/wal"

@@ -34,7 +34,7 @@ def said(*rules):
         (["-A INPUT -p tcp --tcp-flags FIN,SYN,RST,ACK SYN -j REJECT"], [], [("n3", IN)]),
     ],
 )  # fmt: skip
-def test_the_chain_that_closes_it(there, here, found):
+def test_blocking_chain_is_found_with_the_rule_that_opens_the_port(there, here, found):
     """The packet is followed out of one host, into the other, and back."""
     assert (
         list(opening(HostRules("n2", N2, rules=said(*here)), HostRules("n3", N3, rules=said(*there)), 2380))
@@ -42,7 +42,7 @@ def test_the_chain_that_closes_it(there, here, found):
     )
 
 
-def test_a_service_has_chains_of_its_own():
+def test_iptables_rule_is_suggested_only_for_drops_outside_ufw_chains():
     """What ufw closes is opened by ufw; a rule that somebody put before its chains is not."""
     source, chains = HostRules("n2", N2), (":INPUT DROP [0:0]", "-A INPUT -j ufw-before-input")
     behind = HostRules("n3", N3, frozenset({"ufw"}), said(*chains))
@@ -51,7 +51,7 @@ def test_a_service_has_chains_of_its_own():
     assert list(opening(source, before, 2380)) == [("n3", IN)]
 
 
-def test_nftables_and_the_other_family():
+def test_nftables_and_ipv6_chains_get_matching_rules():
     """Each chain that may drop it has to let it in; what a host says of a name is no word of a command."""
     rules = read(
         [

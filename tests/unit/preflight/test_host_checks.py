@@ -57,7 +57,7 @@ def test_a_deployed_host_passes_everything() -> None:
     assert only(facts, "ports").message == "2379, 2380 in use by this member"
 
 
-def test_a_package_beneath_is_told_unless_its_own_etcd_runs() -> None:
+def test_etcd_package_gives_a_warning_unless_its_own_etcd_runs() -> None:
     """Beside ours, or before the first deploy; an etcd that runs from it is somebody's."""
     one = (Package("dpkg", "etcd-server", restarts=True),)
     for facts in (fresh_facts(), deployed_facts()):
@@ -67,7 +67,7 @@ def test_a_package_beneath_is_told_unless_its_own_etcd_runs() -> None:
     assert "package" not in findings(replace(fresh_facts(), packages=one, unit=runs))
 
 
-def test_a_sudo_that_records() -> None:
+def test_sudo_input_logging_fails_and_output_logging_warns() -> None:
     """Keys forbid it, a backup's data is worth a warning; the line for sudoers is there."""
     for said, result in (("input free ops", Grade.FAIL), ("output password ops", Grade.WARN)):
         found = only(replace(fresh_facts(), recorded=recording([said])), "sudo log")
@@ -76,13 +76,13 @@ def test_a_sudo_that_records() -> None:
         assert "NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env" in found.message
 
 
-def test_a_port_that_our_etcd_does_not_hold_is_free() -> None:
+def test_new_port_of_a_running_member_is_reported_as_free() -> None:
     """The inventory gives a running member another port: it has not got it yet."""
     wish = replace(cluster(), ports=PortsSpec(peer=2390))
     assert only(deployed_facts(), "ports", wish).message == "2379 in use by this member; 2390 free"
 
 
-def test_a_member_whose_certificates_are_not_here() -> None:
+def test_member_without_local_certificates_fails_the_check() -> None:
     """The folder is named, once a host; where nothing is a member yet it is just not made."""
     made = replace(certificates(), new_authorities=True)
     hosts = {"n1": deployed_facts("n1"), "n2": fresh_facts("n2")}
@@ -287,7 +287,7 @@ RUNNING: list[tuple[str, Change]] = [
 
 
 @pytest.mark.parametrize(("check", "change"), RUNNING)
-def test_what_a_running_member_lives_with_forbids_no_deploy(check: str, change: Change) -> None:
+def test_existing_problems_of_a_running_member_do_not_block_deploy(check: str, change: Change) -> None:
     """Each would fail a first deploy; here the deploy may be the very thing that mends it."""
     facts = change(replace(deployed_facts(), clock=NOW.timestamp(), asked_at=NOW.timestamp()))
     found = findings(facts)
@@ -296,7 +296,7 @@ def test_what_a_running_member_lives_with_forbids_no_deploy(check: str, change: 
 
 
 @pytest.mark.parametrize(("check", "change"), [each for each in RUNNING if each[0] in ("disk", "memory")])
-def test_a_member_that_is_down_is_started_as_start_does(check: str, change: Change) -> None:
+def test_existing_problems_of_a_stopped_member_do_not_block_deploy(check: str, change: Change) -> None:
     """What it ran with until it was stopped keeps nobody from starting it: the cluster may need it."""
     down = replace(deployed_facts(), unit=UnitState(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
     assert Grade.FAIL not in {finding.result for finding in findings(change(down))[check]}
@@ -321,7 +321,9 @@ def test_a_member_that_is_down_is_started_as_start_does(check: str, change: Chan
         ),
     ],
 )
-def test_a_unit_with_another_data_directory(data: Data, holds: bool, result: Grade, says: str) -> None:
+def test_unit_with_another_data_directory_is_reported(
+    data: Data, holds: bool, result: Grade, says: str
+) -> None:
     """Neither are the data gone, nor is all well."""
     sent = (DataDirOverride("/etc/systemd/system/etcd.service", "/srv/etcd", holds),)
     found = only(replace(deployed_facts(), data=data, sent=sent), "data")
@@ -335,14 +337,16 @@ def test_a_full_disk_forbids_the_next_release_on_a_running_member() -> None:
 
 
 @pytest.mark.parametrize(("check", "change", "result", "says"), CASES)
-def test_each_check_tells_the_value_or_the_fix(check: str, change: Change, result: Grade, says: str) -> None:
+def test_each_finding_names_the_bad_value_or_the_fix(
+    check: str, change: Change, result: Grade, says: str
+) -> None:
     """One thing wrong gives one finding of that check, in words that name it."""
     finding = only(change(fresh_facts()), check)
     assert finding.result is result
     assert says in finding.message
 
 
-def test_less_than_the_quota_is_a_warning() -> None:
+def test_free_space_below_the_quota_is_a_warning() -> None:
     """There is room to start, but not for the database the settings allow."""
     finding = findings(replace(fresh_facts(), places=place("/var/lib/etcd", free=1 << 30)))["disk"][0]
     assert finding.result is Grade.WARN
@@ -369,7 +373,7 @@ def test_one_wrong_clock_does_not_spoil_the_others() -> None:
     assert clocks == {"n1": Grade.PASS, "n2": Grade.WARN, "n3": Grade.PASS}
 
 
-def test_a_laptop_that_is_off_is_not_the_nodes_fault() -> None:
+def test_small_clock_offset_of_the_local_computer_passes() -> None:
     """All nodes agree; the laptop being four minutes ahead of them is still within the certificates."""
     hosts = {
         name: replace(fresh_facts(name), clock=(NOW - timedelta(minutes=4)).timestamp())
@@ -380,7 +384,7 @@ def test_a_laptop_that_is_off_is_not_the_nodes_fault() -> None:
     }
 
 
-def test_a_laptop_that_is_wrong_is_named() -> None:
+def test_large_clock_offset_names_the_clock_to_fix() -> None:
     """It has dated the certificates, and all nodes deny them: no clock of theirs is to be set."""
     ago = (NOW - timedelta(hours=2)).timestamp()
     for odd, said in (

@@ -29,13 +29,13 @@ def found(ms: float, **settings: str) -> list[Finding]:
     return list(latency(replace(cluster(), nodes=nodes), trips))
 
 
-def test_what_the_kernel_measured_is_read_by_address() -> None:
+def test_fastest_round_trip_is_read_per_address() -> None:
     """The quickest counts: on quiet connections the average holds what the other end waited."""
     assert round_trips(SAID.splitlines()) == {ip_address("10.0.0.12"): 150.2, ip_address("10.0.0.13"): 0.311}
     assert round_trips(["sh: 1: ss: not found", "rtt:12"]) == {}
 
 
-def test_far_members_get_lines_to_paste() -> None:
+def test_high_latency_warns_with_suggested_timeouts() -> None:
     """The pair that is farthest apart decides."""
     (one,) = found(150.3)
     assert (one.node, one.check, one.result) == ("n1", "latency", Grade.WARN)
@@ -47,13 +47,13 @@ def test_far_members_get_lines_to_paste() -> None:
 
 
 @pytest.mark.parametrize("ms", [0.1, 20, 100, 105])
-def test_defaults_suit_a_continent(ms: float) -> None:
+def test_moderate_latency_gives_no_finding(ms: float) -> None:
     """Nothing is said."""
     assert found(ms) == []
 
 
 @pytest.mark.parametrize("ms", [115, 150, 200, 333, 700, 2000])
-def test_what_is_proposed_suits_and_is_what_the_guide_says(ms: float) -> None:
+def test_suggested_timeouts_follow_the_etcd_guide_and_end_the_warning(ms: float) -> None:
     """Pasted, it ends the warning, also if the next measurement is a little higher."""
     (one,) = found(ms)
     beat, election = (line.split()[1] for line in one.lines[1:])
@@ -62,12 +62,12 @@ def test_what_is_proposed_suits_and_is_what_the_guide_says(ms: float) -> None:
     assert found(ms * 1.1, **{"heartbeat-interval": beat, "election-timeout": election}) == []
 
 
-def test_own_settings_by_the_guide_are_left_alone() -> None:
+def test_custom_timeouts_that_follow_the_etcd_guide_give_no_warning() -> None:
     """150 ms apart: 150 and 1500."""
     assert found(151.2, **{"heartbeat-interval": "150", "election-timeout": "1500"}) == []
     assert found(151.2, **{"heartbeat-interval": "50", "election-timeout": "1500"})
 
 
-def test_without_a_measurement_nothing_is_said() -> None:
+def test_missing_measurement_gives_no_finding() -> None:
     """A host without `ss`, or nobody reached."""
     assert list(latency(cluster(), {})) == []

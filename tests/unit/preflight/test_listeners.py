@@ -74,7 +74,7 @@ def test_a_running_etcd_is_probed_as_it_is() -> None:
     assert host.asked == []
 
 
-def test_another_port_of_a_running_etcd_is_not_said_to_wait_for_it() -> None:
+def test_new_port_of_a_running_etcd_is_reported_as_not_listening() -> None:
     """The inventory has another port than the process: it runs, and does not listen there."""
     host: Any = Listening()
     ports = {"client": 2379, "peer": 2390}
@@ -83,7 +83,7 @@ def test_another_port_of_a_running_etcd_is_not_said_to_wait_for_it() -> None:
     assert listeners.why["peer"].startswith("etcd is running but not listening on it")
 
 
-def test_a_member_that_goes_to_another_address_leaves_that_free() -> None:
+def test_ports_are_opened_on_the_new_address_of_a_moving_member() -> None:
     """There its ports are opened to be tried; where it is, certificates for its new name come with the move."""
     host: Any = Listening()
     moving = replace(deployed_facts(), settled=True)

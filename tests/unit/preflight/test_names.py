@@ -33,13 +33,13 @@ def odd(*args: object, **more: object) -> list[Finding]:
     return [one for one in judged(*args, **more) if one.result is not Grade.PASS]  # type: ignore[arg-type]
 
 
-def test_names_that_mean_the_same_everywhere_pass() -> None:
+def test_names_that_resolve_the_same_on_all_hosts_pass() -> None:
     """Each host says what it takes them for."""
     assert [(one.node, one.result) for one in judged({})] == [(n, Grade.PASS) for n in ("n1", "n2", "n3")]
     assert "n2.example resolves to 10.226.82.12" in judged({})[0].message
 
 
-def test_addresses_need_no_names() -> None:
+def test_ip_addresses_need_no_name_resolution() -> None:
     """Only a host name in `advertise` is ever looked up."""
     (one,) = names(cluster(), {"n1": fresh_facts()})
     assert one.message == "not needed: all URLs use IP addresses"
@@ -66,12 +66,12 @@ def test_a_hosts_own_name_at_127_0_1_1_is_a_warning_with_its_line() -> None:
     assert f"also in {template}, from which cloud-init rewrites /etc/hosts at each boot" in one.message
 
 
-def test_beside_a_real_address_it_does_no_harm() -> None:
+def test_loopback_beside_a_real_address_gives_no_finding() -> None:
     """Who dials goes on to the next address."""
     assert odd({"n1": {"n1.example": ("127.0.1.1", "10.226.82.11")}}) == []
 
 
-def test_another_hosts_name_that_leads_home_fails() -> None:
+def test_name_of_another_member_resolving_to_loopback_fails() -> None:
     """As in an image that was cloned: n2 would dial itself for n1."""
     (one,) = odd({"n2": {"n1.example": ("127.0.1.1",)}}, lines=(LINE,))
     assert (one.node, one.result) == ("n2", Grade.FAIL)
@@ -80,7 +80,7 @@ def test_another_hosts_name_that_leads_home_fails() -> None:
     )
 
 
-def test_a_name_that_one_host_takes_for_another_address_is_shown() -> None:
+def test_name_resolving_differently_on_one_host_is_shown_and_passes() -> None:
     """The network probe judges it: it dials the name."""
     found = judged({"n3": {"n1.example": ("10.0.0.9",)}})[-1]
     assert (found.node, found.result) == ("n3", Grade.PASS)

@@ -41,13 +41,13 @@ def way(source: str, target: str, kind: str) -> Connection:
     return next(w for w in ALL if (w.source, w.target, w.kind) == (source, target, kind))
 
 
-def test_every_pair_on_both_ports_and_each_node_itself() -> None:
+def test_probe_covers_every_pair_on_both_ports_and_each_node_itself() -> None:
     """Three nodes: six directed pairs on two ports, and etcdctl on its own node."""
     assert len(ALL) == len(set(ALL)) == 15
     assert {(w.source, w.kind) for w in ALL if w.source == w.target} == {(n, "client") for n in FACTS}
 
 
-def test_others_dial_what_is_advertised_the_node_itself_what_it_binds() -> None:
+def test_peers_use_the_advertised_address_and_the_node_its_bind_address() -> None:
     """Behind NAT nobody need reach his own outer address."""
     one, two, three = cluster().nodes
     wish = replace(cluster(), nodes=(one, replace(two, advertise="192.0.2.2"), three))
@@ -65,7 +65,7 @@ def test_a_node_without_ssh_is_left_out() -> None:
     }
 
 
-def test_of_many_nodes_each_is_dialled_over_tls_by_two() -> None:
+def test_large_cluster_probes_each_node_over_tls_from_two_peers() -> None:
     """By itself, too; every other way is tried without. Up to nine nodes dial each other over TLS, as etcd does."""
     for count, by_tls in ((9, 9 * 8 * 2 + 9), (10, 10 * 2 * 2 + 10)):
         nodes = cluster(count).nodes
@@ -78,7 +78,7 @@ def test_of_many_nodes_each_is_dialled_over_tls_by_two() -> None:
         assert set(dialled.values()) == {min(count - 1, 2) if count > 9 else 8}
 
 
-def test_what_was_not_tried_over_tls_is_not_said_to_be() -> None:
+def test_connection_tried_without_tls_is_not_reported_as_tls() -> None:
     """Of many nodes only some are."""
     found = findings([Trial(way("n1", "n3", kind), "connected") for kind in ("client", "peer")])
     assert [f.message for f in found if f.node == "n1"] == ["reaches both ports of n2 n3, n2 over TLS"]
@@ -107,7 +107,7 @@ def tables(seen_as: str) -> dict[str, tuple[Socket, ...]]:
     }
 
 
-def test_tables_of_both_sides_tell_the_source() -> None:
+def test_source_address_is_derived_from_both_socket_tables() -> None:
     """Unchanged ends are certain; the one left over is the translated one."""
     opened = [way("n1", "n2", "peer"), way("n3", "n2", "peer")]
     plain = sources(2380, opened, tables("10.226.82.11"), addresses)
@@ -120,7 +120,7 @@ def test_tables_of_both_sides_tell_the_source() -> None:
     assert behind_nat["n3", "n2"] == plain["n3", "n2"]
 
 
-def test_all_well_is_one_line_for_each_node() -> None:
+def test_working_network_gives_one_passing_finding_per_node() -> None:
     """The line names whom it reaches and as whom it is seen."""
     seen = {("n1", "n2"): Source(frozenset({ip_address("10.226.82.11")}))}
     found = findings([], sources=seen)
@@ -128,7 +128,7 @@ def test_all_well_is_one_line_for_each_node() -> None:
     assert found[0].message == "reaches both ports of n2 n3 over TLS, seen as 10.226.82.11"
 
 
-def test_a_blocked_port_is_named_once_with_all_it_is_blocked_for() -> None:
+def test_blocked_port_is_one_finding_that_lists_all_sources() -> None:
     """Two nodes that run into one rule are one finding, on the host whose rule it is."""
     lost = [Trial(way(one, "n2", "peer"), "lost", "no response in 2 s") for one in ("n1", "n3")]
     (bad,) = [f for f in findings(lost) if f.result is Grade.FAIL]
@@ -138,7 +138,7 @@ def test_a_blocked_port_is_named_once_with_all_it_is_blocked_for() -> None:
     assert "drops" in bad.message
 
 
-def test_the_fix_is_in_the_words_of_the_active_firewall() -> None:
+def test_suggested_fix_uses_the_active_firewall() -> None:
     """If ufw runs there, the line is ufw's, one for each source, and nobody else's."""
     nodes = [NodeSpec("n1", "h", "10.0.0.1"), NodeSpec("n6", "h", "fd00::1")]
     ufw = open_port(replace(fresh_facts(), firewalls=frozenset({"ufw"})), nodes, 2380)
@@ -149,7 +149,7 @@ def test_the_fix_is_in_the_words_of_the_active_firewall() -> None:
     assert "open it in the firewall between the hosts" in unknown
 
 
-def test_a_strange_source_fails_with_the_address_the_names_and_the_fix() -> None:
+def test_source_address_missing_from_the_certificate_fails_with_the_fix() -> None:
     """etcd would turn it away; the inventory line that mends it is in the message."""
     seen = {("n1", "n2"): Source(frozenset({ip_address("192.0.2.7")}))}
     (bad,) = [f for f in findings([], sources=seen) if f.result is Grade.FAIL]
@@ -159,14 +159,14 @@ def test_a_strange_source_fails_with_the_address_the_names_and_the_fix() -> None
     assert "nodes.n1.names: [192.0.2.7]" in bad.message
 
 
-def test_a_name_that_resolves_to_the_source_saves_it() -> None:
+def test_certificate_name_that_resolves_to_the_source_address_passes() -> None:
     """etcd looks DNS names up on the acceptor, and so do we."""
     seen = {("n1", "n2"): Source(frozenset({ip_address("192.0.2.7")}))}
     resolved = {"n2": frozenset({ip_address("192.0.2.7")})}
     assert {f.result for f in findings([], sources=seen, resolved=resolved)} == {Grade.PASS}
 
 
-def test_an_acceptor_that_checks_no_names_is_not_complained_for() -> None:
+def test_unknown_source_passes_when_san_verification_is_skipped() -> None:
     """`peer-skip-client-san-verification` switches the rule off where it is set."""
     lax = tuple(replace(n, settings={"peer-skip-client-san-verification": "true"}) for n in cluster().nodes)
     probe = Probe(
@@ -176,7 +176,7 @@ def test_an_acceptor_that_checks_no_names_is_not_complained_for() -> None:
     assert {f.result for f in found} == {Grade.PASS}
 
 
-def test_a_source_told_by_elimination_only_warns() -> None:
+def test_uncertain_source_address_only_warns() -> None:
     """Two candidates: it is said, but nothing is forbidden on a guess."""
     seen = {
         ("n1", "n2"): Source(frozenset({ip_address("192.0.2.7"), ip_address("192.0.2.8")}), certain=False)
@@ -185,7 +185,7 @@ def test_a_source_told_by_elimination_only_warns() -> None:
     assert {f.result for f in found} == {Grade.WARN}
 
 
-def test_what_cannot_be_probed_says_so_and_forbids_nothing() -> None:
+def test_port_that_cannot_be_probed_only_warns() -> None:
     """Forwarding forbidden, a port held, a host gone: warnings with the reason."""
     trials = [
         Trial(way("n1", "n2", "peer"), "tcp"),
@@ -199,14 +199,14 @@ def test_what_cannot_be_probed_says_so_and_forbids_nothing() -> None:
     assert [(f.node, f.result) for f in gone] == [("n2", Grade.WARN), ("n3", Grade.WARN)]
 
 
-def test_a_wrong_certificate_names_the_way() -> None:
+def test_tls_failure_names_source_target_and_address() -> None:
     """Somebody else answers at the address: source, target and address are in the message."""
     trial = Trial(way("n1", "n2", "client"), "certificate", "unable to get local issuer certificate")
     (bad,) = [f for f in findings([trial]) if f.result is Grade.FAIL]
     assert "n1 → n2 (10.226.82.12 port 2379): TLS failed: unable to get local issuer" in bad.message
 
 
-def test_the_nodes_own_word_beats_what_ssh_said() -> None:
+def test_bash_connect_result_overrides_the_ssh_error() -> None:
     """SSH says only that it failed; bash on the node says why, or that it works by hand."""
     failed = Trial(ALL[0], "refused", "Connect failed")
     assert judge(failed, "No route to host") == Trial(ALL[0], "refused", "No route to host")
@@ -216,7 +216,7 @@ def test_the_nodes_own_word_beats_what_ssh_said() -> None:
     assert judge(failed, "bash: not found") is failed
 
 
-def test_facts_of_one_host_are_enough_for_one_node() -> None:
+def test_single_node_probes_only_its_own_client_port() -> None:
     """A cluster of one dials its own client port and nothing else."""
     facts: dict[str, Facts] = {"n1": fresh_facts()}
     alone = cluster(1)
@@ -252,7 +252,7 @@ def test_a_host_that_fails_to_listen_has_a_finding() -> None:
     assert "cannot be tested: OSError: [Errno 98] Address already in use" in found[0].message
 
 
-def test_a_table_that_cannot_be_read_is_said() -> None:
+def test_unreadable_socket_table_gives_a_warning() -> None:
     """The source addresses of that node were not looked at."""
     unread = [f for f in findings([], unread={"n2": "the table is gone"}) if f.result is Grade.WARN]
     assert [f.node for f in unread] == ["n2"]

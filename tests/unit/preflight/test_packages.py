@@ -42,7 +42,7 @@ def said(folder: Path, **files: str) -> list[str]:
 
 
 @runs("preflight/packages")
-def test_debians_package(tmp_path: Path) -> None:
+def test_debian_package_is_detected_with_a_safe_removal_command(tmp_path: Path) -> None:
     """An update restarts, a purge deletes; its scripts go first, so that it does neither."""
     (found,) = read_packages(cluster(), said(tmp_path, server_postinst=POSTINST, server_postrm=POSTRM))
     assert found == Package("dpkg", "server", restarts=True, deletes=("the user etcd", "/var/lib/etcd"))
@@ -50,14 +50,14 @@ def test_debians_package(tmp_path: Path) -> None:
     assert "`sudo apt-get purge server`" in found.fix
 
 
-def test_one_that_was_removed_and_not_purged(tmp_path: Path) -> None:
+def test_removed_but_unpurged_package_is_detected(tmp_path: Path) -> None:
     """The purge is still to come: `apt autoremove --purge` may do it any day."""
     (found,) = read_packages(cluster(), said(tmp_path, server_postrm=POSTRM))
     assert not found.restarts
     assert str(found).endswith("purging it deletes the user etcd and /var/lib/etcd")
 
 
-def test_hosts_without_one(tmp_path: Path) -> None:
+def test_host_without_an_etcd_package_reports_none(tmp_path: Path) -> None:
     """Other packages, and etcd's client alone, are none."""
     assert said(tmp_path) == []
 
@@ -71,14 +71,16 @@ def test_hosts_without_one(tmp_path: Path) -> None:
         (Layout(data="/srv/etcd", wal="/var/lib/etcd"), "etcd-2", ("/var/lib/etcd",)),
     ],
 )
-def test_only_what_is_ours_counts(tmp_path: Path, paths: Layout, user: str, deletes: tuple[str, ...]) -> None:
+def test_purge_counts_only_for_the_paths_and_user_of_the_inventory(
+    tmp_path: Path, paths: Layout, user: str, deletes: tuple[str, ...]
+) -> None:
     """By the inventory's own directories and user; what lies deeper goes as well."""
     wish = replace(cluster(), paths=paths, user=user)
     found = read_packages(wish, said(tmp_path, server_postrm=POSTRM))
     assert [package.deletes for package in found] == ([deletes] if deletes else [])
 
 
-def test_an_rpm() -> None:
+def test_rpm_package_is_detected_with_a_safe_removal_command() -> None:
     """Its scripts as `rpm -q --scripts` shows Fedora's, and older ones; rpm has an option for the cure."""
     helper = "/usr/lib/systemd/systemd-update-helper mark-restart-system-units etcd.service || :"
     for line in (helper, "systemctl try-restart etcd.service >/dev/null 2>&1 || :"):
@@ -89,7 +91,7 @@ def test_an_rpm() -> None:
         assert found.fix.startswith("`sudo rpm -e --noscripts etcd`")
 
 
-def test_a_name_that_is_none_is_no_command() -> None:
+def test_invalid_package_lines_are_ignored() -> None:
     """What a host says of itself becomes no word of a command that we advise."""
     assert (
         read_packages(

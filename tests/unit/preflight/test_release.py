@@ -24,14 +24,14 @@ def lacking(machine: str = "x86_64") -> Facts:
     return replace(fresh_facts(), installed=False, machine=machine)
 
 
-def test_nothing_is_looked_for_where_every_host_has_it(tmp_path: Path) -> None:
+def test_missing_archive_passes_when_every_host_has_the_release(tmp_path: Path) -> None:
     """A missing archive is no failure then."""
     (one,) = found(tmp_path, replace(fresh_facts(), installed=True))
     assert (one.node, one.check, one.result) == ("laptop", "release", Grade.PASS)
     assert one.message == "every host has etcd 3.6.14"
 
 
-def test_every_architecture_that_lacks_it_is_looked_for(tmp_path: Path) -> None:
+def test_archive_is_checked_for_every_architecture_that_needs_it(tmp_path: Path) -> None:
     """The second fails in the words of a deploy, with the way out; what is there is said as well."""
     here = tmp_path / "etcd-amd64.tar.gz"
     here.write_bytes(b"archive")

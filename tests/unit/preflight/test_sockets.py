@@ -48,19 +48,19 @@ def test_the_pattern_finds_either_end_of_a_port() -> None:
     assert not re.search(grep([2379, 2380], "0A"), TCP)
 
 
-def test_an_end_in_both_tables_is_no_translation() -> None:
+def test_endpoint_in_both_tables_is_the_certain_source() -> None:
     """Own end and far end agree: that is the source, for certain."""
     mine = end("10.0.0.1", 5000)
     assert source_of([mine], [mine, end("10.0.0.3", 6000)], []) == Source(frozenset({mine.address}))
 
 
-def test_a_translated_source_is_what_nobody_else_explains() -> None:
+def test_unmatched_endpoint_is_taken_as_the_nat_source() -> None:
     """The acceptor sees an end that no dialler has: NAT; one that is another's is not ours."""
     mine, other, seen = end("10.0.0.1", 5000), end("10.0.0.3", 6000), end("192.0.2.1", 44444)
     assert source_of([mine], [seen, other], [mine, other]) == Source(frozenset({seen.address}))
 
 
-def test_of_two_translated_sources_the_kept_port_tells() -> None:
+def test_preserved_port_picks_between_two_nat_sources() -> None:
     """NAT keeps the port where it can; where it cannot, both stay possible and none is certain."""
     mine = end("10.0.0.1", 5000)
     one, two = end("192.0.2.1", 5000), end("192.0.2.2", 7000)
@@ -87,7 +87,7 @@ def test_a_peer_is_admitted_by_etcds_own_rule(names: list[str], resolved: list[s
     assert admitted(ip_address("10.0.0.1"), names, [ip_address(one) for one in resolved]) is expected
 
 
-def test_only_addresses_are_addresses() -> None:
+def test_as_address_rejects_host_names_and_strips_zones() -> None:
     """Host names are None, zones are left out."""
     assert as_address("n1.example") is None
     assert as_address("fe80::1%eth0") == ip_address("fe80::1")

@@ -35,7 +35,7 @@ def plain() -> ClusterSpec:
     return replace(wish, nodes=tuple(replace(node, settings=ours) for node in wish.nodes))
 
 
-def test_only_the_operators_words_are_linted_by_a_deploy() -> None:
+def test_deploy_lints_only_customised_units() -> None:
     """A unit of our own words alone costs nothing; one setting of one node is that node's unit."""
     wish = plain()
     assert customised(wish, {"n1", "n2"}) == ()
@@ -68,7 +68,7 @@ def linted(there: Linting, facts: Facts | None = None) -> list[Finding]:
     return lint(plain(), certificates(), Fleet({"n1": there}), {"n1": facts or fresh_facts()})  # type: ignore[dict-item]
 
 
-def test_the_whole_unit_is_given_and_passes() -> None:
+def test_complete_unit_is_linted_and_passes() -> None:
     """The node's own, with its flags."""
     there = Linting()
     (found,) = linted(there)
@@ -77,14 +77,14 @@ def test_the_whole_unit_is_given_and_passes() -> None:
     assert b"[Install]" in there.given[0]
 
 
-def test_what_systemd_ignores_in_a_drop_in_is_a_warning() -> None:
+def test_ignored_drop_in_line_is_a_warning() -> None:
     """The file is the operator's: it is told, and left alone."""
     line = "/etc/systemd/system/etcd.service.d/z.conf:2: Unknown key 'Foo', ignoring."
     (found,) = linted(Linting(output=f"{line}\n"))
     assert (found.result, found.message) == (Grade.WARN, f"systemd ignores lines of a drop-in: {line}")
 
 
-def test_what_an_old_systemd_does_not_know_of_our_unit_is_a_note() -> None:
+def test_option_unknown_to_an_old_systemd_passes_with_a_note() -> None:
     """RHEL 8 and Debian 10: etcd runs without it, and a deploy goes on."""
     old = replace(fresh_facts(), systemd=239)
     (found,) = linted(Linting(output="without ProtectClock=true\nwithout ProtectHostname=true\n"), old)
@@ -94,7 +94,7 @@ def test_what_an_old_systemd_does_not_know_of_our_unit_is_a_note() -> None:
     )
 
 
-def test_what_systemd_complains_of_fails_with_the_way_out() -> None:
+def test_systemd_complaint_fails_with_a_hint() -> None:
     """Its words and the inventory's key; a lint that could not be made is a warning."""
     (found,) = linted(Linting("systemd would ignore Foo=1: Unknown key", units.BAD_UNIT))
     assert found.result is Grade.FAIL
@@ -108,7 +108,7 @@ def test_what_systemd_complains_of_fails_with_the_way_out() -> None:
     assert "Read-only" in found.message
 
 
-def test_without_systemd_there_is_nothing_to_ask() -> None:
+def test_lint_is_skipped_without_systemd() -> None:
     """Other checks say so already."""
     assert linted(Linting(), replace(fresh_facts(), init="init")) == []
     assert linted(Linting(), replace(fresh_facts(), missing=("systemd-analyze",))) == []
@@ -133,7 +133,7 @@ def test_without_systemd_there_is_nothing_to_ask() -> None:
     ],
 )
 @runs("systemd/lint")
-def test_a_program_that_is_not_there_yet_is_no_complaint(
+def test_lint_ignores_that_etcd_is_not_installed_yet(
     tmp_path: Path, said: str, status: int, refused: str
 ) -> None:
     """Whatever else systemd says is judged as at the write; the temporary file is gone afterwards."""

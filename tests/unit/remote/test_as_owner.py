@@ -46,14 +46,14 @@ def run(script: str, *values: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run(words, capture_output=True, text=True, check=False, timeout=PATIENCE)
 
 
-def test_who_does_it(data: Path) -> None:
+def test_command_runs_as_the_owner_of_the_directory(data: Path) -> None:
     """The owner, in his group and no other; root where it is root's."""
     assert run(as_owner("id -u; id -G"), data).stdout.split() == [str(ETCD.pw_uid), str(ETCD.pw_gid)]
     assert run(as_owner("id -u"), data.parent).stdout.split() == ["0"]
     assert run(as_owner("id -u"), data / "none").returncode == 1
 
 
-def test_a_link_leads_no_further_than_he_may_go(data: Path) -> None:
+def test_symlink_gives_no_access_to_files_of_root(data: Path) -> None:
     """A file of root's is neither written nor read."""
     secret = data.parent / "secret"
     secret.write_text("root's")
@@ -63,7 +63,7 @@ def test_a_link_leads_no_further_than_he_may_go(data: Path) -> None:
     assert (done.returncode > 0, done.stdout, secret.read_text()) == (True, "", "root's")
 
 
-def test_our_lock_is_not_his(data: Path) -> None:
+def test_lock_descriptor_is_not_inherited_by_the_owners_command(data: Path) -> None:
     """He cannot hold it, nor write in its file; what root does meanwhile can."""
     busy = data.parent / "busy"
     script = f'{AS_OWNER}exec 9>>"$2"; as_owner "$1" ls /proc/self/fd; ls /proc/self/fd'
@@ -72,7 +72,7 @@ def test_our_lock_is_not_his(data: Path) -> None:
     assert "9" in ours.split()
 
 
-def test_whoever_ends_it_waits_until_he_has_cleared_up(data: Path) -> None:
+def test_terminated_command_waits_for_the_owners_cleanup(data: Path) -> None:
     """What ends a command ends all of its processes, perhaps twice: the last one to go is the one with our lock."""
     clearing = """trap ': >"$1/clearing"; until [ -e "$1/go" ]; do sleep 0.05; done; rm "$1/mine"' EXIT
     trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE; : >"$1/mine"; while :; do sleep 0.1; done"""
@@ -89,7 +89,7 @@ def test_whoever_ends_it_waits_until_he_has_cleared_up(data: Path) -> None:
     assert not (data / "mine").exists()
 
 
-def test_whoever_ends_its_shell_alone_ends_it(data: Path) -> None:
+def test_terminating_the_outer_shell_ends_the_command(data: Path) -> None:
     """That is the process that an operator is told to end."""
     words = sh(as_owner("echo; exec sleep 600"), data)
     with subprocess.Popen(words, stdout=subprocess.PIPE) as process:
@@ -99,7 +99,7 @@ def test_whoever_ends_its_shell_alone_ends_it(data: Path) -> None:
         assert process.wait(PATIENCE) == 143
 
 
-def test_the_group_is_his_own(data: Path) -> None:
+def test_command_runs_with_the_primary_group_of_the_owner(data: Path) -> None:
     """Whatever group the directory has: his keys are for his group."""
     os.chown(data, ETCD.pw_uid, 0)
     assert run(as_owner("id -g"), data).stdout == f"{ETCD.pw_gid}\n"
@@ -107,7 +107,7 @@ def test_the_group_is_his_own(data: Path) -> None:
     assert run(as_owner("id -u; id -g"), data).stdout == "54321\n54322\n"
 
 
-def test_a_directory_of_roots_in_one_of_his(data: Path) -> None:
+def test_root_directory_inside_a_user_directory_runs_as_that_user(data: Path) -> None:
     """He could put a link to another one in its place."""
     (data / "root").mkdir()
     (data / "link").symlink_to(data.parent)
@@ -115,7 +115,7 @@ def test_a_directory_of_roots_in_one_of_his(data: Path) -> None:
         assert run(as_owner("id -u"), data / name).stdout == f"{ETCD.pw_uid}\n"
 
 
-def test_what_is_roots_becomes_his(data: Path) -> None:
+def test_hand_over_changes_the_owner_without_following_symlinks(data: Path) -> None:
     """Of what a member has there, and of all where that is asked for; what links lead to stays as it is."""
     for name in ("member/wal", "moved-aside.1", "backups"):
         (data / name).mkdir(parents=True)
@@ -133,7 +133,7 @@ def test_what_is_roots_becomes_his(data: Path) -> None:
 
 
 @pytest.mark.parametrize("mounted", ["false", "true"])
-def test_what_is_taken_away_is_roots_first(data: Path, mounted: str) -> None:
+def test_user_directory_is_given_to_root_before_removal(data: Path, mounted: str) -> None:
     """So nobody puts anything there meanwhile; a directory of root's keeps its rights until it is gone."""
     (data / "member").mkdir()
     (data / "link").symlink_to(data.parent)

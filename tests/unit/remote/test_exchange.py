@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.remote.exchange import hang_up
 
 
-def test_data_that_comes_while_a_channel_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_data_arriving_while_a_channel_closes_raises_no_error(monkeypatch: pytest.MonkeyPatch) -> None:
     """paramiko's thread writes into the pipe that we waited on: closed in between, that would end the connection."""
     channel = paramiko.Channel(1)
     channel.fileno()

@@ -56,7 +56,7 @@ def test_command_names_sum_directories_owners_and_places() -> None:
     assert command.root
 
 
-def test_about_names_the_paths() -> None:
+def test_description_names_three_paths_and_counts_the_rest() -> None:
     """A few by name, the rest by number."""
     command, _ = files.written([UNIT], [], [], "1")
     assert command.about == "write /etc/systemd/system/etcd.service"

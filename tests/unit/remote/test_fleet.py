@@ -36,7 +36,7 @@ def test_results_keep_the_order_of_the_items() -> None:
     assert list(fleet().spread({"c": 3, "a": 1}, work).items()) == [("c", 6), ("a", 2)]
 
 
-def test_failures_are_values() -> None:
+def test_failure_of_one_item_is_returned_beside_the_other_results() -> None:
     """One host's failure is nobody else's."""
 
     def work(item: int) -> int:
@@ -50,7 +50,7 @@ def test_failures_are_values() -> None:
     assert isinstance(found["b"], Refused)
 
 
-def test_gravest_failure_names_the_error() -> None:
+def test_most_severe_failure_sets_the_error_type() -> None:
     """Unreachable beats refused beats failed, and every host has its line."""
     errors = {"a": Failed("bad"), "b": Unreachable("gone"), "c": Refused("no")}
     hosts = Fleet({name: Named(name) for name in errors})  # type: ignore[misc]
@@ -78,7 +78,7 @@ def test_nothing_starts_once_the_run_is_interrupted() -> None:
     assert all(isinstance(value, Failed) for value in found.values())
 
 
-def test_nested_fan_out() -> None:
+def test_fan_out_can_be_nested() -> None:
     """A step may fan out itself."""
     outer = fleet()
     found = outer.spread({"a": 1, "b": 2}, lambda item: outer.spread({"x": item, "y": item + 1}, lambda x: x))

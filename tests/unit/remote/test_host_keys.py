@@ -37,12 +37,12 @@ FILE = Path("/known_hosts")
         ("n.1", "nx1", False),
     ],
 )
-def test_patterns(pattern: str, name: str, wanted: bool) -> None:
+def test_only_star_and_question_mark_are_wildcards(pattern: str, name: str, wanted: bool) -> None:
     """Only * and ? are wild."""
     assert matches(pattern, name) is wanted
 
 
-def test_line() -> None:
+def test_line_is_parsed_into_names_key_and_revoked_flag() -> None:
     """Names, kind, key, and where it stands."""
     key = parse(f"a,b ssh-ed25519 {KEY} a comment", FILE, 7)
     assert key is not None
@@ -56,7 +56,7 @@ def test_line() -> None:
 
 @given(st.binary(max_size=60))
 @example(KEY.encode())
-def test_no_line_is_fatal(noise: bytes) -> None:
+def test_arbitrary_line_gives_a_complete_key_or_none(noise: bytes) -> None:
     """Whatever a line holds, reading it gives a whole key or nothing."""
     for prefix in ("", "host ssh-ed25519 ", "@revoked "):
         key = parse(prefix + noise.decode("utf-8", "replace"), FILE, 1)
@@ -74,17 +74,17 @@ def test_kind_must_match_the_key() -> None:
     assert parse(f"a ssh-rsa {KEY}", FILE, 1) is None
 
 
-def test_missing_file_knows_nobody(tmp_path: Path) -> None:
+def test_missing_file_gives_no_keys(tmp_path: Path) -> None:
     """It is not an error."""
     assert list(read(tmp_path / "none")) == []
 
 
-def test_fingerprint() -> None:
+def test_fingerprint_has_the_openssh_format() -> None:
     """OpenSSH's form: base64 without padding."""
     assert fingerprint(b"") == "SHA256:47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU"
 
 
-def test_a_run_that_only_reads_notes_keys_in_memory(tmp_path: Path) -> None:
+def test_read_only_run_records_new_keys_only_in_memory(tmp_path: Path) -> None:
     """No file is written, and a second key in the same run is refused all the same."""
     file = tmp_path / "known_hosts"
     plain = Server("10.0.0.1", 22, "root", known_hosts=(file,), accept_new=True)

@@ -103,7 +103,7 @@ SICK = (
 
 @pytest.mark.parametrize(("why", "said"), SICK)
 @pytest.mark.parametrize("name", ["n1", "n2", "n3"])
-def test_a_sick_host_is_left_out(
+def test_host_that_cannot_be_locked_is_left_out(
     monkeypatch: pytest.MonkeyPatch, why: Exception, said: str, name: str
 ) -> None:
     """Whichever it is, and whatever it has: the others are locked, and it is told why it is not."""
@@ -119,7 +119,7 @@ def test_a_sick_host_is_left_out(
     assert [node.owner for node in them] == [""] * 3
 
 
-def test_all_that_are_locked_hear_of_us(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_locked_host_gets_heartbeats(monkeypatch: pytest.MonkeyPatch) -> None:
     """Else they free their locks."""
     monkeypatch.setattr(locks, "BEAT", 0.001)
     them = nodes(3)
@@ -162,7 +162,7 @@ def test_less_than_a_majority_is_not_enough(size: int, unhealthy: tuple[str, ...
     assert [node.owner for node in them] == [""] * len(them)
 
 
-def test_the_rest_is_not_asked_once_there_can_be_no_majority() -> None:
+def test_locking_stops_once_a_majority_is_impossible() -> None:
     """One by one until somebody has given the lock: a wrong password is not tried everywhere."""
     them = nodes(5)
     with pytest.raises(Failed, match="3 of 5 hosts"):
@@ -171,7 +171,7 @@ def test_the_rest_is_not_asked_once_there_can_be_no_majority() -> None:
 
 
 @pytest.mark.parametrize("name", ["n1", "n2", "n3"])
-def test_somebody_elses_lock_is_never_passed_over(name: str) -> None:
+def test_lock_of_another_run_on_any_host_refuses_this_run(name: str) -> None:
     """Not even beside a sick host: one lock of his on a host we can use keeps us out."""
     them = nodes(3)
     other = next(node for node in them if node.name == name)
@@ -186,7 +186,7 @@ def test_somebody_elses_lock_is_never_passed_over(name: str) -> None:
         assert [len(node.asked) for node in them] == [1, 0, 0], "the first is asked alone"
 
 
-def test_a_bug_is_no_sick_host() -> None:
+def test_unexpected_exception_ends_the_run() -> None:
     """It ends the run."""
     with pytest.raises(Failed, match="ZeroDivisionError"):
         hold_most(seen(nodes(3), n3=ZeroDivisionError()), {}, "ann", "start").__enter__()
@@ -199,7 +199,7 @@ def choices(size: int) -> Iterator[tuple[str, ...]]:
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 4])
-def test_of_two_runs_one_at_most_is_at_work(size: int) -> None:
+def test_at_most_one_of_two_runs_gets_the_lock(size: int) -> None:
     """Whatever hosts each finds sick; if both find the same minority sick, one of them gets through."""
     for mine, yours in product(choices(size), repeat=2):
         through = both(nodes(size), {"ann": mine, "bob": yours})

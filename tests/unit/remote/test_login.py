@@ -36,12 +36,12 @@ def offered(error: Exception) -> bool:
     return login.try_key(transport, paramiko.ECDSAKey.generate(), [])
 
 
-def test_a_refused_key_makes_way_for_the_next() -> None:
+def test_refused_key_is_not_an_error() -> None:
     """The host has spoken."""
     assert not offered(paramiko.AuthenticationException("Authentication failed."))
 
 
-def test_a_host_that_does_not_answer_has_refused_nothing() -> None:
+def test_authentication_timeout_is_not_a_refused_key() -> None:
     """Its login hangs: that is told as a mute host, not as a wrong key."""
     with pytest.raises(paramiko.SSHException, match="timeout") as caught:
         offered(paramiko.AuthenticationException("Authentication timeout."))
@@ -49,7 +49,9 @@ def test_a_host_that_does_not_answer_has_refused_nothing() -> None:
 
 
 @pytest.mark.parametrize(("kind", "secret"), [("rsa", None), ("ecdsa", b"secret"), ("ed25519", None)])
-def test_a_key_as_openssl_writes_it(tmp_path: Path, kind: str, secret: bytes | None) -> None:
+def test_pkcs8_key_is_read_with_and_without_a_passphrase(
+    tmp_path: Path, kind: str, secret: bytes | None
+) -> None:
     """PKCS#8, with and without a passphrase: it is the same key."""
     made: Any = {
         "rsa": lambda: rsa.generate_private_key(65537, 2048),
@@ -67,7 +69,7 @@ def test_a_key_as_openssl_writes_it(tmp_path: Path, kind: str, secret: bytes | N
     assert f"{found.get_name()} {found.get_base64()}".encode() == wanted
 
 
-def test_ssh_tries_again_where_it_was_only_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_openssh_login_is_retried_only_after_a_dropped_connection(monkeypatch: pytest.MonkeyPatch) -> None:
     """As sshd does while many log in at once; another word of it is the last."""
     said = ["kex_exchange_identification: Connection closed by remote host", "Permission denied (publickey)."]
     monkeypatch.setattr(opening, "logged_in", lambda *_: said.pop(0))
@@ -76,7 +78,7 @@ def test_ssh_tries_again_where_it_was_only_dropped(monkeypatch: pytest.MonkeyPat
     assert opening._by_ssh(server, (), opening.Timeouts(), 5) == "Permission denied (publickey)."
 
 
-def test_a_key_in_a_folder_that_is_closed_to_us(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_key_in_an_unreadable_folder_is_assumed_to_exist(monkeypatch: pytest.MonkeyPatch) -> None:
     """Nobody can tell whether it is there: it is passed over once it cannot be read."""
 
     def closed(path: Path) -> bool:

@@ -27,7 +27,7 @@ def test_line_holds_nothing_that_shells_read_differently(mode: Mode) -> None:
     assert "eval" in quoted
 
 
-def test_line_by_mode() -> None:
+def test_line_has_the_sudo_flags_of_each_mode() -> None:
     """sudo asks nothing, or asks with our own prompt; both times the environment is emptied again."""
     assert "sudo" not in line("plain", "x", 1, 60)
     assert " sudo -n -- /usr/bin/env -i PATH=" in line("free", "x", 1, 60)

@@ -39,19 +39,21 @@ hostkeyalias none
         ("ann@corp@bastion", ("ann@corp", "bastion", None)),
     ],
 )
-def test_hop(text: str, wanted: tuple[str | None, str, int | None]) -> None:
+def test_jump_host_is_parsed_in_every_openssh_form(
+    text: str, wanted: tuple[str | None, str, int | None]
+) -> None:
     """OpenSSH's ways to write a jump host."""
     assert parse_hop(text) == wanted
 
 
 @pytest.mark.parametrize("text", ["", "ann@", "-oProxyCommand=x", "ann@-x", "host:port", ":22"])
-def test_not_a_hop(text: str) -> None:
+def test_invalid_jump_host_is_refused(text: str) -> None:
     """What could be taken for an option, or is nothing, is refused."""
     with pytest.raises(UsageError, match="not a valid jump host"):
         parse_hop(text)
 
 
-def test_openssh_answers_where_the_inventory_is_silent() -> None:
+def test_ssh_config_supplies_values_missing_from_the_inventory() -> None:
     """Name, user, port, keys, agent and files come from `ssh -G`."""
     server = endpoint(SshSpec(), "bastion", parse_answer(ANSWER))
     assert str(server) == "ann@10.0.0.1:2222"
@@ -64,14 +66,14 @@ def test_openssh_answers_where_the_inventory_is_silent() -> None:
     assert server.by_hand == "ssh -p 2222 ann@bastion"
 
 
-def test_tokens_and_quotes_of_the_way() -> None:
+def test_proxy_tokens_are_expanded_and_quotes_are_kept() -> None:
     """As ssh_config(5) has them; `ssh -G` leaves both as they were written."""
     asked = parse_answer('proxyjump %r@gate-%p,%n.gate\nproxycommand "my nc" %h "%%p"\nuser ann\nport 7\n')
     assert jump_of(asked, "n1") == ("ann@gate-7", "n1.gate")
     assert endpoint(SshSpec(), "n1", asked).proxy_command == '"my nc" n1 "%p"'
 
 
-def test_inventory_wins(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_inventory_overrides_the_ssh_config(monkeypatch: pytest.MonkeyPatch) -> None:
     """User, port, key and known_hosts of the inventory are the ones used; its key is the only one."""
     monkeypatch.setattr(
         ssh_config, "ask_openssh", lambda host, *_: parse_answer(ANSWER) if host == "bastion" else {}
@@ -94,7 +96,7 @@ def test_jump_hosts_keep_their_own_user_and_also_try_our_key(monkeypatch: pytest
     assert way.hops[0].required is None
 
 
-def test_circle_of_jump_hosts_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_loop_of_jump_hosts_is_a_usage_error(monkeypatch: pytest.MonkeyPatch) -> None:
     """A jump host that needs itself is an error, not a hang."""
     monkeypatch.setattr(ssh_config, "ask_openssh", lambda *_: {"proxyjump": ["gate"]})
     with pytest.raises(UsageError, match="forms a loop"):
@@ -116,7 +118,9 @@ def test_ipv6_is_shown_in_brackets() -> None:
         ("none", None),
     ],
 )
-def test_identity_agent(monkeypatch: pytest.MonkeyPatch, value: str, wanted: str | None) -> None:
+def test_identity_agent_is_resolved_in_every_form(
+    monkeypatch: pytest.MonkeyPatch, value: str, wanted: str | None
+) -> None:
     """Each form OpenSSH knows."""
     monkeypatch.setenv("SSH_AUTH_SOCK", "/env")
     monkeypatch.setenv("OTHER", "/other")

@@ -28,7 +28,7 @@ def test_journal_only_reads() -> None:
     assert followed.timeout > 86400 > read.timeout
 
 
-def test_everything_else_writes() -> None:
+def test_start_stop_load_and_forget_are_write_commands() -> None:
     """So a read-only connection refuses it."""
     commands = (units.start(), units.stop(), units.load_unit(), units.forget_unit("/x"))
     assert all(command.writes and command.root for command in commands)
@@ -68,7 +68,9 @@ ReadOnlyPaths=a/b
         ("$unit: has a bad unit file setting.", 1, "bad unit file setting"),
     ],
 )
-def test_what_systemd_would_ignore_is_refused(tmp_path: Path, said: str, status: int, refused: str) -> None:
+def test_unit_lines_that_systemd_would_ignore_are_refused(
+    tmp_path: Path, said: str, status: int, refused: str
+) -> None:
     """But for our own lines, which an old systemd may not know; and what it refuses is refused as ever.
 
     However it counts: the text it gets has neither comments nor continued lines.

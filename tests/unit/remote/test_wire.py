@@ -13,7 +13,7 @@ def server(proxy: str | None = None) -> Server:
 
 
 @pytest.mark.parametrize("error", [EOFError(), ConnectionResetError(104, "Connection reset by peer")])
-def test_a_proxy_command_that_ends_is_no_sshd(error: Exception) -> None:
+def test_failed_proxy_command_is_not_blamed_on_sshd(error: Exception) -> None:
     """What to try by hand does not repeat its line, which may have a password; without one it is sshd that closed."""
     message = not_connected(error, server("nc -x gate %h %p"), "n1")
     assert "ProxyCommand did not connect" in message.message

@@ -124,7 +124,7 @@ def test_no_python_string_is_a_shell_program() -> None:
                 assert not ("\n" in node.value and shell.search(node.value)), f"{path}:{node.lineno}"
 
 
-def test_what_stays_on_a_node_and_runs_there() -> None:
+def test_templates_contain_only_the_known_shell_code() -> None:
     """Two scripts and four lines of units, all in `templates`."""
     texts = {path.name: path.read_text("utf-8") for path in render.templates().iterdir()}
     assert {name for name, text in texts.items() if ".sh." in name or text.startswith("#!")} == {
@@ -189,7 +189,7 @@ def test_every_script_has_a_header() -> None:
     assert {name for name in PROGRAMS if not header.match(TEXTS[name])} == set()
 
 
-def test_what_a_dry_run_may_send_writes_nothing() -> None:
+def test_read_only_commands_use_scripts_declared_to_write_nothing() -> None:
     """A connection that only reads goes by `writes=False`, an auditor by the header: they agree."""
     reading = {loaded(call.args[0]) for _, call in commands() if "writes=False" in ast.unparse(call)}
     assert "observe/host" in reading
@@ -218,7 +218,7 @@ def test_dropping_comments_changes_no_program() -> None:
     assert parsed(sent) == parsed(list(TEXTS.values()))
 
 
-def test_a_script_that_is_not_there() -> None:
+def test_loading_a_missing_script_fails() -> None:
     """It fails here, before anything is sent."""
     with pytest.raises(FileNotFoundError):
         scripts.load("systemd/none")

@@ -22,7 +22,7 @@ def held(host: Programs, folder: Path, holder: str) -> Iterator[subprocess.Popen
 
 
 @runs("lock/hold")
-def test_a_second_run_is_told_who_has_the_lock(host: Programs, tmp_path: Path) -> None:
+def test_second_run_gets_the_name_and_pid_of_the_lock_holder(host: Programs, tmp_path: Path) -> None:
     """With the process that holds it."""
     with held(host, tmp_path, "ann") as process:
         found = host.run("lock/hold", tmp_path / "lock", tmp_path / "busy", "bob", 600)
@@ -30,7 +30,7 @@ def test_a_second_run_is_told_who_has_the_lock(host: Programs, tmp_path: Path) -
 
 
 @runs("lock/hold")
-def test_the_first_release_finds_no_number_in_the_lock(host: Programs, tmp_path: Path) -> None:
+def test_third_line_of_the_lock_file_is_empty_for_the_first_release(host: Programs, tmp_path: Path) -> None:
     """It counts on from the third line. A rest of a longer text there, such as 089, would end its shell."""
     (tmp_path / "lock").write_text("ann\n" + "089" * 9 + "\n")
     with held(host, tmp_path, "bob") as process:
@@ -38,7 +38,7 @@ def test_the_first_release_finds_no_number_in_the_lock(host: Programs, tmp_path:
 
 
 @runs("lock/under")
-def test_a_command_goes_on_only_for_the_holder(host: Programs, tmp_path: Path) -> None:
+def test_command_runs_only_for_the_lock_holder(host: Programs, tmp_path: Path) -> None:
     """Not for another run, and not once the lock is free. The file is as the first release left it, with a number."""
     (tmp_path / "lock").write_text("a run with a longer name\n1\n12\n")
 
@@ -53,7 +53,7 @@ def test_a_command_goes_on_only_for_the_holder(host: Programs, tmp_path: Path) -
 
 
 @runs("lock/beside")
-def test_a_check_goes_on_only_while_no_run_has_the_lock(host: Programs, tmp_path: Path) -> None:
+def test_check_runs_only_while_the_lock_is_free(host: Programs, tmp_path: Path) -> None:
     """It notes what it does, for a run that comes meanwhile."""
     values = (tmp_path / "busy", tmp_path / "lock", "listen")
     assert host.run("lock/beside", *values) == (0, "", "")
@@ -63,7 +63,7 @@ def test_a_check_goes_on_only_while_no_run_has_the_lock(host: Programs, tmp_path
 
 
 @runs("lock/due")
-def test_a_command_that_comes_too_late(host: Programs) -> None:
+def test_command_past_its_deadline_is_refused(host: Programs) -> None:
     """By the host's uptime."""
     up = int(float(Path("/proc/uptime").read_text().split()[0]))
     assert [host.run("lock/due", by)[0] for by in (up - 1, up + 600)] == [LATE, 0]

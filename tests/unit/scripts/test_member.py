@@ -15,7 +15,7 @@ from .programs import Programs
 
 
 @runs("etcdctl/read")
-def test_a_question_has_etcdctls_answer(host: Programs) -> None:
+def test_etcdctl_output_and_exit_code_are_passed_on(host: Programs) -> None:
     """Both outputs, and its exit code."""
     etcdctl = host.add("etcdctl", 'echo "$2"; echo no >&2; exit 3')
     assert host.run("etcdctl/read", etcdctl, "get", "$(a b)") == (3, "$(a b)\n", "no\n")
@@ -32,7 +32,9 @@ def test_a_question_has_etcdctls_answer(host: Programs) -> None:
         ("--name=n1", "inventory", "inventory"),
     ],
 )
-def test_a_member_is_asked_where_it_listens(host: Programs, flag: str, asked: str, of_clients: str) -> None:
+def test_etcdctl_uses_the_address_that_the_member_listens_on(
+    host: Programs, flag: str, asked: str, of_clients: str
+) -> None:
     """Never without TLS. If its host has lost its address, `etcdctl` takes the loopback; `health` must fail."""
     host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')
     words = (host.add("etcdctl", 'echo "$1"'), "--endpoints=https://inventory:1")
@@ -44,7 +46,7 @@ def test_a_member_is_asked_where_it_listens(host: Programs, flag: str, asked: st
 
 
 @runs("etcdctl/patiently")
-def test_only_an_error_that_passes_is_tried_again(host: Programs) -> None:
+def test_only_the_given_transient_error_is_retried(host: Programs) -> None:
     """Once a second, for as many seconds as it is given."""
     host.add("sleep")
     etcdctl = host.add("etcdctl", "echo unhealthy cluster; exit 1")
@@ -102,7 +104,7 @@ def test_only_small_regular_files_are_read(host: Programs, tmp_path: Path) -> No
 
 
 @runs("observe/boot_id")
-def test_the_id_of_this_boot(host: Programs) -> None:
+def test_boot_id_is_read_from_the_kernel(host: Programs) -> None:
     """The kernel's."""
     assert host.run("observe/boot_id")[1] == Path("/proc/sys/kernel/random/boot_id").read_text()
 

@@ -12,14 +12,14 @@ from .programs import Programs
 
 
 @runs("observe/has_address")
-def test_an_address_that_the_host_lacks(host: Programs) -> None:
+def test_address_missing_from_the_host_is_reported_as_absent(host: Programs) -> None:
     """`ip` prints nothing for it."""
     host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')
     assert [host.run("observe/has_address", at)[1] for at in ("10.0.0.1", "10.0.0.2")] == ["", "absent\n"]
 
 
 @runs("observe/source_addresses")
-def test_the_source_of_each_route(host: Programs) -> None:
+def test_source_address_is_printed_for_each_peer(host: Programs) -> None:
     """One line a peer."""
     host.add("ip", 'echo "$4 dev eth0 src ${4%.*}.1 uid 0"')
     assert host.run("observe/source_addresses", "10.0.0.2", "10.1.0.2") == (0, "10.0.0.1\n10.1.0.1\n", "")
@@ -33,7 +33,7 @@ def test_a_name_that_does_not_resolve_is_no_error(host: Programs) -> None:
 
 
 @runs("preflight/firewall")
-def test_rules_that_may_drop_packets(host: Programs) -> None:
+def test_firewall_script_lists_the_chains_that_may_drop_packets(host: Programs) -> None:
     """Of the filter table's own chains, and each chain of nftables once."""
     host.add(
         "iptables-save",

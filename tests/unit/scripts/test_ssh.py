@@ -23,7 +23,7 @@ def test_boot_reads_the_script_and_leaves_it_the_rest(host: Programs) -> None:
 
 
 @runs("ssh/before_sudo")
-def test_what_was_before_sudo_is_added(host: Programs) -> None:
+def test_before_sudo_appends_stdin_stdout_and_user(host: Programs) -> None:
     """Input, output and user, behind the command's own arguments."""
     _, said, _ = host.run("ssh/before_sudo", "echo", "own")
     own, given, printed, user = said.split()
@@ -31,7 +31,7 @@ def test_what_was_before_sudo_is_added(host: Programs) -> None:
 
 
 @runs("ssh/recorded")
-def test_a_pipe_that_sudo_put_between_is_named(host: Programs) -> None:
+def test_pipes_inserted_by_sudo_logging_are_detected(host: Programs) -> None:
     """Without sudo there is nothing to compare."""
     assert host.run("ssh/recorded") == (0, "", "")
     before = {"stdin": "pipe:[1]", "stdout": "pipe:[2]", "asks": "free", "login": "ops", "PATH": host.path}

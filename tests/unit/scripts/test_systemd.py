@@ -54,7 +54,7 @@ def test_a_unit_is_linted_before_it_takes_its_place(
 
 
 @runs()
-def test_a_unit_that_needs_no_lint(host: Programs, tmp_path: Path) -> None:
+def test_unit_is_written_and_enabled_when_lint_is_off(host: Programs, tmp_path: Path) -> None:
     """It is written and loaded all the same."""
     host.add("systemd-analyze", STRICT)
     host.add("systemctl")
@@ -63,7 +63,7 @@ def test_a_unit_that_needs_no_lint(host: Programs, tmp_path: Path) -> None:
 
 
 @runs("systemd/await_start")
-def test_a_start_that_fails_is_left_to_the_gate(host: Programs) -> None:
+def test_await_start_exits_0_when_the_start_fails(host: Programs) -> None:
     """The wait for it succeeds."""
     host.add("systemctl", "exit 1")
     assert host.run("systemd/await_start", "etcd.service")[0] == 0
@@ -85,7 +85,7 @@ def test_a_timer_starts_once_both_units_are_accepted(host: Programs, tmp_path: P
 
 
 @runs("systemd/journal")
-def test_the_journal_is_journalctls(host: Programs) -> None:
+def test_journalctl_output_and_exit_code_are_passed_on(host: Programs) -> None:
     """Its output and its exit code."""
     host.add("journalctl", 'echo "$@"; exit 3')
     assert host.run("systemd/journal", "-u", "etcd.service") == (3, "-u etcd.service\n", "")
@@ -127,7 +127,7 @@ def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -
 
 
 @runs("install/rehearse")
-def test_a_rehearsal_ends_as_its_trial_does(host: Programs, tmp_path: Path) -> None:
+def test_rehearsal_returns_the_exit_code_of_the_trial_start(host: Programs, tmp_path: Path) -> None:
     """Files and trial take one round trip."""
     swapped, place = trial(host, tmp_path, "no client\\n@@81\\n"), tmp_path / "trial"
     sent = [FileSpec(f"{place}/unit", UNIT.encode()), FileSpec(f"{place}/last", b"")]

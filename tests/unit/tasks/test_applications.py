@@ -47,7 +47,7 @@ def journal(path: Path) -> list[dict[str, Any]]:
     return [json.loads(line) for line in path.with_suffix(".journal.jsonl").read_text().splitlines()]
 
 
-def test_issue_asks_no_host_and_is_noted(path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_issue_contacts_no_host_and_is_journaled(path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """Standard output has one document without a key; the journal says who got one."""
     certs_issue(Context(), name="app", inventory=str(path), output="json")
     found = json.loads(capsys.readouterr().out)
@@ -71,7 +71,7 @@ def test_a_signed_request_is_printed_alone(path: Path, capsys: pytest.CaptureFix
     assert "client certificate for app" in printed.err
 
 
-def test_export_prints_what_is_typed_next(path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_export_prints_an_etcdctl_command(path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """All addresses are in the inventory: no host is asked here either."""
     out = path.parent / "client"
     certs_export(Context(), out=str(out), inventory=str(path))
@@ -121,7 +121,7 @@ def test_export_asks_the_hosts_for_addresses_that_only_they_know(
     assert "--endpoints=https://10.255.255.7:2379,https://10.255.255.2:2379" in capsys.readouterr().out
 
 
-def test_export_prints_the_line_that_is_typed_first(
+def test_printed_etcdctl_command_unsets_the_inventory_variable(
     path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """etcdctl warns of a variable with its prefix that it does not know: ours is kept from it."""
@@ -139,7 +139,9 @@ def test_export_prints_the_line_that_is_typed_first(
 SEALED = INVENTORY + "pki: {peer_ca: same, ca_key: {protect: passphrase, passphrase: 'SOURCE'}}\n"
 
 
-def test_a_passphrase_in_automation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_passphrase_is_taken_from_environment_or_file_descriptor(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """From the environment, or a file descriptor; a wrong one is bad input, and changes nothing."""
     path = tmp_path / "inventory.yaml"
     path.write_text(SEALED.replace("SOURCE", "env:CA_PHRASE"))

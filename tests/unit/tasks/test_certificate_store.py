@@ -22,7 +22,7 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_init_makes_or_takes_in(folder: Path) -> None:
+def test_init_creates_or_imports_the_cas(folder: Path) -> None:
     """Without contacting a host; the other CA is made, and said to be."""
     ca = openssl.root(folder, "theirs")
     given = f"{ca.certificate.name},{ca.key.name}"
@@ -66,7 +66,7 @@ def test_wrong_input_is_exit_2_and_changes_nothing(folder: Path, words: tuple[st
     assert not (folder / "certs").exists()
 
 
-def test_backup_and_restore(folder: Path) -> None:
+def test_lost_store_is_restored_from_its_backup(folder: Path) -> None:
     """To the place given, for the recipients given; a store that is lost comes back whole."""
     assert run("certs.backup", folder=folder).returncode == 4
     assert run("certs.init", folder=folder).returncode == 0

@@ -40,7 +40,7 @@ LOST = replace(FINE, unreachable={"n3": "no route to host"})
         (LOST, {"fail_within": "365d"}, 3),
     ],
 )
-def test_how_it_ends(
+def test_exit_code_follows_the_report_and_json_is_always_printed(
     report: CertReport,
     flags: dict[str, str],
     code: int,
@@ -58,7 +58,9 @@ def test_how_it_ends(
     assert len(json.loads(capsys.readouterr().out)["certificates"]) == 24
 
 
-def test_the_metrics_are_written_whatever_was_seen(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_metrics_are_written_even_with_an_unreachable_host(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Else a dead host would stop the alarm that tells of it."""
     monkeypatch.setattr(certificates, "look", lambda *_: LOST)
     with pytest.raises(Exit):
@@ -68,7 +70,7 @@ def test_the_metrics_are_written_whatever_was_seen(tmp_path: Path, monkeypatch: 
     )
 
 
-def test_every_mistake_at_once(
+def test_all_invalid_flags_are_reported_together(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Before any host is asked."""
@@ -82,7 +84,7 @@ def test_every_mistake_at_once(
 
 
 @pytest.mark.parametrize(("flag", "value"), [("--within", ""), ("--fail-within", ""), ("--within", "-5d")])
-def test_an_empty_span_is_none(flag: str, value: str, tmp_path: Path) -> None:
+def test_empty_or_negative_duration_is_a_usage_error(flag: str, value: str, tmp_path: Path) -> None:
     """A variable that is not set is no reason to check nothing; a negative one is no flag."""
     done = run("certs", flag, value, "-o", "json", folder=tmp_path)
     assert done.returncode == 2
@@ -90,7 +92,7 @@ def test_an_empty_span_is_none(flag: str, value: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["certs", "certs.list"])
-def test_both_names(name: str, tmp_path: Path) -> None:
+def test_certs_and_certs_list_take_the_same_flags(name: str, tmp_path: Path) -> None:
     """The collection itself runs the list; the flags are the same."""
     done = run(name, "--fail-within", "soon", "-o", "json", folder=tmp_path)
     assert done.returncode == 2

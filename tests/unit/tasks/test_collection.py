@@ -56,7 +56,7 @@ def flags(name: str) -> dict[str, Argument]:
     return {str(argument.name): argument for argument in TASKS[name].get_arguments()}
 
 
-def test_the_command_surface() -> None:
+def test_all_documented_tasks_exist() -> None:
     """What the README promises is there."""
     assert CHANGING | PRINTING | {"etcdctl", "certs.issue", "certs.export"} <= set(TASKS)
 
@@ -68,7 +68,7 @@ def test_nothing_is_positional(name: str) -> None:
 
 
 @EVERY
-def test_letters_mean_the_same_everywhere(name: str) -> None:
+def test_short_flags_mean_the_same_in_every_task(name: str) -> None:
     """-i, -o, -y, -n and no letter that Invoke chose by the order of arguments."""
     for argument in flags(name).values():
         long, *short = argument.names
@@ -77,26 +77,26 @@ def test_letters_mean_the_same_everywhere(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", sorted(CHANGING))
-def test_what_changes_something_can_be_tried_first(name: str) -> None:
+def test_every_changing_task_has_yes_and_dry_run_flags(name: str) -> None:
     """--yes, --dry-run, an inventory and an output format."""
     assert {"inventory", "output", "yes", "dry_run"} <= set(flags(name))
     assert flags(name)["yes"].kind is flags(name)["dry_run"].kind is bool
 
 
-def test_which_tasks_can_be_tried_first() -> None:
+def test_only_the_expected_tasks_have_yes_and_dry_run_flags() -> None:
     """Every task that asks has a dry run. Of those that never ask, only `certs.init` has one."""
     assert {name for name in TASKS if "yes" in flags(name)} == CHANGING | UNASKING
     assert {name for name in TASKS if "dry_run" in flags(name)} == CHANGING | {"certs.init"}
 
 
 @EVERY
-def test_what_prints_has_an_output_format(name: str) -> None:
+def test_every_task_but_etcdctl_has_an_output_flag(name: str) -> None:
     """Every task but etcdctl, which passes another program's output on."""
     assert ("output" in flags(name)) == (name != "etcdctl")
 
 
 @EVERY
-def test_every_task_says_what_it_does(name: str) -> None:
+def test_every_task_and_flag_has_help_text(name: str) -> None:
     """One short sentence without flags for the list, an example at the end, and help for every flag."""
     first, *_, last = (TASKS[name].__doc__ or "").strip().splitlines()
     assert len(first) <= 60
@@ -131,7 +131,7 @@ def test_a_labs_inventory_is_kept_or_written(
 
 
 @pytest.mark.parametrize("there", [True, False])
-def test_a_lab_wants_a_folder_to_write_to(
+def test_lab_up_refuses_an_unwritable_state_folder(
     there: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Wrong usage, before an image or a container is made."""
@@ -149,7 +149,7 @@ def test_a_lab_wants_a_folder_to_write_to(
     assert "Traceback" not in stderr
 
 
-def test_destroy_wants_the_name() -> None:
+def test_destroy_has_a_confirm_flag_and_keeps_data_by_default() -> None:
     """And deletes nothing by default."""
     assert flags("destroy")["confirm"].kind is str
     assert flags("destroy")["delete_data"].default is False
@@ -166,7 +166,7 @@ def opening(opened: Session, seen: list[object]) -> Callable[..., Any]:
     return session
 
 
-def test_logs_tell_of_nodes_that_are_out_of_reach(
+def test_logs_warns_about_unreachable_nodes_and_exits_3(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """A silent node must not look quiet: it is named, and the exit code says it too."""
@@ -180,7 +180,7 @@ def test_logs_tell_of_nodes_that_are_out_of_reach(
     TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"), node="n1")
 
 
-def test_a_document_has_an_end(capsys: pytest.CaptureFixture[str]) -> None:
+def test_logs_refuses_follow_with_json_output(capsys: pytest.CaptureFixture[str]) -> None:
     """So following is refused with JSON, before anything is done."""
     with pytest.raises(Exit) as caught:
         TASKS["logs"](Context(), follow=True, output="json")
@@ -188,7 +188,7 @@ def test_a_document_has_an_end(capsys: pytest.CaptureFixture[str]) -> None:
     assert "--follow cannot be used with --output json" in capsys.readouterr().err
 
 
-def test_what_goes_past_the_gate_is_refused_before_anybody_is_reached(
+def test_etcdctl_member_remove_is_refused_before_connecting(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Wrong usage: no connection is made for it."""
@@ -216,7 +216,7 @@ def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     ]
 
 
-def test_a_plan_that_is_declined_is_history(tmp_path: Path) -> None:
+def test_plan_is_journaled_even_without_confirmation(tmp_path: Path) -> None:
     """It is noted when it is shown, before the question."""
     path = tmp_path / "i.journal.jsonl"
     consent = consent_on(Output(stderr=StringIO()), yes=False, dry_run=False, journal=Journal(path))

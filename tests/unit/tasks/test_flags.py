@@ -38,7 +38,7 @@ def test_problems_become_exit_codes(error: Problem, code: int, capsys: pytest.Ca
     assert "→ mend it" in printed.err
 
 
-def test_problems_in_json(capsys: pytest.CaptureFixture[str]) -> None:
+def test_error_in_json_has_message_hint_and_hosts(capsys: pytest.CaptureFixture[str]) -> None:
     """One document with every host."""
     with pytest.raises(Exit):
         raising(Unreachable("no", "try", {"n1": "gone"}))(Context(), output="json")
@@ -55,7 +55,9 @@ def test_problems_in_json(capsys: pytest.CaptureFixture[str]) -> None:
 @pytest.mark.parametrize(
     ("given", "again"), [({"dry_run": False}, True), ({"dry_run": True}, False), ({}, False)]
 )
-def test_an_interrupt(given: dict[str, bool], again: bool, capsys: pytest.CaptureFixture[str]) -> None:
+def test_interrupt_exits_130_and_changing_tasks_suggest_a_rerun(
+    given: dict[str, bool], again: bool, capsys: pytest.CaptureFixture[str]
+) -> None:
     """130; and of a task that changes something, that the next run goes on."""
     with pytest.raises(Exit) as caught:
         raising(KeyboardInterrupt())(Context(), **given)
@@ -63,7 +65,7 @@ def test_an_interrupt(given: dict[str, bool], again: bool, capsys: pytest.Captur
     assert ("run the task again" in capsys.readouterr().err) is again
 
 
-def test_other_exits_pass() -> None:
+def test_exit_code_raised_by_a_task_is_kept() -> None:
     """A task's own exit code (5: changes) is kept."""
     with pytest.raises(Exit) as caught:
         raising(Exit(code=5))(Context())
@@ -82,7 +84,7 @@ def test_a_bug_is_not_hidden(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 @pytest.mark.parametrize("output", ["xml", "", "JSON", "text "])
-def test_unknown_formats(output: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_unknown_output_format_is_a_usage_error(output: str, capsys: pytest.CaptureFixture[str]) -> None:
     """Wrong usage, before the task does anything."""
     with pytest.raises(Exit) as caught:
         raising(AssertionError("it ran"))(Context(), output=output)
@@ -92,7 +94,7 @@ def test_unknown_formats(output: str, capsys: pytest.CaptureFixture[str]) -> Non
         choose_output(output)
 
 
-def test_invokes_own_dry_run_is_ours() -> None:
+def test_invoke_dry_flag_sets_dry_run() -> None:
     """`invoke --dry deploy` must not deploy."""
     seen: list[bool] = []
 
@@ -106,7 +108,7 @@ def test_invokes_own_dry_run_is_ours() -> None:
     assert seen == [True, False]
 
 
-def test_invokes_own_dry_run_is_never_ignored(capsys: pytest.CaptureFixture[str]) -> None:
+def test_invoke_dry_flag_is_refused_by_tasks_without_a_dry_run(capsys: pytest.CaptureFixture[str]) -> None:
     """`invoke --dry lab.down` must not remove the lab: a task without a dry run refuses."""
 
     @command
@@ -121,7 +123,7 @@ def test_invokes_own_dry_run_is_never_ignored(capsys: pytest.CaptureFixture[str]
 
 
 @pytest.mark.parametrize("value", ["--help", "-h", "-y", "--", ["n1=1.2.3.4", "-n"]])
-def test_values_that_look_like_flags(value: object) -> None:
+def test_values_that_look_like_flags_are_refused(value: object) -> None:
     """A value was forgotten, or --help came too late."""
     with pytest.raises(UsageError, match="--dry-run was given the value '-"):
         refuse_flags({"dry_run": value})
@@ -130,7 +132,7 @@ def test_values_that_look_like_flags(value: object) -> None:
 @pytest.mark.parametrize(
     "arguments", [{"node": "n-1"}, {"node": "-"}, {"command": "--version"}, {"lines": -5}, {"yes": True}]
 )
-def test_values_that_do_not(arguments: dict[str, object]) -> None:
+def test_other_values_with_dashes_are_passed_unchanged(arguments: dict[str, object]) -> None:
     """A dash inside, a single one, what goes to etcdctl, numbers and switches arrive as they were typed."""
     arrived: dict[str, object] = {}
 
@@ -142,7 +144,9 @@ def test_values_that_do_not(arguments: dict[str, object]) -> None:
     assert arrived == arguments
 
 
-def test_which_inventory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_inventory_comes_from_flag_then_environment_then_default(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The flag, the environment, inventory.yaml here; a missing one is said with the way out."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv(ENVIRONMENT, raising=False)

@@ -40,7 +40,7 @@ def refused(given: str = "") -> str:
         ("host: bastion-node2.example", "host: 10.0.0.12"),
     ],
 )
-def test_an_example_is_nobodys_cluster(old: str, new: str, here: Path) -> None:
+def test_example_inventory_is_refused(old: str, new: str, here: Path) -> None:
     """That of a checkout lies where a task looks first; a copy of which too little was changed is one, too."""
     text = (ROOT / "inventory.yaml").read_text("utf-8")
     assert old in text
@@ -65,26 +65,26 @@ def test_an_example_is_nobodys_cluster(old: str, new: str, here: Path) -> None:
         "nodes: [",
     ],
 )
-def test_whatever_else_is_read(text: str) -> None:
+def test_inventory_that_is_not_the_example_is_accepted(text: str) -> None:
     """Names in certificates may be any; what is wrong with it is told by who reads it."""
     Path("inventory.yaml").write_text(text)
     assert inventory_path("") == Path("inventory.yaml")
 
 
-def test_a_folder_is_no_inventory(here: Path) -> None:
+def test_folder_given_as_inventory_is_refused(here: Path) -> None:
     """The usual name of the file in it is given."""
     (here / "mine").mkdir()
     assert "mine is a folder\n  → give a file, for example -i mine/inventory.yaml" in refused("mine/")
 
 
-def test_a_file_that_is_not_there() -> None:
+def test_missing_inventory_is_refused_with_a_hint() -> None:
     """Both ways out are named."""
     assert "no such file\n  → go to the folder of your inventory, or give its path" in refused(
         "/nonexistent/inventory.yaml"
     )
 
 
-def test_what_cannot_be_looked_at_is_told() -> None:
+def test_unreadable_inventory_path_is_refused() -> None:
     """One line, and no bug."""
     assert "cannot be read: File name too long" in refused("x" * 300)
     assert "~nobody-of-this-name" in refused("~nobody-of-this-name/x")
@@ -104,7 +104,7 @@ def test_the_older_variable_goes_on_working(monkeypatch: pytest.MonkeyPatch, her
     assert inventory_path("") == Path("new")
 
 
-def test_a_pipe_is_read_once(here: Path) -> None:
+def test_inventory_given_as_a_pipe_is_not_read_early(here: Path) -> None:
     """`-i <(sops -d inventory.yaml)`: whoever looked into it would take it away."""
     os.mkfifo(here / "pipe")
     assert inventory_path("pipe") == Path("pipe")

@@ -64,7 +64,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         ("upgrade", {"to": "3.9.0"}, 2, ["etcd 3.9 is not known"]),
     ],
 )
-def test_mistakes_are_told_before_anybody_is_dialled(
+def test_mistakes_are_reported_before_connecting(
     task: str, words: dict[str, object], code: int, said: list[str], folder: Path, capsys: Capture
 ) -> None:
     """All of them at once; nothing was changed."""
@@ -99,7 +99,7 @@ def test_the_only_node_is_not_removed(folder: Path, capsys: Capture) -> None:
         ("downgrade", {"to": "3.5"}),
     ],
 )
-def test_who_may_be_a_member_all_the_same_is_looked_for(
+def test_request_that_the_inventory_cannot_rule_out_goes_to_the_hosts(
     task: str, words: dict[str, object], folder: Path, capsys: Capture
 ) -> None:
     """A ghost has a name, too; and a member may be at its new address already."""

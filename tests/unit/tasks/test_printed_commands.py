@@ -146,7 +146,7 @@ def test_every_printed_command_passes_the_parser_and_its_tasks_checks(capsys):
 
 
 @pytest.mark.usefixtures("offline")
-def test_a_command_without_its_flag_fails_that_check():
+def test_command_without_its_required_flag_exits_2():
     assert (exit_code(["compact"]), exit_code(["compact", "--older-than", "24h"])) == (2, 3)
 
 
@@ -171,7 +171,7 @@ STAGING = Commands(" -i staging.yaml", TASKS)
         ("`logs\x1b[0m\n   \x1b[31m--node n2`", "`logs\x1b[0m\n   \x1b[31m--node n2 -i staging.yaml`"),
     ],
 )  # fmt: skip
-def test_a_command_gets_the_inventory(written, printed):
+def test_printed_command_gets_the_inventory_flag(written, printed):
     assert STAGING.completed(written) == printed
 
 

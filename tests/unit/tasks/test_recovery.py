@@ -71,7 +71,7 @@ def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, fil
     assert "127.0.0.1" in run(*words, folder=tmp_path).stderr, "it goes on to the hosts"
 
 
-def test_the_certificates_of_a_lost_laptop(tmp_path: Path) -> None:
+def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) -> None:
     """They come from where the backup lies, and nothing proves who made either: it takes the name before any is in place."""
     cluster, store = deployed(tmp_path)
     place, signer, pki = Folder(tmp_path / "backups"), store.signer(), sealed_pki(cluster)
@@ -102,7 +102,7 @@ def test_the_certificates_of_a_lost_laptop(tmp_path: Path) -> None:
     assert "is not verified" not in again.stderr
 
 
-def test_no_backup_has_certificates(tmp_path: Path) -> None:
+def test_restore_continues_when_no_backup_has_certificates(tmp_path: Path) -> None:
     """Then a new CA is all there is: it goes on to the hosts."""
     (tmp_path / "inventory.yaml").write_text(HEAD)
     put_backup(Folder(tmp_path / "backups"), manifest())
@@ -111,7 +111,7 @@ def test_no_backup_has_certificates(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("settings", "refused"), [("quota-backend-bytes: 1572864", True), ("", False)])
-def test_a_backup_that_fills_the_quota(tmp_path: Path, settings: str, refused: bool) -> None:
+def test_backup_that_fills_the_quota_is_refused(tmp_path: Path, settings: str, refused: bool) -> None:
     """Every member would serve it, and take no write: refused before any host hears of it, with both figures."""
     (tmp_path / "inventory.yaml").write_text(f"{HEAD}settings: {{{settings}}}\n")
     found = put_backup(Folder(tmp_path / "backups"), manifest())
@@ -121,7 +121,7 @@ def test_a_backup_that_fills_the_quota(tmp_path: Path, settings: str, refused: b
     assert ("members with a `quota-backend-bytes` of 1.5 MiB would reject" in done.stderr) == refused
 
 
-def test_another_clusters_backup(tmp_path: Path) -> None:
+def test_backup_of_another_cluster_needs_the_foreign_flag(tmp_path: Path) -> None:
     """Refused before any host hears of it, with the flag that takes it on purpose."""
     (tmp_path / "inventory.yaml").write_text(HEAD)
     found = put_backup(Folder(tmp_path / "there"), manifest(cluster="other"))
@@ -141,14 +141,16 @@ def test_another_clusters_backup(tmp_path: Path) -> None:
         ((), "restore needs a backup"),
     ],
 )
-def test_what_is_wanted_is_asked_first(tmp_path: Path, words: tuple[str, ...], said: str) -> None:
+def test_invalid_restore_flags_are_refused_before_connecting(
+    tmp_path: Path, words: tuple[str, ...], said: str
+) -> None:
     """Both or neither: no host hears of it."""
     done = run("restore", *words, folder=tmp_path)
     assert done.returncode == 2
     assert said in done.stderr
 
 
-def test_hosts_that_are_lost_for_good(tmp_path: Path) -> None:
+def test_unreachable_host_gets_a_hint_to_replace_the_host(tmp_path: Path) -> None:
     """Who recovers has some: the first thing to say of a host that cannot be reached is what to put in its place."""
     nodes = ", ".join(f"n{at}: {{address: 10.0.0.{at}, host: 127.0.0.{at}}}" for at in (1, 2))
     (tmp_path / "inventory.yaml").write_text(HEAD.replace("n1: 127.0.0.1", nodes))

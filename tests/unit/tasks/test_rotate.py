@@ -94,7 +94,9 @@ def ask(tmp_path: Path) -> Ask:
         ({"if_needed": True}, Due(None)),
     ],
 )
-def test_what_is_due_is_what_was_asked(call: Call, ask: Ask, flags: dict[str, object], due: Due) -> None:
+def test_renewal_flags_select_the_due_certificates(
+    call: Call, ask: Ask, flags: dict[str, object], due: Due
+) -> None:
     """Without a window, of each leaf the last third of its life."""
     ask(**flags)
     assert call.due == due
@@ -111,7 +113,7 @@ def test_what_is_due_is_what_was_asked(call: Call, ask: Ask, flags: dict[str, ob
         ({"ca": True, "pause_before_drop": True}, CaRequest(BOTH, "before-drop")),
     ],
 )
-def test_a_replacement_is_what_was_asked(
+def test_ca_flags_select_the_ca_replacement(
     call: Call, ask: Ask, flags: dict[str, object], task: CaRequest
 ) -> None:
     """Both CAs, or one; with a pause, or none."""
@@ -120,7 +122,7 @@ def test_a_replacement_is_what_was_asked(
     assert call.due is None
 
 
-def test_going_back_and_agreement_are_handed_on(call: Call, ask: Ask) -> None:
+def test_back_and_confirm_flags_are_passed_on(call: Call, ask: Ask) -> None:
     """And stand in the journal, but for the name that was typed."""
     ask(back=True, confirm="demo")
     assert (call.went_back, call.due) == (True, None)
@@ -174,7 +176,7 @@ def test_wrong_flags_are_wrong_usage(
     assert call.opened == 0
 
 
-def test_every_mistake_of_every_kind_at_once(call: Call, ask: Ask, capsys: Capture) -> None:
+def test_conflicting_and_invalid_flags_are_reported_together(call: Call, ask: Ask, capsys: Capture) -> None:
     """Flags that do not go together, and values that are none, in one run."""
     with pytest.raises(Exit) as caught:
         ask(within="x", only="leaf", back=True, ca=True, ca_only="server")
@@ -191,7 +193,7 @@ def test_every_mistake_of_every_kind_at_once(call: Call, ask: Ask, capsys: Captu
     assert call.opened == 0
 
 
-def test_cron_hears_nothing_where_nothing_is_due(call: Call, ask: Ask, capsys: Capture) -> None:
+def test_if_needed_prints_nothing_when_nothing_is_due(call: Call, ask: Ask, capsys: Capture) -> None:
     """Without the flag it is said."""
     ask(if_needed=True)
     assert capsys.readouterr() == ("", "")
@@ -199,7 +201,7 @@ def test_cron_hears_nothing_where_nothing_is_due(call: Call, ask: Ask, capsys: C
     assert "nothing to do" in capsys.readouterr().out
 
 
-def test_cron_hears_of_a_node_that_was_left_out(call: Call, ask: Ask, capsys: Capture) -> None:
+def test_if_needed_exits_1_when_a_node_was_left_out(call: Call, ask: Ask, capsys: Capture) -> None:
     """Nothing due on those that were reached, and one was not: exit 1."""
     call.plan = Plan(
         "rotate the certificates of demo", notes=("n2 is left out",), left_out=("n2",), incomplete=True
@@ -210,14 +212,14 @@ def test_cron_hears_of_a_node_that_was_left_out(call: Call, ask: Ask, capsys: Ca
     assert "n2 is left out" in capsys.readouterr().err
 
 
-def test_cron_hears_what_was_done(call: Call, ask: Ask, capsys: Capture) -> None:
+def test_if_needed_reports_a_renewal(call: Call, ask: Ask, capsys: Capture) -> None:
     """A renewal is worth a mail."""
     call.plan = Plan("rotate the certificates of demo", (Stage("x", (StartEtcd("n1"),)),))
     ask(if_needed=True, yes=True)
     assert "rotate the certificates of demo: done" in capsys.readouterr().out
 
 
-def test_a_document_is_a_document_even_where_nothing_is_due(call: Call, ask: Ask, capsys: Capture) -> None:
+def test_if_needed_prints_json_even_when_nothing_is_due(call: Call, ask: Ask, capsys: Capture) -> None:
     """Whoever reads JSON reads one."""
     ask(if_needed=True, output="json")
     assert capsys.readouterr().out.startswith("{")

@@ -24,7 +24,7 @@ def test_a_member_that_was_left_out_is_a_failure(capsys: pytest.CaptureFixture[s
     assert NOTE in said.err
 
 
-def test_a_plan_ends_as_its_deploy_would(capsys: pytest.CaptureFixture[str]) -> None:
+def test_incomplete_plan_exits_1_even_with_nothing_to_do(capsys: pytest.CaptureFixture[str]) -> None:
     """Nothing to do, and a member that does not serve: neither says that all is well."""
     silent = Plan("deploy demo", (), ("n3 runs and does not serve",), incomplete=True)
     for form, expected in (
@@ -54,7 +54,7 @@ def test_an_unreachable_host_is_a_warning(capsys: pytest.CaptureFixture[str]) ->
     assert NOTE in said.err
 
 
-def test_what_is_as_it_was_asked_for_is_no_warning(capsys: pytest.CaptureFixture[str]) -> None:
+def test_informational_note_is_not_shown_as_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
     """It is told all the same, and in JSON among the notes."""
     todo = Plan("move the leader of demo", notes=(Fact("n4 leads already"), NOTE))
     finish(Output("text"), todo, "it leads")
@@ -65,7 +65,7 @@ def test_what_is_as_it_was_asked_for_is_no_warning(capsys: pytest.CaptureFixture
     assert json.loads(capsys.readouterr().out)["notes"] == ["n4 leads already", NOTE]
 
 
-def test_nothing_to_do(capsys: pytest.CaptureFixture[str]) -> None:
+def test_empty_plan_prints_nothing_to_do(capsys: pytest.CaptureFixture[str]) -> None:
     """With everybody where they should be."""
     finish(Output("text"), Plan("start demo"), "all serve")
     assert capsys.readouterr().out == "start demo: nothing to do\n"

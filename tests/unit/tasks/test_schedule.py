@@ -33,7 +33,7 @@ def test_wrong_input_is_exit_2_and_changes_nothing(tmp_path: Path, words: tuple[
     assert [path.name for path in tmp_path.iterdir()] == ["inventory.yaml"]
 
 
-def test_cron_runs_a_task_that_is_there() -> None:
+def test_backup_task_accepts_the_flags_of_the_cron_line() -> None:
     """By the collection's own name, with the one flag that the line has."""
     names = {name for argument in namespace["backup"].get_arguments() for name in argument.names}
     assert "i" in names

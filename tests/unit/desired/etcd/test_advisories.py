@@ -10,7 +10,7 @@ from etcdctl_remote.desired.inventory.model import Version
 
 
 @pytest.mark.parametrize("advisory", ADVISORIES, ids=lambda each: each.name)
-def test_the_data_is_sound(advisory: Advisory) -> None:
+def test_advisory_ranges_and_fixed_versions_are_consistent(advisory: Advisory) -> None:
     """A range is in one line and goes up; what is named as fixed is not hit, and exists."""
     for low, high in advisory.ranges:
         assert Version.parse(low).line == Version.parse(high).line
@@ -22,7 +22,7 @@ def test_the_data_is_sound(advisory: Advisory) -> None:
     assert len({Version.parse(low).line for low, _ in advisory.ranges}) == len(advisory.ranges)
 
 
-def test_the_newest_of_living_lines_have_no_hole() -> None:
+def test_newest_supported_releases_have_no_security_advisory() -> None:
     """So the way out leads to them."""
     for line in versions.SAFE:
         hits = advisories.affecting({"n1": versions.newest(line)})
@@ -48,12 +48,12 @@ def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
         (advisories.OLD_LOG, "3.7.0 3.7.3", "3.6.18 3.7.4"),
     ],
 )
-def test_defects_found_in_the_source_end_where_it_changes(name: str, affected: str, sound: str) -> None:
+def test_advisory_matches_exactly_the_affected_releases(name: str, affected: str, sound: str) -> None:
     hit = [each for each in f"{affected} {sound}".split() if advisories.has(name, Version.parse(each))]
     assert hit == affected.split()
 
 
-def test_who_is_hit_and_where_it_is_fixed() -> None:
+def test_advisory_names_affected_nodes_and_the_nearest_fix() -> None:
     """The nearest release of the same line if there is one, else of the next that has it."""
     hits = advisories.affecting({"n1": Version(3, 5, 16), "n2": Version(3, 5, 37)})
     found = {hit.advisory.name: hit for hit in hits}

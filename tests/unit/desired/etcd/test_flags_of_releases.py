@@ -76,7 +76,7 @@ def sample(name: str) -> str:
     return kinds.get(flag.kind, URL if name.endswith("urls") or name == "cors" else "x")
 
 
-def test_the_help_lists_what_the_table_knows(version: str, etcd: Etcd) -> None:
+def test_etcd_help_lists_the_same_flags_as_the_table(version: str, etcd: Etcd) -> None:
     """Both ways: no flag is missing in the table, none was made up."""
     release = versions.wanted(version)
     listed = set(re.findall(r"(?m)^\s+--([a-z0-9.-]+)", etcd("--help")))
@@ -85,14 +85,14 @@ def test_the_help_lists_what_the_table_knows(version: str, etcd: Etcd) -> None:
     assert listed == set(settings.known(release)) - unlisted
 
 
-def test_the_program_takes_every_flag_of_the_table(version: str, etcd: Etcd) -> None:
+def test_etcd_accepts_every_flag_of_the_table(version: str, etcd: Etcd) -> None:
     """All flags at once with a value each; the program stumbles only over the last, which no etcd has."""
     known = [name for name in settings.known(versions.wanted(version)) if name not in UNDOCUMENTED]
     said = etcd(*(f"--{name}={sample(name)}" for name in known), "--no-etcd-has-this")
     assert "flag provided but not defined: -no-etcd-has-this" in said
 
 
-def test_the_program_refuses_what_the_table_does_not_know(version: str, etcd: Etcd) -> None:
+def test_etcd_refuses_flags_of_other_releases(version: str, etcd: Etcd) -> None:
     """Flags of other releases: removed before, or not yet there."""
     absent = set(settings.flags()) - set(settings.known(versions.wanted(version)))
     taken = {
@@ -102,7 +102,7 @@ def test_the_program_refuses_what_the_table_does_not_know(version: str, etcd: Et
     assert taken == set()
 
 
-def test_the_program_takes_our_whole_command_line(version: str, etcd: Etcd) -> None:
+def test_etcd_accepts_the_generated_command_line(version: str, etcd: Etcd) -> None:
     """A node's flags get as far as reading the certificates, which are not there."""
     cluster = parse_inventory(version=version, extra="ports: {metrics: 2381}\n")
     node = cluster.nodes[0]
@@ -118,7 +118,7 @@ def test_the_program_takes_our_whole_command_line(version: str, etcd: Etcd) -> N
     assert "missing.crt: no such file" in said, said
 
 
-def test_the_owned_flags_are_really_owned(version: str) -> None:
+def test_every_generated_flag_is_a_setting_or_a_managed_flag(version: str) -> None:
     """Everything we set on the command line is either a setting of the operator's or refused as ours."""
     cluster = parse_inventory(version=version, extra="ports: {metrics: 2381}\npaths: {wal: /wal}\n")
     line = flags(cluster, cluster.nodes[0], Membership("token", "new", LISTED))

@@ -71,7 +71,9 @@ def errors(wish: dict[str, object], version: str) -> list[str]:
         ),
     ],
 )
-def test_what_this_release_would_refuse(wish: dict[str, object], version: str, said: str) -> None:
+def test_settings_invalid_for_the_release_are_refused(
+    wish: dict[str, object], version: str, said: str
+) -> None:
     """A refusal names the release that removed or brought the flag, and what to write."""
     assert any(said in text for text in errors(wish, version)), errors(wish, version)
 
@@ -93,13 +95,13 @@ def test_what_this_release_would_refuse(wish: dict[str, object], version: str, s
         ({"max-learners": 2}, "3.6.99"),
     ],
 )
-def test_what_this_release_accepts(wish: dict[str, object], version: str) -> None:
+def test_settings_valid_for_the_release_are_accepted(wish: dict[str, object], version: str) -> None:
     """Old flags on old releases, lists, negative quotas, null, a patch newer than we know."""
     assert errors(wish, version) == []
 
 
 @pytest.mark.parametrize("flag", sorted(OWNED))
-def test_the_flags_we_own_name_the_key_to_use(flag: str) -> None:
+def test_managed_flags_are_refused_with_the_alternative(flag: str) -> None:
     """Each is a real flag, is refused in every release, and says what to write instead."""
     assert flag in settings.flags()
     assert OWNED[flag].startswith(("use ", "remove it", "list the members", "write the member"))
@@ -167,7 +169,7 @@ def test_a_later_layer_replaces_the_other_spelling() -> None:
         ({"auto-compaction-mode": "periodic", "auto-compaction-retention": "1h"}, None),
     ],
 )
-def test_settings_that_do_not_fit_each_other(merged: dict[str, str], flag: str | None) -> None:
+def test_conflicting_settings_are_reported(merged: dict[str, str], flag: str | None) -> None:
     """The relations that etcd itself checks at start are checked here."""
     assert [one.flag for one in relations(merged)] == ([flag] if flag else [])
 

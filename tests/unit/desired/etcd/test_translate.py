@@ -25,7 +25,7 @@ def value(flag: settings.Flag) -> object:
 
 
 @pytest.mark.parametrize(("start", "end"), list(product(NEWEST, repeat=2)), ids=str)
-def test_every_flag_from_every_line_to_every_other(start: Version, end: Version) -> None:
+def test_every_flag_is_translated_or_refused_between_release_lines(start: Version, end: Version) -> None:
     """It is refused, or the release gets a name that it knows, with the same value."""
     for flag in settings.flags().values():
         if flag.name in OWNED or flag.kind == "gates" or not flag.known_to(start):
@@ -61,7 +61,7 @@ def test_null_under_an_old_name_takes_our_default_back() -> None:
     )
 
 
-def test_there_and_back() -> None:
+def test_renamed_flags_translate_up_and_back_down() -> None:
     """What was renamed on the way up is found again on the way down."""
     old = {"experimental-corrupt-check-time": "5m", "experimental-enable-lease-checkpoint": "true"}
     new = settings.translated(old, Version(3, 7, 5))
@@ -83,7 +83,7 @@ nodes:
 """
 
 
-def test_all_mistakes_of_all_stops_at_once(tmp_path: Path) -> None:
+def test_invalid_settings_of_all_intermediate_versions_are_reported(tmp_path: Path) -> None:
     """Each with its line, and what to do."""
     path = tmp_path / "inventory.yaml"
     path.write_text(INVENTORY, encoding="utf-8")
@@ -95,7 +95,7 @@ def test_all_mistakes_of_all_stops_at_once(tmp_path: Path) -> None:
     ]
 
 
-def test_a_cluster_at_another_release(tmp_path: Path) -> None:
+def test_at_release_spells_settings_for_the_given_release(tmp_path: Path) -> None:
     """Its nodes get their settings in the spelling of that release, defaults included."""
     path = tmp_path / "inventory.yaml"
     path.write_text(

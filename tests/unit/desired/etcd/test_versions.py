@@ -31,13 +31,13 @@ def test_known_lines_are_accepted_newer_patches_too(text: str) -> None:
         ("3.6.18-rc.1", "is not a version number"),
     ],
 )
-def test_anything_else_is_refused(text: str, said: str) -> None:
+def test_unknown_lines_and_malformed_versions_are_refused(text: str, said: str) -> None:
     """An unknown line may have lost any flag."""
     with pytest.raises(ValueError, match=said):
         versions.wanted(text)
 
 
-def test_advice() -> None:
+def test_advice_warns_about_old_patches_and_end_of_life_lines() -> None:
     """The newest patch of a living line is fine; holes, data loss and dead lines are named."""
     for line in ("3.5", "3.6", "3.7"):
         assert versions.advice(versions.newest(line)) == ()

@@ -53,7 +53,7 @@ def turns(
 
 @EVERY
 @pytest.mark.parametrize("size", [1, 2, 3, 4])
-def test_one_acts_and_one_only(shell: Sequence[str], size: int) -> None:
+def test_exactly_one_healthy_node_takes_each_backup(shell: Sequence[str], size: int) -> None:
     """Whoever is well, whoever leads. Where some do not see each other, whose turn it is acts all the same."""
     nodes = [f"n{number}" for number in range(1, size + 1)]
     groups = [group for count in range(1, size + 1) for group in itertools.combinations(nodes, count)]
@@ -69,7 +69,7 @@ def test_one_acts_and_one_only(shell: Sequence[str], size: int) -> None:
 
 
 @pytest.mark.parametrize(("size", "led"), [(1, 48), (2, 24), (3, 4), (4, 3)])
-def test_no_disk_has_all_backups(size: int, led: int) -> None:
+def test_backups_rotate_evenly_among_followers(size: int, led: int) -> None:
     """They take turns while all are well; where two others are there, the leader has one only every fourth time."""
     nodes = [f"n{number}" for number in range(1, size + 1)]
     found = Counter(turns(SHELLS[0], nodes, [("n1", nodes, firing) for firing in range(480, 528)]))
@@ -98,7 +98,7 @@ IDS = {"n1": 17166044842257055393, "n2": 6037316537599810404, "n3": 643516694191
 
 
 @EVERY
-def test_who_is_well(shell: Sequence[str]) -> None:
+def test_only_caught_up_voters_with_a_leader_count_as_healthy(shell: Sequence[str]) -> None:
     """Who has a leader, a vote, and has applied what it knows of; what etcdctl logs between is nobody."""
     well: dict[str, object] = {"leader": IDS["n1"], "learner": "false", "index": 5000, "applied": 4990}
     odd: dict[str, dict[str, object]] = {
@@ -148,7 +148,9 @@ for firing in 0 1 2 3 4 5 6 7 8 9 10 11; do turn "$leader" "$well" $firing; done
 @example(said="\n".join(f'"{key}" : {VALUES[0]}' for key in KEYS), members='"ID" : 1\n"Name" : "n1"')
 @example(said="\n".join(f'"{key}" : {VALUES[1]}' for key in KEYS), members='"ID" : 1\n"Name" : "n1"')
 @example(said='"RaftIndex" : 1\n' + '"RaftAppliedIndex" : 1\n' * 200, members='"ID" : 2\n"Name" : "n2"')
-def test_what_others_say_is_data(shell: Sequence[str], tmp_path: Path, said: str, members: str) -> None:
+def test_responses_of_other_members_are_never_executed(
+    shell: Sequence[str], tmp_path: Path, said: str, members: str
+) -> None:
     """Nothing of it is carried out, a name comes out that is one of ours, and who is well has its turn all the same."""
     script = functions(("n1", "n2", "n3")) + ROUND
     done = subprocess.run(
@@ -179,7 +181,7 @@ def test_what_others_say_is_data(shell: Sequence[str], tmp_path: Path, said: str
         ("3.6.14-" + "a" * 65, False, ""),
     ],
 )
-def test_a_value_is_what_it_has_to_be_or_nothing(
+def test_invalid_number_or_version_becomes_empty(
     shell: Sequence[str], text: str, number: bool, release: str
 ) -> None:
     """Or it would stand in a manifest, or in a sum."""
@@ -189,7 +191,7 @@ def test_a_value_is_what_it_has_to_be_or_nothing(
 
 
 @EVERY
-def test_what_is_shown_is_one_plain_line(shell: Sequence[str]) -> None:
+def test_error_is_logged_as_one_short_line_without_control_characters(shell: Sequence[str]) -> None:
     """The journal is read on terminals: no colours, no second line that looks like another program's."""
     said = "first\n" + '{"level":"warn"}' + "\nError: no \x1b[2J\\033[31m\r" + "x" * 9999
     script = functions() + 'fail "no snapshot: $(plain "$1")"'
@@ -220,7 +222,7 @@ def left(folder: Path) -> set[str]:
     most=st.integers(50, 1500),
     free=st.integers(-200, 1500),
 )
-def test_the_newest_stays_and_the_rest_by_number_size_and_age(
+def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
     tmp_path: Path, others: dict[int, int], keep: int, days: int, most: int, free: int
 ) -> None:
     """Also where a clock went back. A stranger's file is never touched, and what is no backup yet is not either."""
@@ -265,7 +267,7 @@ esac
 @pytest.mark.parametrize(
     ("leader", "said"), [(1, "it is the turn of n2"), (2, "no snapshot: it is asked")], ids=["n2", "n1"]
 )
-def test_what_is_too_old_or_in_the_way_goes_at_each_firing(
+def test_every_timer_run_prunes_old_and_oversized_backups(
     shell: Sequence[str], tmp_path: Path, leader: int, said: str
 ) -> None:
     """On the leader, too, whose turn it seldom is; and before the next one is refused for want of room."""
@@ -301,7 +303,9 @@ def test_what_is_too_old_or_in_the_way_goes_at_each_firing(
         (["", ".json"], True),
     ],
 )
-def test_what_a_killed_run_left_is_whole_or_gone(tmp_path: Path, files: list[str], whole: bool) -> None:
+def test_backup_of_a_killed_run_is_completed_or_removed(
+    tmp_path: Path, files: list[str], whole: bool
+) -> None:
     """At each of the moments at which it can be killed; what others put there stays."""
     name = "demo-20261121T050000Z.db"
     for end in files:
@@ -312,7 +316,9 @@ def test_what_a_killed_run_left_is_whole_or_gone(tmp_path: Path, files: list[str
 
 
 @EVERY
-def test_a_snapshot_is_what_its_last_bytes_say(shell: Sequence[str], tmp_path: Path) -> None:
+def test_snapshot_is_valid_only_with_a_matching_trailing_checksum(
+    shell: Sequence[str], tmp_path: Path
+) -> None:
     """A flipped byte, a cut, an empty file, and a sum that fits what is no database."""
     pages = bytes(range(256)) * 8
     good = pages + hashlib.sha256(pages).digest()

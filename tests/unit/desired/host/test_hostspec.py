@@ -35,7 +35,7 @@ def file(found: HostSpec, path: str) -> FileSpec:
     return {one.path: one for one in found.files}[path]
 
 
-def test_modes_and_owners() -> None:
+def test_files_and_directories_have_the_expected_modes_and_owners() -> None:
     """Keys and the environment for etcd's group only, data for etcd alone, no one else's to write."""
     found = spec(parse_inventory(extra="paths: {wal: /wal}\n"), member="{}")
     assert [(d.path, oct(d.mode), d.owner, d.group) for d in found.dirs] == [
@@ -68,7 +68,7 @@ def test_keys_stay_secret() -> None:
     assert "key server.key" not in repr(found)
 
 
-def test_a_generation_is_its_content() -> None:
+def test_generation_name_depends_only_on_the_certificate_files() -> None:
     """Same files, same directory; one changed byte, another one. The link is relative, swapped at once."""
     assert generation(fake_pki()) == generation(dict(reversed(list(fake_pki().items()))))
     assert generation(fake_pki()) != generation(fake_pki(peer_key=b"other"))
@@ -94,7 +94,7 @@ def test_no_bin_directory_changes_its_mode() -> None:
         assert f"{place}/etcd" in {link.path for link in made.links}
 
 
-def test_the_marker_lies_outside_the_data() -> None:
+def test_identity_file_is_written_first_and_linked_once_the_member_exists() -> None:
     """Who the member is lies ready before the start; the link that says it lived comes after."""
     born, lived = spec(member="{}"), spec(member="{}", state="existing")
     assert file(born, "/etc/etcd/identity").data == b"{}"
@@ -115,7 +115,7 @@ def test_paths_and_user_are_followed_everywhere() -> None:
     assert "'etcd'" not in everything
 
 
-def test_the_same_wish_is_the_same_bytes() -> None:
+def test_same_inventory_gives_the_same_host_spec() -> None:
     """Nothing random, no clock: the second deploy finds nothing to change."""
     assert spec() == spec()
 
@@ -135,19 +135,19 @@ def test_the_unit_carries_the_digest() -> None:
         {"member": "{}"},
     ],
 )
-def test_what_only_a_bootstrap_reads_restarts_nobody(changed: dict[str, str]) -> None:
+def test_bootstrap_only_flags_do_not_change_the_restart_digest(changed: dict[str, str]) -> None:
     """initial-cluster-state and its kin change when a cluster has formed; a running etcd does not read them."""
     assert spec(None, None, **changed).digest == spec().digest
 
 
 @pytest.mark.parametrize("leaf", ["server_crt", "server_key", "peer_crt", "peer_key", "etcdctl_crt"])
-def test_leaf_certificates_restart_nobody(leaf: str) -> None:
+def test_new_leaf_certificates_do_not_change_the_restart_digest(leaf: str) -> None:
     """etcd reads them at every handshake."""
     assert spec(files=fake_pki(**{leaf: b"renewed"})).digest == spec().digest
 
 
 @pytest.mark.parametrize("bundle", ["ca_crt", "peer_ca_crt"])
-def test_a_ca_bundle_restarts(bundle: str) -> None:
+def test_new_ca_bundle_changes_the_restart_digest(bundle: str) -> None:
     """etcd reads trusted CAs once, at start."""
     assert spec(files=fake_pki(**{bundle: b"old and new"})).digest != spec().digest
 
@@ -168,12 +168,12 @@ def test_a_ca_bundle_restarts(bundle: str) -> None:
         "user: kv\n",
     ],
 )
-def test_what_is_read_at_start_restarts(extra: str) -> None:
+def test_startup_settings_change_the_restart_digest(extra: str) -> None:
     """Settings, unit options, paths, ports and user are in the digest."""
     assert spec(parse_inventory(extra=extra)).digest != spec().digest
 
 
-def test_a_release_or_a_drop_in_restarts() -> None:
+def test_new_release_or_drop_in_changes_the_restart_digest() -> None:
     """So do another release and a change of the operator's own drop-ins."""
     cluster = parse_inventory()
     newer = replace(cluster, version=replace(cluster.version, patch=15))
@@ -181,7 +181,7 @@ def test_a_release_or_a_drop_in_restarts() -> None:
     assert spec(dropins="abc").digest != spec().digest
 
 
-def test_how_hosts_are_reached_restarts_nobody() -> None:
+def test_ssh_settings_and_node_order_do_not_change_the_restart_digest() -> None:
     """SSH, the release's address, lifetimes: none of etcd's business; nor is the order of nodes."""
     extra = "ssh: {user: ops, port: 2222}\nrelease: {url: 'https://mirror/etcd'}\npki: {leaf_days: 30}\n"
     assert spec(parse_inventory(extra=extra)).digest == spec().digest

@@ -11,7 +11,7 @@ from etcdctl_remote.desired.host.identity import Identity, cluster_id, member_id
 PEERS = ("http://127.0.0.1:12380", "http://127.0.0.1:22380", "http://127.0.0.1:32380")
 
 
-def test_the_ids_of_a_real_bootstrap() -> None:
+def test_computed_ids_match_a_real_bootstrap() -> None:
     """Read from the log of etcd 3.6.14 started with these URLs and the token `demo-token`."""
     members = [member_id([peer], "demo-token") for peer in PEERS]
     assert [f"{one:x}" for one in members] == [
@@ -23,18 +23,18 @@ def test_the_ids_of_a_real_bootstrap() -> None:
 
 
 @given(st.permutations(PEERS))
-def test_order_means_nothing(peers: list[str]) -> None:
+def test_ids_do_not_depend_on_url_or_member_order(peers: list[str]) -> None:
     """Neither the order of one member's URLs nor that of the members changes an id."""
     assert member_id(peers, "t") == member_id(PEERS, "t")
     assert cluster_id(member_id([p], "t") for p in peers) == cluster_id(member_id([p], "t") for p in PEERS)
 
 
-def test_the_token_makes_another_cluster() -> None:
+def test_different_token_gives_a_different_member_id() -> None:
     """The same hosts with another token are other members of another cluster."""
     assert member_id(PEERS[:1], "a") != member_id(PEERS[:1], "b")
 
 
-def test_a_marker_comes_back() -> None:
+def test_marker_round_trips() -> None:
     """What is written on a host is read again."""
     marker = Identity("demo", "c8cabb6acea026b6", "adf4b328fabeeffb", "n1")
     assert Identity.decode(marker.encode()) == marker
@@ -42,7 +42,7 @@ def test_a_marker_comes_back() -> None:
 
 
 @pytest.mark.parametrize("content", [b"", b"{}", b"[1]", b'{"cluster": 1}', b"\xff", b"null", b'"x"'])
-def test_what_is_no_marker_is_said(content: bytes) -> None:
+def test_damaged_marker_is_refused(content: bytes) -> None:
     """A damaged marker is never taken for an absent one."""
     with pytest.raises(ValueError, match="not a member marker"):
         Identity.decode(content)

@@ -51,7 +51,7 @@ def unit(cluster: ClusterSpec) -> str:
 
 
 @pytest.mark.parametrize("key", ["ExecStartPre", "ExecStartPost"])
-def test_an_empty_line_under_service_does_not_clear_ours(key: str) -> None:
+def test_empty_service_value_does_not_clear_the_managed_lines(key: str) -> None:
     """It is the habit of drop-ins to begin so; our lines mark a member and guard its data."""
     cleared = unit(parse_inventory(extra=f'service: {{{key}: [/bin/false, "", /bin/true]}}\n'))
     lines = [line for line in cleared.splitlines() if line.startswith(key)]
@@ -60,7 +60,7 @@ def test_an_empty_line_under_service_does_not_clear_ours(key: str) -> None:
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_golden(case: str, snapshot: SnapshotAssertion) -> None:
+def test_rendered_files_match_the_snapshots(case: str, snapshot: SnapshotAssertion) -> None:
     """Unit, environment and wrapper of each kind of cluster, whole."""
     spec = host_spec(CASES[case], CASES[case].nodes[0], Membership("token-1", "new", fake_pki()), Platform())
     for file in spec.files[:3]:
@@ -81,7 +81,7 @@ def test_systemd_understands_the_unit(case: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_one_flag_a_line_sorted(case: str) -> None:
+def test_unit_has_one_flag_per_line_sorted(case: str) -> None:
     """A diff of two units shows one line for each changed setting."""
     lines = unit(CASES[case]).splitlines()
     start = next(n for n, line in enumerate(lines) if line.startswith("ExecStart="))
@@ -120,7 +120,7 @@ def test_a_member_without_its_data_cannot_start() -> None:
 
 
 @pytest.mark.parametrize("present", [(), ("marker",), ("marker", "data"), ("data",)])
-def test_systemd_reads_the_guard_as_we_mean_it(present: tuple[str, ...], tmp_path: Path) -> None:
+def test_systemd_guard_fails_only_with_a_marker_and_no_data(present: tuple[str, ...], tmp_path: Path) -> None:
     """Of the two `|` lines one must hold: no marker yet, or the data is there."""
     program = shutil.which("systemd-analyze")
     if program is None:
@@ -178,7 +178,7 @@ def test_the_client_port_binds_the_loopback_of_its_family(address: str, bound: t
         ("", '""'),
     ],
 )
-def test_one_argument_for_systemd(value: str, written: str) -> None:
+def test_argument_is_escaped_for_systemd(value: str, written: str) -> None:
     """Specifiers, variables, quotes and blanks arrive as they were typed."""
     assert render.systemd(value) == written
 
@@ -197,7 +197,7 @@ def _as_systemd_reads(text: str) -> str:
 
 
 @given(st.text(st.characters(min_codepoint=32, max_codepoint=126), max_size=40))
-def test_any_argument_comes_back(value: str) -> None:
+def test_any_printable_argument_survives_systemd_parsing(value: str) -> None:
     """Read by systemd's own rules, every printable argument is what it was."""
     assert _as_systemd_reads(render.systemd(value)) == value
 
@@ -224,7 +224,7 @@ def call(script: Path, *args: str) -> list[str]:
     return done.stdout.splitlines()
 
 
-def test_the_wrapper_knows_the_way(wrapper: Path) -> None:
+def test_wrapper_sets_endpoint_and_certificates_and_passes_arguments(wrapper: Path) -> None:
     """One just types: endpoint and certificates are there, arguments pass untouched."""
     found = call(wrapper, "put", "a key", "--", "--endpoints=x")
     assert "ETCDCTL_ENDPOINTS=https://10.0.0.11:2379" in found
@@ -243,7 +243,7 @@ def test_the_wrapper_ignores_the_hosts_proxy(wrapper: Path, monkeypatch: pytest.
 
 @pytest.mark.parametrize("flag", ["cacert", "cert", "dial-timeout", "endpoints", "key"])
 @pytest.mark.parametrize("spelled", ["--{}=x", "--{} x"])
-def test_what_is_typed_wins(wrapper: Path, flag: str, spelled: str) -> None:
+def test_wrapper_omits_the_variable_of_a_flag_that_was_typed(wrapper: Path, flag: str, spelled: str) -> None:
     """etcdctl dies of a setting given as flag and as variable, so the wrapper gives it once."""
     found = call(wrapper, *spelled.format(flag).split(), "get", "k")
     names = {line.partition("=")[0] for line in found if line.startswith("ETCDCTL_")}
@@ -252,7 +252,7 @@ def test_what_is_typed_wins(wrapper: Path, flag: str, spelled: str) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
-def test_the_wrapper_says_who_may_use_it(wrapper: Path) -> None:
+def test_wrapper_without_permission_suggests_sudo_or_the_etcd_group(wrapper: Path) -> None:
     """Whoever may not read the environment gets the way out, not a riddle."""
     for folder in wrapper.parents:
         if not folder.stat().st_mode & 0o001:

@@ -90,7 +90,7 @@ def test_an_option_of_the_unit_stays_one_line(key: str, text: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["A=b\\", "A=b\\\\\\"])
-def test_a_line_that_takes_the_next_one_along(text: str) -> None:
+def test_service_option_ending_in_a_backslash_is_refused(text: str) -> None:
     """systemd joins a line that ends in a backslash with the one after it."""
     (found,) = service.check({"Environment": text})
     assert "ends in a backslash" in found.text
@@ -112,7 +112,9 @@ PLAIN: tuple[Callable[[str], str], ...] = (
 @pytest.mark.parametrize("check", PLAIN, ids=lambda check: check.__name__)
 @untrusted_input.few_examples
 @given(SHOWN)
-def test_all_other_values_are_plain(check: Callable[[str], str], text: str) -> None:
+def test_other_accepted_values_need_no_shell_or_systemd_quoting(
+    check: Callable[[str], str], text: str
+) -> None:
     """An inventory lets nothing in there that a shell would not take for one word, or systemd for more than text."""
     found = untrusted_input.parse_or_none(check, text)
     assert found is None or (shlex.quote(found) == found and "%" not in found)
@@ -120,7 +122,7 @@ def test_all_other_values_are_plain(check: Callable[[str], str], text: str) -> N
 
 @untrusted_input.few_examples
 @given(st.text("a \"'%$", max_size=4), st.sampled_from([*untrusted_input.ENDS[:7], "\0", "\x7f", "\x1b"]))
-def test_no_file_takes_a_control_character(text: str, end: str) -> None:
+def test_rendering_refuses_control_characters(text: str, end: str) -> None:
     """Should one get past all checks it is a bug, and ends there: no template gains a line."""
     odd = f"{text}{end}{text}"
     plan = schedule.Schedule(tuple(node.name for node in CLUSTER.nodes))
@@ -131,7 +133,7 @@ def test_no_file_takes_a_control_character(text: str, end: str) -> None:
             unit(cluster)
 
 
-def test_shells_read_the_scripts() -> None:
+def test_wrapper_and_environment_file_are_valid_shell() -> None:
     """The wrapper and its environment, as `sh` does."""
     for text in (render.etcdctl_sh(CLUSTER), render.etcdctl_env(CLUSTER, CLUSTER.nodes[0])):
         done = subprocess.run(["sh", "-n"], input=text.encode(), capture_output=True, check=False)
@@ -143,7 +145,7 @@ def test_shells_read_the_scripts() -> None:
     untrusted_input.damaged_json(Identity("demo", "ab12", "cd34", "n1").encode().decode())
     | untrusted_input.TEXT
 )
-def test_a_marker_is_one_or_none(text: str) -> None:
+def test_arbitrary_marker_text_is_refused_or_decodes_to_safe_values(text: str) -> None:
     """What it names may be shown, and compared; whatever else lies there is no marker."""
     found = untrusted_input.parse_or_none(Identity.decode, text.encode("utf-8", "replace"))  # type: ignore[arg-type]
     if found:
@@ -154,12 +156,12 @@ def test_a_marker_is_one_or_none(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", untrusted_input.DEEP, ids=lambda text: text[:5])
-def test_a_marker_beyond_what_python_reads(text: str) -> None:
+def test_marker_beyond_the_limits_of_the_json_parser_is_refused(text: str) -> None:
     """That is none, and no crash."""
     with pytest.raises(ValueError, match="not a member marker"):
         Identity.decode(f'{{"cluster": {text}'.encode())
 
 
-def test_versions_are_numbers() -> None:
+def test_version_with_a_path_suffix_is_refused() -> None:
     """A release becomes part of paths."""
     assert untrusted_input.parse_or_none(Version.parse, "3.6.14/../../x") is None

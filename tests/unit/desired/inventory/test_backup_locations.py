@@ -23,7 +23,7 @@ from etcdctl_remote.desired.inventory.places import StoreAddress, copying, parse
         ),
     ],
 )
-def test_an_address_is_taken_apart(text: str, found: StoreAddress) -> None:
+def test_backup_url_is_parsed_into_its_parts(text: str, found: StoreAddress) -> None:
     """Server or bucket, path, and what else is said of the way there."""
     assert parse(text) == found
     assert place(text) == text
@@ -57,7 +57,7 @@ def test_a_folder_is_left_as_it_is(text: str) -> None:
         ("s3://b/x?endpoint=minio", "the endpoint 'minio' is not a valid URL; expected https://host"),
     ],
 )
-def test_what_is_none_is_refused(text: str, said: str) -> None:
+def test_invalid_backup_url_is_refused(text: str, said: str) -> None:
     """With the way it would be written."""
     with pytest.raises(ValueError, match=said):
         place(text)
@@ -91,6 +91,6 @@ def test_secrets_are_refused_and_not_repeated(text: str) -> None:
         ),
     ],
 )
-def test_how_a_file_is_copied_from_there(address: str, command: str) -> None:
+def test_each_destination_type_has_a_manual_copy_command(address: str, command: str) -> None:
     """By hand, with what comes with each kind of place."""
     assert copying(address, "x.age") == command

@@ -26,7 +26,7 @@ from etcdctl_remote.errors import UsageError
         (" 7d ", timedelta(days=7)),
     ],
 )
-def test_what_is_taken(text: str, span: timedelta) -> None:
+def test_valid_durations_are_parsed(text: str, span: timedelta) -> None:
     """Numbers with units, in whole minutes."""
     assert parse_duration(text, "--within") == span
 
@@ -47,7 +47,7 @@ def test_what_is_taken(text: str, span: timedelta) -> None:
         "3d\n4d",
     ],
 )
-def test_what_is_no_span(text: str) -> None:
+def test_invalid_duration_is_refused_with_examples(text: str) -> None:
     """Bad usage, with the flag, what was given, and the forms that are taken."""
     with pytest.raises(UsageError, match="is not a duration") as caught:
         parse_duration(text, "--fail-within")
@@ -56,14 +56,14 @@ def test_what_is_no_span(text: str) -> None:
         assert form in caught.value.hint
 
 
-def test_what_is_too_long() -> None:
+def test_overlong_duration_is_refused() -> None:
     """It is a span, of centuries."""
     with pytest.raises(UsageError, match="--within '99999999d' is too long"):
         parse_duration("99999999d", "--within")
 
 
 @given(st.integers(0, 99_999), st.sampled_from("wdhm"))
-def test_what_is_written_is_read(number: int, unit: str) -> None:
+def test_formatted_duration_parses_to_the_same_value(number: int, unit: str) -> None:
     """Whatever can be typed comes back as the same span."""
     span = parse_duration(f"{number}{unit}", "--within")
     assert parse_duration(duration(span), "--within") == span

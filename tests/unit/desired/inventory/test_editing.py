@@ -102,7 +102,7 @@ def edited(path: Path, text: str, edit: Edit) -> tuple[ClusterSpec, ClusterSpec,
 
 
 @given(layouts(), st.data())
-def test_a_node_goes_with_its_lines(
+def test_drop_node_removes_only_the_lines_of_that_node(
     scratch: Path, layout: tuple[str, list[str]], data: st.DataObject
 ) -> None:
     """The others stay as they were, in their order, and every line that stays is one that was there."""
@@ -124,7 +124,9 @@ def test_a_node_goes_with_its_lines(
 
 
 @given(layouts(), st.data())
-def test_an_address_changes(scratch: Path, layout: tuple[str, list[str]], data: st.DataObject) -> None:
+def test_set_address_changes_exactly_one_line(
+    scratch: Path, layout: tuple[str, list[str]], data: st.DataObject
+) -> None:
     """That one, and no other character of the file."""
     text, names = layout
     name = data.draw(st.sampled_from(names))
@@ -137,7 +139,7 @@ def test_an_address_changes(scratch: Path, layout: tuple[str, list[str]], data: 
 
 
 @given(layouts(), st.data())
-def test_an_address_changes_and_the_old_one_stays_a_name(
+def test_set_address_can_keep_the_old_address_as_a_name(
     scratch: Path, layout: tuple[str, list[str]], data: st.DataObject
 ) -> None:
     """In the short form as in the long one, with names and without; and back."""
@@ -171,7 +173,9 @@ def test_an_address_changes_and_the_old_one_stays_a_name(
         ("n1:\n    address: 10.0.0.1\n", "n1:\n    address: 10.0.0.7\n    names: [10.0.0.1]\n"),
     ],
 )
-def test_how_names_are_written(file: Callable[[str], Path], before: str, after: str) -> None:
+def test_names_are_written_on_one_line_after_the_address(
+    file: Callable[[str], Path], before: str, after: str
+) -> None:
     """In one line, behind the address."""
     path = file(f"nodes:\n  {before}")
     head = path.read_text().removesuffix(before)
@@ -181,7 +185,9 @@ def test_how_names_are_written(file: Callable[[str], Path], before: str, after: 
 
 
 @given(layouts(), st.data())
-def test_a_node_has_a_line(scratch: Path, layout: tuple[str, list[str]], data: st.DataObject) -> None:
+def test_line_of_finds_the_line_of_a_node(
+    scratch: Path, layout: tuple[str, list[str]], data: st.DataObject
+) -> None:
     """The one that names it first; of a file that cannot be read, the file."""
     text, names = layout
     name = data.draw(st.sampled_from(names))
@@ -193,7 +199,7 @@ def test_a_node_has_a_line(scratch: Path, layout: tuple[str, list[str]], data: s
 
 
 @given(layouts())
-def test_the_version_changes(scratch: Path, layout: tuple[str, list[str]]) -> None:
+def test_set_version_keeps_the_quotes(scratch: Path, layout: tuple[str, list[str]]) -> None:
     """In the quotes that stand there."""
     text, _ = layout
     before, after, now = edited(scratch, text, lambda path: editing.set_version(path, Version(3, 7, 1)))
@@ -201,7 +207,7 @@ def test_the_version_changes(scratch: Path, layout: tuple[str, list[str]]) -> No
     assert now == re.sub(r"(version: ['\"]?)v?3[.]6[.]14", r"\g<1>3.7.1", text)
 
 
-def test_the_example(tmp_path: Path) -> None:
+def test_editing_the_example_inventory_changes_only_the_target_lines(tmp_path: Path) -> None:
     """Of the example that shows every key nothing goes but the lines of the node."""
     path = tmp_path / "inventory.yaml"
     text = EXAMPLE.read_text()
@@ -221,7 +227,7 @@ def test_comments_on_lines_of_their_own_stay(file: Callable[[str], Path]) -> Non
     assert path.read_text() == text.replace("  n2: 10.0.0.2  # rack B\n", "")
 
 
-def test_a_second_time_is_no_change(file: Callable[[str], Path]) -> None:
+def test_edit_that_changes_nothing_does_not_rewrite_the_file(file: Callable[[str], Path]) -> None:
     """What is there already, or gone already, leaves the file alone: its very inode."""
     path = file("nodes:\n  n1: 10.0.0.1\n  n2: {address: 10.0.0.2}\n")
     inode = path.stat().st_ino
@@ -231,7 +237,7 @@ def test_a_second_time_is_no_change(file: Callable[[str], Path]) -> None:
     assert path.stat().st_ino == inode
 
 
-def test_a_trial_writes_nothing_and_finds_what_stands_in_the_way(file: Callable[[str], Path]) -> None:
+def test_trial_edit_writes_nothing_and_reports_uneditable_lines(file: Callable[[str], Path]) -> None:
     """Before a member goes: an inventory that could not follow is no surprise at the end."""
     path = file("nodes:\n  n1: {address: 10.0.0.1, ssh: &s {port: 22}}\n  n2: {address: 10.0.0.2, ssh: *s}\n")
     inode = path.stat().st_ino
@@ -280,7 +286,7 @@ UNCLEAR: list[tuple[str, Edit, int, str]] = [
 
 
 @pytest.mark.parametrize(("nodes", "edit", "line", "why"), UNCLEAR)
-def test_what_cannot_be_changed_stays(
+def test_uneditable_line_is_named_and_the_file_is_unchanged(
     file: Callable[[str], Path], nodes: str, edit: Edit, line: int, why: str
 ) -> None:
     """The message names the line to change by hand, and the file is as it was."""
@@ -295,7 +301,7 @@ def test_what_cannot_be_changed_stays(
     assert [one.name for one in path.parent.iterdir()] == ["inventory.yaml"]
 
 
-def test_a_release_that_does_not_know_a_setting(file: Callable[[str], Path]) -> None:
+def test_set_version_fails_when_the_release_lacks_a_setting(file: Callable[[str], Path]) -> None:
     """An inventory that would not load with the new release is not written."""
     path = file("nodes:\n  n1: 10.0.0.1\n")
     path.write_text(path.read_text().replace("3.6.14", "3.5.33") + "settings: {enable-v2: true}\n")
@@ -315,7 +321,7 @@ def test_a_version_that_cannot_be_changed_safely_is_left(file: Callable[[str], P
     assert path.read_text() == text
 
 
-def test_a_file_that_broke_meanwhile(file: Callable[[str], Path]) -> None:
+def test_editing_an_invalid_inventory_is_a_usage_error(file: Callable[[str], Path]) -> None:
     """What is no inventory any more is told as ever."""
     with pytest.raises(UsageError):
         editing.drop_node(file("nodes: 3\n"), "n1")
@@ -336,7 +342,7 @@ def test_mode_owner_and_link_stay(file: Callable[[str], Path], tmp_path: Path) -
     assert "n1" not in path.read_text()
 
 
-def test_a_file_of_somebody_else_becomes_ours(
+def test_edit_succeeds_when_the_owner_cannot_be_preserved(
     file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Only root gives files away; who may write to the folder may replace what lies in it all the same."""
@@ -362,7 +368,9 @@ def test_a_trial_fails_in_a_folder_that_cannot_be_written_to(
         editing.drop_node(path, "n1", trial=True)
 
 
-def test_somebody_else_writes_it(file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_concurrent_change_to_the_file_is_not_overwritten(
+    file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
+) -> None:
     """What an editor saved between our reading and our writing is not lost."""
     path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
     parse = reader.parse

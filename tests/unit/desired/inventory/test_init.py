@@ -33,7 +33,7 @@ def _instead() -> str:
         r"^ +(ca_key|protect|recipients|identity|passphrase|command|peer_command):.*\n",
     ],
 )
-def test_its_alternatives_load(without: str) -> None:
+def test_commented_alternatives_of_the_example_load(without: str) -> None:
     """What the example shows instead of something is valid once that is taken out."""
     text = re.sub(without, "", _instead().replace("protect: age", "protect: passphrase"), flags=re.M)
     assert reader.parse(text, EXAMPLE).warnings == ()

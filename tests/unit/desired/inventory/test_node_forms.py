@@ -83,7 +83,7 @@ def test_a_list_in_one_line_is_edited(tmp_path: Path) -> None:
         (" []", "3:8: `nodes` is a map; expected at least one"),
     ],
 )
-def test_a_mistake_is_told_once_at_its_line(nodes: str, said: str) -> None:
+def test_mistake_is_reported_once_with_its_line(nodes: str, said: str) -> None:
     with pytest.raises(UsageError) as caught:
         parse(nodes)
     (line,) = caught.value.message.splitlines()
@@ -91,7 +91,7 @@ def test_a_mistake_is_told_once_at_its_line(nodes: str, said: str) -> None:
 
 
 @pytest.mark.parametrize("node", ["%s", "{address: %s}", "{host: %s}", "{advertise: %s}"])
-def test_a_dns_name_is_dialled_and_advertised(node: str) -> None:
+def test_dns_name_is_used_for_ssh_and_the_peer_url(node: str) -> None:
     """Only the host can tell the address."""
     cluster = parse(f" {{n1: {node % 'etcd1.example.org'}}}")
     (found,) = cluster.nodes

@@ -25,7 +25,7 @@ def mistakes(text: str) -> list[str]:
     return caught.value.message.splitlines()
 
 
-def test_the_smallest_inventory() -> None:
+def test_minimal_inventory_loads_without_warnings() -> None:
     """Name, release and addresses are enough; everything else has a default."""
     found = parse(HEAD + "ssh: {user: ops}\n" + NODES)
     assert found.version == Version(3, 6, 18)
@@ -96,7 +96,7 @@ def test_nat_may_repeat_private_addresses() -> None:
     assert [node.advertised for node in found.nodes] == ["203.0.113.1", "n2.example.org", "203.0.113.3"]
 
 
-def test_settings_of_a_node_over_the_cluster_over_ours() -> None:
+def test_node_settings_override_cluster_settings_and_defaults() -> None:
     """Three layers, later ones win, feature gates one by one, null gives etcd's own default back."""
     found = parse(
         HEAD
@@ -121,7 +121,7 @@ def test_service_options_are_merged() -> None:
     assert found.service["UMask"] == ("0077",)
 
 
-def test_backups_lie_beside_the_inventory_or_at_an_address() -> None:
+def test_backup_destinations_default_to_a_folder_beside_the_inventory() -> None:
     """One place or several; what is not said of `keep` has its default, so that a mistake keeps too much."""
     assert parse(HEAD + NODES).backup == BackupSpec(to=("/somewhere/backups",))
     found = parse(HEAD + NODES + "backup: {to: ../b, keep: {hourly: 24}, max_age: 2h}\n").backup
@@ -130,7 +130,7 @@ def test_backups_lie_beside_the_inventory_or_at_an_address() -> None:
     assert several.to == ("/srv/b", "s3://x/y?region=z")
 
 
-def test_sections_with_everything_commented_out() -> None:
+def test_empty_sections_are_accepted() -> None:
     """`ssh:` with nothing below it is an empty section, not a mistake."""
     assert parse(HEAD + "ssh:\nsettings:\nservice:\nports:\n" + NODES).nodes[0].ssh.user is None
 
@@ -334,7 +334,7 @@ def test_sections_with_everything_commented_out() -> None:
         ),
     ],
 )
-def test_a_mistake_has_a_place_and_a_way_out(text: str, line: str) -> None:
+def test_mistake_is_reported_with_location_and_expected_value(text: str, line: str) -> None:
     """Each mistake is one line: file, line, column, what is wrong, what was expected."""
     rest = {
         "cluster": "cluster: demo\n",
@@ -380,12 +380,12 @@ def test_missing_keys_are_named() -> None:
         ("a: 'x\0'\n", "1:1: invalid YAML"),
     ],
 )
-def test_what_is_not_an_inventory_at_all(text: str, line: str) -> None:
+def test_file_that_is_not_an_inventory_is_refused_with_a_location(text: str, line: str) -> None:
     """Broken, foreign and hostile files end in one plain line."""
     assert any(found.startswith(f"inv.yaml:{line}") for found in mistakes(text))
 
 
-def test_a_billion_laughs_is_cut_short() -> None:
+def test_billion_laughs_alias_expansion_is_refused() -> None:
     """Aliases that unfold to a billion nodes are refused at once."""
     lines = ["a0: &a0 [x, x, x, x, x, x, x, x, x]"]
     lines += [f"a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 9)}]" for n in range(1, 10)]
@@ -419,7 +419,7 @@ def test_aliases_and_merge_keys_work() -> None:
         ),
     ],
 )
-def test_what_is_allowed_but_unwise_is_a_warning(text: str, warning: str) -> None:
+def test_risky_but_valid_values_give_a_warning(text: str, warning: str) -> None:
     """Warnings have a place too, and stop nothing."""
     rest = {"cluster": "cluster: demo\n", "version": 'version: "3.6.18"\n', "nodes": NODES}
     whole = text + "".join(value for key, value in rest.items() if not text.startswith(key))
@@ -427,7 +427,7 @@ def test_what_is_allowed_but_unwise_is_a_warning(text: str, warning: str) -> Non
     assert any(warning in line and line.startswith("/somewhere/inventory.yaml:1:") for line in found), found
 
 
-def test_loading_a_file(tmp_path: Path) -> None:
+def test_missing_unreadable_or_non_utf8_file_is_a_usage_error(tmp_path: Path) -> None:
     """A missing or unreadable file is a usage error with the way out."""
     good = tmp_path / "inventory.yaml"
     good.write_text(HEAD + NODES, "utf-8")

@@ -25,14 +25,14 @@ def mistakes(text: str) -> list[str]:
     return [line.split(": ", 1)[1] for line in caught.value.message.splitlines()]
 
 
-def test_defaults() -> None:
+def test_default_is_an_unencrypted_ca_key_and_no_external_signer() -> None:
     """Keys lie in the clear for their owner, and nobody else signs."""
     assert pki("") == PkiSpec()
     assert (PkiSpec().ca_key, PkiSpec().external) == (CaKeySpec(), None)
     assert pki("ca_key: ").ca_key == CaKeySpec()
 
 
-def test_what_is_said_is_read() -> None:
+def test_ca_key_and_external_signer_settings_are_parsed() -> None:
     """Paths start at the inventory."""
     key = pki(f"ca_key: {{protect: age, recipients: [{AGE}], identity: keys/id}}").ca_key
     assert key == CaKeySpec("age", "ask", (AGE,), Path("/home/me/keys/id"))

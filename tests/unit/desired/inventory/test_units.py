@@ -48,7 +48,7 @@ def test_a_unit_or_quotes_give_the_same_cluster(line: str, typed: str, plain: st
     assert parse(line % typed) == parse(line % plain)
 
 
-def test_what_etcd_and_systemd_read_keeps_its_spelling() -> None:
+def test_values_passed_to_etcd_and_systemd_keep_their_spelling() -> None:
     """Another spelling would restart the clusters that run with this one."""
     found = parse("settings: {auto-compaction-retention: 60m}\nservice: {MemoryMax: 2G, Environment: 1GiB}")
     assert found.nodes[0].settings["auto-compaction-retention"] == "60m"

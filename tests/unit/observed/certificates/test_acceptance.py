@@ -74,7 +74,7 @@ def closes(stream: Stream) -> None:
 
 
 @pytest.mark.parametrize(("protocol", "answer"), [("http/1.1", b"HTTP/1.1 200 OK\r\n\r\n"), ("h2", SETTINGS)])
-def test_an_answer_is_an_answer(protocol: Protocol, answer: bytes) -> None:
+def test_any_http_or_grpc_answer_counts_as_accepted(protocol: Protocol, answer: bytes) -> None:
     """In HTTP any status, in gRPC the server's settings."""
     assert asked(says(answer), protocol).accepted is True
 
@@ -90,7 +90,7 @@ def test_an_alert_is_a_refusal() -> None:
     assert asked(says(b"HTTP/1.1 200 OK\r\n\r\n"), kind="peer").accepted is False
 
 
-def test_silence_and_what_is_not_understood_are_neither(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_silence_or_a_foreign_protocol_is_inconclusive(monkeypatch: pytest.MonkeyPatch) -> None:
     """A busy member must not pass for one that refuses."""
     over = threading.Event()
 
@@ -105,7 +105,7 @@ def test_silence_and_what_is_not_understood_are_neither(monkeypatch: pytest.Monk
     assert asked(None) == Acceptance(None, "cannot connect: Connection refused")
 
 
-def test_what_ends_before_the_handshake_tells_nothing() -> None:
+def test_close_before_the_handshake_is_inconclusive() -> None:
     """Something else may listen there."""
 
     class Rude(Port):

@@ -75,7 +75,7 @@ def report(sight: Survey) -> CertReport:
 
 
 @pytest.mark.parametrize("outside", [False, True])
-def test_every_place_has_a_row(outside: bool) -> None:
+def test_intermediate_is_listed_for_the_laptop_each_disk_and_each_port(outside: bool) -> None:
     """The laptop, each disk, each port that shows it; of the peers' CA, which signs itself, nothing."""
     found = between(seen(held(outside=outside)))
     assert [(row.node, row.place) for row in found] == [
@@ -90,7 +90,7 @@ def test_every_place_has_a_row(outside: bool) -> None:
     assert {row.signs for row in roots} == {outside}
 
 
-def test_a_root_alone_has_none() -> None:
+def test_root_ca_alone_gives_no_intermediate_rows() -> None:
     """Nor has one that a leaf carries to no purpose."""
     assert between(seen(generation())) == []
 
@@ -102,7 +102,7 @@ def test_a_root_alone_has_none() -> None:
         (True, "ask the owner of the CA for a new intermediate, then run `rotate-certs --force`"),
     ],
 )
-def test_its_end_is_told_and_fails(outside: bool, do: str) -> None:
+def test_expiring_or_expired_intermediate_is_reported(outside: bool, do: str) -> None:
     """At every place, with what to do, in time: whoever watches is called."""
     sight = seen(held(outside=outside), 990 * DAY)
     found = between(sight)
@@ -114,7 +114,7 @@ def test_its_end_is_told_and_fails(outside: bool, do: str) -> None:
     assert all(row.failing(timedelta()) for row in late)
 
 
-def test_it_ends_before_what_it_has_signed() -> None:
+def test_intermediate_is_named_as_the_first_to_expire() -> None:
     """It is named as the first to expire, by its name."""
     result = report(seen(held(days=200)))
     assert result.first
@@ -124,7 +124,7 @@ def test_it_ends_before_what_it_has_signed() -> None:
     assert "client intermediate  laptop, all nodes" in text
 
 
-def test_metrics_and_document_have_it() -> None:
+def test_intermediate_appears_in_metrics_and_json() -> None:
     """As a CA: its end by place, and whether it is as it should be."""
     result = report(seen(held()))
     text = metrics.exposition(result)
@@ -139,7 +139,7 @@ def test_metrics_and_document_have_it() -> None:
     assert sum(one["role"] == CLIENT_INTERMEDIATE for one in authorities) == len(ends)
 
 
-def test_a_file_without_it() -> None:
+def test_certificate_file_without_the_intermediate_is_reported() -> None:
     """The leaf is the laptop's, but nobody can verify it: told for that file, and for the port that shows it."""
     sight = seen(held())
     kept = sight.held
@@ -159,7 +159,7 @@ def test_a_file_without_it() -> None:
     }
 
 
-def test_what_cannot_be_told_is_not_missing() -> None:
+def test_unobservable_intermediate_is_not_reported_as_missing() -> None:
     """A Python that tells the leaf only; a port that shows nothing; a host out of reach."""
     sight = healthy_certificates(held())
     wire = sight.nodes["n1"].wire
@@ -171,7 +171,7 @@ def test_what_cannot_be_told_is_not_missing() -> None:
     assert not any(row.faults for row in found)
 
 
-def test_without_the_laptops_certificates() -> None:
+def test_intermediates_are_checked_without_a_local_store() -> None:
     """A machine that only watches: what lies and what is shown is judged all the same."""
     found = between(replace(seen(held()), held=None))
     assert len(found) == 3 * 2

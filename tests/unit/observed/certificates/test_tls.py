@@ -27,7 +27,7 @@ def test_the_right_certificates_shake_hands(kind: str) -> None:
     assert server.session_stats()["accept_good"] == before + 1
 
 
-def test_an_application_that_writes_to_a_probe_is_not_told_that_it_has() -> None:
+def test_probe_server_answers_a_write_with_503() -> None:
     """It may know the node's address before the node is a member: no yes but etcd's own."""
     ours, theirs = (SshTunnel(end) for end in socket.socketpair())
     serve = (theirs, ROLES["n1"].serve["client"], 5)
@@ -38,7 +38,7 @@ def test_an_application_that_writes_to_a_probe_is_not_told_that_it_has() -> None
     assert stream.receive().startswith(b"HTTP/1.1 503 ")
 
 
-def test_a_server_at_another_address_is_found_out() -> None:
+def test_server_certificate_for_another_address_is_rejected() -> None:
     """n1 answering where n2 is expected: the certificate is for somebody else."""
     with pytest.raises(ssl.SSLCertVerificationError, match="IP address mismatch"):
         connect_tls(ROLES["n1"].serve["peer"], ROLES["n2"].dial["peer"], "10.226.82.12")
@@ -51,7 +51,7 @@ def test_the_client_certificate_does_not_open_the_peer_port() -> None:
         connect_tls(ROLES["n1"].serve["peer"], files["client"], "10.226.82.11")
 
 
-def test_another_clusters_client_is_turned_away() -> None:
+def test_another_clusters_client_is_rejected() -> None:
     """In TLS 1.3 the client learns it only after its own handshake is done."""
     other = Store(Path("/elsewhere")).prepare(cluster(), NOW)
     loose = contexts(other, ["n2"])["n2"].dial["peer"]
@@ -68,7 +68,7 @@ def test_a_server_that_says_nothing_is_a_timeout() -> None:
         call(ours, ROLES["n1"].dial["client"], "10.226.82.11", 0.1)
 
 
-def test_a_closed_connection_is_no_answer() -> None:
+def test_closed_connection_fails_the_handshake() -> None:
     """The end of the stream after the handshake is told as such."""
     ours, theirs = (SshTunnel(end) for end in socket.socketpair())
     theirs.close()
@@ -78,9 +78,7 @@ def test_a_closed_connection_is_no_answer() -> None:
 
 
 @pytest.mark.parametrize("memory", [True, False])
-def test_keys_lie_on_disk_for_a_moment_only(
-    memory: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_no_key_files_are_left_on_disk(memory: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Not at all where files can lie in memory; else the private directory is gone afterwards."""
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "none" if memory else tmp_path))
     if not memory:

@@ -28,7 +28,7 @@ from tests.unit.observed.certificates.certificate_states import (
 from .certificate_states import DAY, OTHER_CA, fault_text
 
 
-def test_a_node_with_something_newer() -> None:
+def test_newer_certificate_on_a_node_suggests_an_outdated_store() -> None:
     """Somebody else rotated: putting the older one back would be wrong."""
     sight = with_leaf(
         healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
@@ -41,7 +41,7 @@ def test_a_node_with_something_newer() -> None:
     assert not judged_rows(sight)["n1", "server", "laptop"].faults
 
 
-def test_nothing_older_is_to_be_put_beside_something_newer() -> None:
+def test_all_advice_asks_for_the_newer_store_if_a_node_is_ahead() -> None:
     """One way out for all that was found: get the newer certificates."""
     sight = with_leaf(
         healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
@@ -54,7 +54,7 @@ def test_nothing_older_is_to_be_put_beside_something_newer() -> None:
     }
 
 
-def test_a_process_that_serves_another_file() -> None:
+def test_served_certificate_that_differs_from_the_disk_is_reported() -> None:
     """etcd reads them at each handshake: then it is another process, or another file."""
     held = with_stored_leaf(Kind.SERVER, other := issue_leaf(Kind.SERVER))
     sight = healthy_certificates(held)
@@ -67,7 +67,7 @@ def test_a_process_that_serves_another_file() -> None:
     assert other.certificate_pem not in old.client.certificate
 
 
-def test_a_swapped_key() -> None:
+def test_mismatched_key_on_a_node_is_reported() -> None:
     """The certificate is the laptop's, its key is not: etcd fails at each handshake."""
     key = pki_file(issue_leaf(Kind.SERVER).key_pem)
     sight = with_files(healthy_certificates(), "n1", {"server.key": key})
@@ -90,14 +90,14 @@ def test_a_swapped_key() -> None:
     )
 
 
-def test_a_swapped_key_on_the_laptop() -> None:
+def test_mismatched_key_in_the_store_is_reported() -> None:
     """Nothing on the nodes is wrong, but the next write of these files would break a member."""
     pair = Credential(generation().credential("n1", Kind.PEER).certificate_pem, issue_leaf(Kind.PEER).key_pem)
     found = judged_rows(replace(healthy_certificates(), held=with_stored_leaf(Kind.PEER, pair)))
     assert "belongs to another certificate → `rotate-certs`" in fault_text(found["n1", "peer", "laptop"])
 
 
-def test_a_key_that_everybody_can_read() -> None:
+def test_world_readable_key_is_reported() -> None:
     """The certificate serves on, and is to be replaced."""
     key = replace(healthy_certificates().nodes["n1"].files["peer.key"], mode=0o644)
     row = judged_rows(with_files(healthy_certificates(), "n1", {"peer.key": key}))["n1", "peer", "disk"]
@@ -112,7 +112,7 @@ def test_a_key_that_everybody_can_read() -> None:
         ("peer-ca.crt", ("n1", "peer CA", "disk")),
     ],
 )
-def test_a_lost_file(name: str, where: tuple[str, str, str]) -> None:
+def test_deleted_file_is_reported_as_missing(name: str, where: tuple[str, str, str]) -> None:
     """Only it is missing; the process serves on."""
     sight = with_files(healthy_certificates(), "n1", {name: None})
     assert bad_verdicts(sight) == {where: "missing"}
@@ -126,14 +126,14 @@ def test_a_lost_file(name: str, where: tuple[str, str, str]) -> None:
     "content", [b"", b"garbage", b"-----BEGIN CERTIFICATE-----\nAA\n-----END CERTIFICATE-----\n"]
 )
 @pytest.mark.parametrize(("name", "role"), [("server.crt", "server"), ("ca.crt", "client CA")])
-def test_a_file_that_is_no_certificate(content: bytes, name: str, role: str) -> None:
+def test_file_that_is_no_certificate_is_reported_as_unreadable(content: bytes, name: str, role: str) -> None:
     """Said of this file alone."""
     assert bad_verdicts(with_files(healthy_certificates(), "n1", {name: pki_file(content)})) == {
         ("n1", role, "disk"): "unreadable"
     }
 
 
-def test_bundles_that_differ() -> None:
+def test_extra_or_missing_ca_in_a_bundle_is_reported() -> None:
     """A CA too many, and one too few: the states of a CA rotation that did not end."""
     held = generation()
     foreign = pki_file(held.ca_bundle + OTHER_CA.certificate)
@@ -147,14 +147,14 @@ def test_bundles_that_differ() -> None:
     assert "lacks this CA, which is in the certificate store" in fault_text(less[0])
 
 
-def test_a_leaf_in_place_of_a_ca() -> None:
+def test_leaf_in_a_ca_bundle_is_reported_as_wrong_usages() -> None:
     """It may sign nothing."""
     leaf = pki_file(generation().ca_bundle + issue_leaf(Kind.SERVER).certificate_pem)
     found = [r for r in judge(with_files(healthy_certificates(), "n2", {"ca.crt": leaf})) if r.faults]
     assert [str(r.verdict) for r in found] == ["wrong usages"]
 
 
-def test_a_process_older_than_its_unit() -> None:
+def test_cas_are_reported_as_not_loaded_if_the_process_is_stale() -> None:
     """CA files are read once, at the start: what lies there now may not be what it trusts."""
     sight = with_node(healthy_certificates(), "n3", stale=True)
     assert bad_verdicts(sight) == {("n3", role, "disk"): "not loaded" for role in ("client CA", "peer CA")}

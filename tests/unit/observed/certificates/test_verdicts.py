@@ -33,7 +33,7 @@ from tests.unit.observed.certificates.certificate_states import (
 )
 
 
-def test_a_healthy_cluster() -> None:
+def test_healthy_cluster_has_no_faults() -> None:
     """Two CAs in four places each; nine leaves on laptop and disk, six of them on the wire; nothing to say."""
     found = judge(healthy_certificates())
     assert [row for row in found if row.faults] == []
@@ -58,7 +58,9 @@ def test_a_healthy_cluster() -> None:
         (400, 10, "expired"),
     ],
 )
-def test_the_end(days: int, within: int | None, verdict: str) -> None:
+def test_leaf_is_ok_expiring_or_expired_by_its_remaining_days(
+    days: int, within: int | None, verdict: str
+) -> None:
     """A third of its life, or what was asked for; the day itself is over."""
     sight = replace(
         healthy_certificates(now=BORN + days * DAY), within=None if within is None else within * DAY
@@ -89,7 +91,7 @@ def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
     assert fault_text(judged_rows(young)["n1", "client CA", "disk"]).startswith("expiring")
 
 
-def test_the_clock_of_a_node_that_lags() -> None:
+def test_lagging_node_clock_makes_certificates_not_yet_valid_there() -> None:
     """By its clock nothing has begun: all it verifies is refused. Only the clock is to be set."""
     found = judged_rows(with_node(healthy_certificates(), "n2", ahead=-DAY))
     for role, place in (("server", "disk"), ("peer", "wire:2380"), ("client CA", "disk")):
@@ -101,7 +103,7 @@ def test_the_clock_of_a_node_that_lags() -> None:
     assert not found["n1", "server", "disk"].faults
 
 
-def test_the_clock_of_a_node_that_is_ahead() -> None:
+def test_node_clock_far_ahead_makes_certificates_expired_there() -> None:
     """Expired there, and only there."""
     found = judged_rows(with_node(healthy_certificates(), "n2", ahead=366 * DAY))
     assert "expired by the clock of n2" in fault_text(found["n2", "server", "wire:2379"])
@@ -109,13 +111,13 @@ def test_the_clock_of_a_node_that_is_ahead() -> None:
     assert not found["n2", "server", "laptop"].faults
 
 
-def test_small_differences_of_clocks_are_none() -> None:
+def test_small_or_unknown_clock_skew_is_ignored() -> None:
     """A round trip is no lag; a clock that was not told is not judged."""
     assert bad_verdicts(with_node(healthy_certificates(), "n1", ahead=timedelta(seconds=-200))) == {}
     assert bad_verdicts(with_node(healthy_certificates(), "n1", ahead=None)) == {}
 
 
-def test_what_begins_in_the_future() -> None:
+def test_certificate_dated_in_the_future_is_not_yet_valid() -> None:
     """No clock of a node is to blame."""
     sight = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 2 * DAY))
     row = judged_rows(sight)["n1", "server", "disk"]
@@ -126,7 +128,7 @@ def test_what_begins_in_the_future() -> None:
 # -- what it says ----------------------------------------------------------------------------
 
 
-def test_names_that_the_inventory_asks_for() -> None:
+def test_missing_names_are_reported_and_extra_names_ignored() -> None:
     """What lacks one is named with it; names beyond that are no harm."""
     sight = with_leaf(
         healthy_certificates(), Kind.PEER, issue_leaf(Kind.PEER, dns=("n1", "more"), addresses=())
@@ -149,7 +151,7 @@ def test_names_that_the_inventory_asks_for() -> None:
     assert bad_verdicts(unknown) == {}, "an address that is not known cannot be missed"
 
 
-def test_usages() -> None:
+def test_peer_certificate_without_client_usage_is_reported() -> None:
     """A peer certificate for servers only: the cluster would never form."""
     sight = with_leaf(healthy_certificates(), Kind.PEER, issue_leaf(Kind.PEER, usages=("server",)))
     assert "wrong usages: it cannot be used as a client certificate" in fault_text(
@@ -157,7 +159,7 @@ def test_usages() -> None:
     )
 
 
-def test_an_issuer_whom_nobody_trusts() -> None:
+def test_untrusted_issuer_is_reported() -> None:
     """By the bundle here, and by the node's own."""
     sight = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
     row = judged_rows(sight)["n1", "server", "wire:2379"]
@@ -165,7 +167,7 @@ def test_an_issuer_whom_nobody_trusts() -> None:
     assert f"{OTHER_CA.common_name} is not in the certificate store or in ca.crt of n1" in fault_text(row)
 
 
-def test_a_ca_that_signs_no_longer() -> None:
+def test_leaf_of_the_previous_ca_gets_advice_to_rotate() -> None:
     """Trusted while both are in the bundle; its leaves are to be replaced before it is dropped."""
     held = generation()
     new = replace(held.authorities, client=OTHER_CA)
@@ -200,7 +202,7 @@ def test_an_intermediate_in_the_file_leads_to_the_ca() -> None:
 # -- what was not seen -----------------------------------------------------------------------
 
 
-def test_a_host_out_of_reach() -> None:
+def test_unreachable_hosts_certificates_are_reported_as_not_seen() -> None:
     """The laptop's own are judged; all else says why it was not seen."""
     sight = healthy_certificates()
     nodes = {name: seen for name, seen in sight.nodes.items() if name != "n3"}
@@ -211,7 +213,7 @@ def test_a_host_out_of_reach() -> None:
     assert not found["n3", "server", "laptop"].faults
 
 
-def test_a_member_that_is_down() -> None:
+def test_stopped_members_disk_is_checked_and_its_ports_are_not_seen() -> None:
     """Its disk is judged, its ports are closed."""
     closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
     found = judged_rows(with_node(healthy_certificates(), "n1", running=False, wire=closed))
@@ -221,7 +223,7 @@ def test_a_member_that_is_down() -> None:
     assert not found["n1", "peer", "disk"].faults
 
 
-def test_a_host_where_nothing_is_installed() -> None:
+def test_host_without_etcd_gets_advice_to_deploy() -> None:
     """A new node, say: what to do is deploy."""
     closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
     found = judged_rows(with_node(healthy_certificates(), "n1", files={}, running=False, wire=closed))
@@ -232,7 +234,7 @@ def test_a_host_where_nothing_is_installed() -> None:
 @pytest.mark.parametrize(
     ("error", "closed"), [("tlsv1 alert unknown ca", False), ("it closed the connection", True)]
 )
-def test_a_certificate_that_is_refused(error: str, closed: bool) -> None:
+def test_client_certificate_refused_by_a_member_is_reported(error: str, closed: bool) -> None:
     """It is told of the one that was shown, not of the port's; without its list etcd sends no alert."""
     wire = healthy_certificates().nodes["n1"].wire
     assert wire
@@ -242,7 +244,7 @@ def test_a_certificate_that_is_refused(error: str, closed: bool) -> None:
     assert f"n1 refuses it on port 2379: {error}" in fault_text(judged_rows(sight)["n1", "client", "laptop"])
 
 
-def test_no_certificates_on_the_laptop() -> None:
+def test_without_a_local_store_issuers_are_checked_against_the_node() -> None:
     """Nothing is compared with it, and nothing is missing there; issuers are held against the disk's bundle."""
     sight = replace(healthy_certificates(), held=None)
     assert bad_verdicts(sight) == {}
@@ -251,7 +253,7 @@ def test_no_certificates_on_the_laptop() -> None:
     assert judged_rows(strange)["n1", "server", "disk"].verdict is Validity.WRONG_ISSUER
 
 
-def test_a_leaf_that_was_never_issued() -> None:
+def test_leaf_that_was_never_issued_is_reported_as_missing() -> None:
     """A node that is new in the inventory."""
     held = generation()
     fewer = {slot: leaf for slot, leaf in held.leaves.items() if slot != ("n2", Kind.PEER)}
@@ -264,7 +266,7 @@ def test_a_leaf_that_was_never_issued() -> None:
 # -- the whole -------------------------------------------------------------------------------
 
 
-def test_the_gravest_comes_first() -> None:
+def test_faults_are_sorted_by_severity() -> None:
     """Expired, of another CA and without its names: all are told, the worst is the verdict."""
     pair = issue_leaf(Kind.SERVER, ca=OTHER_CA, at=BORN, dns=("x",), addresses=(), days=10)
     row = judged_rows(replace(with_leaf(healthy_certificates(), Kind.SERVER, pair), now=BORN + 20 * DAY))[
@@ -279,7 +281,7 @@ def test_the_gravest_comes_first() -> None:
     assert SEVERITY[Validity.EXPIRED] == max(SEVERITY.values())
 
 
-def test_applications() -> None:
+def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
     """Judged by its dates; of a CA that was replaced it is shown until it ends, and calls nobody."""
     good = issue_leaf(Kind.CLIENT, days=30)
     strange = issue_leaf(Kind.CLIENT, ca=OTHER_CA)
@@ -299,13 +301,13 @@ def test_applications() -> None:
     assert ("old", "application", "laptop") not in ended
 
 
-def test_what_ends_within_a_span_that_was_asked_for() -> None:
+def test_advice_repeats_the_requested_expiry_window() -> None:
     """Not due yet: the cure has the same span."""
     (fault,) = judged_rows(replace(healthy_certificates(), within=400 * DAY))["n1", "server", "disk"].faults
     assert (fault.verdict, fault.do) == (Validity.EXPIRING, "`rotate-certs --within 400d`")
 
 
-def test_what_ends_first_and_what_fails() -> None:
+def test_report_gives_the_first_expiry_and_the_failing_rows() -> None:
     """A CA before the leaves that end with it; mild verdicts fail only by their date."""
     sight = healthy_certificates(now=BORN + 300 * DAY)
     report = CertReport("demo", sight.now, judge(sight))

@@ -66,7 +66,7 @@ VERSIONS = pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_3, ssl.TLSVe
 
 
 @VERSIONS
-def test_what_is_served_is_seen(version: ssl.TLSVersion) -> None:
+def test_served_certificate_and_response_are_returned(version: ssl.TLSVersion) -> None:
     """The certificate and the answer."""
     served, text = dialled(server(version=version), http_response("hello"))
     assert (served.accepted, served.error, text) == (True, "", "hello")
@@ -92,7 +92,7 @@ def test_a_damaged_compressed_answer_is_an_error() -> None:
 
 
 @VERSIONS
-def test_what_is_served_behind_the_leaf_is_seen(version: ssl.TLSVersion) -> None:
+def test_served_chain_after_the_leaf_is_returned(version: ssl.TLSVersion) -> None:
     """The chain as it came, without the leaf; of any CA."""
     own, behind = OURS.credential("n1", Kind.SERVER), OTHERS.authorities.client.certificate
     slot = ("n1", Kind.SERVER)
@@ -103,7 +103,7 @@ def test_what_is_served_behind_the_leaf_is_seen(version: ssl.TLSVersion) -> None
 
 
 @VERSIONS
-def test_a_refused_certificate_is_told(version: ssl.TLSVersion) -> None:
+def test_refused_client_certificate_is_reported(version: ssl.TLSVersion) -> None:
     """In TLS 1.3 the served one is seen all the same; in 1.2 the refusal is."""
     served, text = dialled(server(version=version), http_response("hello"), OTHERS.client("n2"))
     assert (served.accepted, text) == (False, "")
@@ -140,7 +140,7 @@ def test_a_certificate_of_ours_that_has_expired_is_refused() -> None:
     assert "expired" in served.error
 
 
-def test_a_refusal_whose_reason_was_lost_is_one() -> None:
+def test_connection_reset_before_the_alert_counts_as_a_refusal() -> None:
     """The connection was reset before the alert came through: the certificate was seen, no answer was."""
     with tls_server(server(), http_response("x"), abrupt=True) as port:
         served, _ = shown(LoopbackHost(), "127.0.0.1", port, OTHERS.client("n2"), "/version")  # type: ignore[arg-type]
@@ -148,7 +148,7 @@ def test_a_refusal_whose_reason_was_lost_is_one() -> None:
     assert served.error
 
 
-def test_nobody_listens() -> None:
+def test_closed_port_is_not_a_refusal_of_the_certificate() -> None:
     """Nothing was seen, and that is no refusal of our certificate."""
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
@@ -171,14 +171,14 @@ def test_dropped_packets_name_the_firewall():
     assert served.error == "n1 cannot connect to 10.0.0.1 port 2380: timed out; check its firewall"
 
 
-def test_closed_without_an_answer() -> None:
+def test_close_without_a_response_is_not_accepted() -> None:
     """The handshake was made and nothing said: not accepted."""
     served, _ = dialled(server(), b"")
     assert (served.accepted, served.error) == (False, "it closed the connection")
     assert served.certificate
 
 
-def test_closed_before_the_handshake() -> None:
+def test_close_before_the_handshake_is_an_error_not_a_refusal() -> None:
     """Something listens that closes at once."""
     served, _ = dialled(None, b"")
     assert not served.accepted
@@ -187,7 +187,7 @@ def test_closed_before_the_handshake() -> None:
 
 
 @pytest.mark.parametrize("answer", [b"SSH-2.0-OpenSSH_9.2\r\n", b"HTTP/1.1 400 Bad Request\r\n\r\n"])
-def test_a_port_that_speaks_no_tls(answer: bytes) -> None:
+def test_port_without_tls_gives_an_error_and_no_certificate(answer: bytes) -> None:
     """Another program listens there."""
     served, _ = dialled(None, answer)
     assert not served.accepted
@@ -195,7 +195,7 @@ def test_a_port_that_speaks_no_tls(answer: bytes) -> None:
     assert served.error
 
 
-def test_an_answer_that_is_not_http() -> None:
+def test_non_http_response_gives_an_error_and_the_certificate() -> None:
     """The certificate was seen, and no more."""
     served, text = dialled(server(), b"220 mail ready\r\n")
     assert (served.error, text) == ("it responds, but not with HTTP", "")
@@ -203,7 +203,7 @@ def test_an_answer_that_is_not_http() -> None:
 
 
 @pytest.mark.parametrize("secure", [True, False])
-def test_a_port_that_never_answers(secure: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_silent_port_times_out(secure: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     """It costs seconds, not for ever; before and after the handshake."""
 
     def certificate(seconds: float) -> bool:
@@ -227,7 +227,7 @@ def test_long_answers_are_read_whole(chunked: bool) -> None:
     assert text == body
 
 
-def test_a_member_is_dialled_on_both_ports() -> None:
+def test_member_is_probed_on_both_ports() -> None:
     """From its own host, at the address it binds, each port with the certificate it wants."""
     with (
         tls_server(server(), http_response(METRICS, chunked=True)) as client,

@@ -76,7 +76,7 @@ def mismatched() -> Generation:
     return replace(held, credentials={**held.credentials, slot: pair}, leaves={**held.leaves, slot: leaf})
 
 
-def test_a_member_that_takes_us() -> None:
+def test_both_ports_show_their_certificate_and_accept_the_nodes() -> None:
     """Both ports show their own certificate, and answer."""
     wire = look(CLUSTER, generation(), host(Serving("n1")))
     assert (fingerprint(wire.client), fingerprint(wire.peer)) == (shown(Kind.SERVER), shown(Kind.PEER))
@@ -85,7 +85,7 @@ def test_a_member_that_takes_us() -> None:
     assert wire.client.error == wire.peer.error == ""
 
 
-def test_without_a_certificate_of_ours() -> None:
+def test_server_certificates_are_seen_without_a_client_certificate() -> None:
     """TLS 1.3 shows the server's first: it is seen, and that we are turned away."""
     wire = look(CLUSTER, None, host(Serving("n1")))
     assert (fingerprint(wire.client), fingerprint(wire.peer)) == (shown(Kind.SERVER), shown(Kind.PEER))
@@ -93,14 +93,14 @@ def test_without_a_certificate_of_ours() -> None:
     assert "alert" in wire.client.error
 
 
-def test_a_key_of_another_certificate_hides_nothing() -> None:
+def test_mismatched_client_key_does_not_hide_the_server_certificate() -> None:
     """It is not shown, for no handshake would begin; the other port is not concerned."""
     wire = look(CLUSTER, mismatched(), host(Serving("n1")))
     assert fingerprint(wire.client) == shown(Kind.SERVER)
     assert (wire.client.accepted, wire.peer.accepted) == (False, True)
 
 
-def test_tls_1_2_shows_nothing_to_a_stranger() -> None:
+def test_tls_1_2_shows_no_certificate_without_a_client_certificate() -> None:
     """There the handshake is not done before our certificate was judged: it says so."""
     wire = look(CLUSTER, None, host(Serving("n1", newest=ssl.TLSVersion.TLSv1_2)))
     assert wire.client.certificate == b""
@@ -108,7 +108,7 @@ def test_tls_1_2_shows_nothing_to_a_stranger() -> None:
     assert look(CLUSTER, generation(), host(Serving("n1", newest=ssl.TLSVersion.TLSv1_2))).client.accepted
 
 
-def test_a_closed_port() -> None:
+def test_closed_port_gives_an_error_instead_of_an_exception() -> None:
     """The reason, and no exception."""
     wire = look(CLUSTER, generation(), host(Closed("n1")))
     assert wire.client == wire.peer == Served(error="Connection refused")

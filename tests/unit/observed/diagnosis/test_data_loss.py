@@ -29,7 +29,7 @@ def test_without_its_programs_a_member_must_not_be_restarted() -> None:
     assert f"n3 {describe_unhealthy(cluster_spec(), alone, 'n3')}" in status(cluster_spec(), alone, {}).advice
 
 
-def test_a_member_that_is_down_without_its_programs_is_deploys() -> None:
+def test_stopped_member_without_its_binary_gets_advice_to_deploy() -> None:
     """`start` could not start it."""
     now = ClusterState({**healthy_hosts(), "n3": stopped_host("n3", missing=GONE[:1])})
     assert status(cluster_spec(), now, {}).advice == (
@@ -37,7 +37,7 @@ def test_a_member_that_is_down_without_its_programs_is_deploys() -> None:
     )
 
 
-def test_a_member_that_still_starts_is_not_begun_anew() -> None:
+def test_member_that_is_still_starting_must_not_be_restarted() -> None:
     """Loading a large database takes minutes; a restart would begin again."""
     loading = replace(HANGING_HOST, unit=UnitState("activating", "start", pid=7), endpoint_error="")
     message = describe_unhealthy(cluster_spec(), ClusterState({**healthy_hosts(), "n3": loading}), "n3")
@@ -46,7 +46,7 @@ def test_a_member_that_still_starts_is_not_begun_anew() -> None:
     assert "systemctl restart" not in message
 
 
-def test_a_member_that_falls_as_it_starts_is_not_said_to_load() -> None:
+def test_crash_looping_member_is_not_reported_as_starting() -> None:
     """systemd counts how often it had to start it again."""
     falls = replace(HANGING_HOST, unit=UnitState("activating", "start", pid=7, crashes=9), endpoint_error="")
     message = describe_unhealthy(cluster_spec(), ClusterState({**healthy_hosts(), "n3": falls}), "n3")

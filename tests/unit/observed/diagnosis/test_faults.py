@@ -31,7 +31,7 @@ def test_status_and_members_advise_the_same(tmp_path) -> None:
     assert [row.fix for row in _rows(want.cluster, now)] == ["", "", found.advice]
 
 
-def test_a_ghost_with_the_name_of_a_node_goes_by_its_id(tmp_path) -> None:
+def test_stray_member_with_a_nodes_name_is_advised_for_removal_by_id(tmp_path) -> None:
     """`remove-node --name n3` would mean the healthy member."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)

@@ -34,7 +34,7 @@ def explain_lines(*lines: str) -> tuple[str, str]:
 
 
 @pytest.mark.parametrize(("lines", "means", "fix"), [pytest.param(*case[1:], id=case[0]) for case in ETCD])
-def test_what_etcd_says_is_explained(lines: Sequence[str], means: str, fix: str) -> None:
+def test_known_etcd_errors_are_explained_with_a_fix(lines: Sequence[str], means: str, fix: str) -> None:
     """The cause in words, the decisive line below it, and the fix with its values filled in."""
     why, helps = explain_lines(*lines)
     assert means in why.splitlines()[0]
@@ -44,14 +44,14 @@ def test_what_etcd_says_is_explained(lines: Sequence[str], means: str, fix: str)
 
 
 @pytest.mark.parametrize(("lines", "means", "fix"), [pytest.param(*case[1:], id=case[0]) for case in SYSTEMD])
-def test_what_systemd_says_is_explained(lines: Sequence[str], means: str, fix: str) -> None:
+def test_known_systemd_errors_are_explained_with_a_fix(lines: Sequence[str], means: str, fix: str) -> None:
     """A start that never came to etcd is told from systemd's own lines."""
     why, helps = explain_lines(*(entry(line, systemd=True) for line in lines))
     assert means in why.splitlines()[0]
     assert fix in helps
 
 
-def test_a_kill_by_the_units_own_limit() -> None:
+def test_oom_kill_advice_covers_memory_max_and_host_memory() -> None:
     """systemd writes the same line for the host's memory and for MemoryMax: both ways out are told."""
     line = "etcd.service: A process of this unit has been killed by the OOM killer."
     why, helps = explain_lines(entry(line, systemd=True))
@@ -73,14 +73,14 @@ def test_every_cause_has_a_case() -> None:
     assert len(unused) <= 9, unused
 
 
-def test_only_the_last_start_is_told() -> None:
+def test_errors_of_older_starts_are_ignored() -> None:
     """What a start before the last two said is history."""
     old = entry("flag provided but not defined: -old", "a")
     between, last = entry("hello", "b"), entry("hello again", "c")
     assert explain_node("n1", [old, between, last]) == ("", "")
 
 
-def test_a_start_that_has_just_begun_is_told_by_the_one_before() -> None:
+def test_start_without_output_yet_is_explained_by_the_previous_start() -> None:
     """systemd starts again after five seconds: the newest start has said nothing yet."""
     failed = [
         entry("flag provided but not defined: -x", "a"),
@@ -91,7 +91,7 @@ def test_a_start_that_has_just_begun_is_told_by_the_one_before() -> None:
     assert "--x" in explain_node("n1", [*failed, begun])[0]
 
 
-def test_what_died_too_fast_for_journald_is_told_too() -> None:
+def test_lines_without_an_invocation_id_are_used_too() -> None:
     """Its lines lack the id of the start they belong to; systemd's around them have it."""
     message, fix = explain_node(
         "n1",
@@ -106,7 +106,7 @@ def test_what_died_too_fast_for_journald_is_told_too() -> None:
     assert "remove `enable-v2` from `settings`" in fix
 
 
-def test_a_start_that_was_stopped_in_order_explains_nothing() -> None:
+def test_messages_of_a_clean_stop_are_not_taken_for_a_cause() -> None:
     """What a member says while it is stopped is no reason for what its next start does."""
     stopped = [
         zap(

@@ -116,7 +116,7 @@ def test_an_obstacle_that_the_plan_removes_must_be_gone_before_the_restart():
         ["user=a;b", "absent=user"],
     ],
 )
-def test_what_is_overridden_or_not_understood_is_no_obstacle(lines):
+def test_overridden_or_unknown_settings_are_no_obstacle(lines):
     assert obstacles(member(2, *lines)) == ()
 
 
@@ -127,7 +127,7 @@ def test_a_kill_for_memory_names_the_limit_and_its_file():
     assert "add more" not in said
 
 
-def test_inodes_are_a_warning_before_they_are_the_cause():
+def test_low_inodes_are_a_warning_and_no_inodes_a_fault():
     few, none = (printed(seen(member(2, inodes=Disk("/", 1000, free)))) for free in (30, 0))
     assert few.startswith("demo is healthy\n")
     assert "only 30 of 1000 inodes left (`df -i /`)" in few
@@ -201,7 +201,7 @@ def log(number, index, cluster_id=9):
     return Survivor(f"n{number}", tail, "0.wal", datetime(2030, 1, 1, tzinfo=UTC), 100)
 
 
-def test_recover_takes_the_sound_member_and_names_what_a_damaged_one_has_more():
+def test_recover_picks_the_undamaged_member_and_reports_lost_entries():
     now = seen(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
     logs = {each.node: each for each in (log(1, 10), log(2, 15), log(3, 10))}
     best = best_undamaged(cluster_spec(), now, logs)
@@ -218,7 +218,7 @@ def test_under_an_alarm_no_tolerance_is_claimed():
     assert "tolerates" not in said
 
 
-def test_a_copy_is_blanked_only_while_its_original_is_healthy():
+def test_cloned_host_is_called_a_copy_only_if_the_original_is_healthy():
     clone = replace(down(1), node="n4")
     assert describe_clone(seen(clone), "n4").startswith("is a copy of n1")
     assert describe_clone(seen(clone), "n1") == ""

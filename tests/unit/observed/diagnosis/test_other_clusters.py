@@ -62,12 +62,12 @@ def marked(now: ClusterState, **ids: int | None) -> ClusterState:
         (apart(), None),
     ],
 )
-def test_which_is_the_inventorys(now: ClusterState, own: int | None) -> None:
+def test_inventorys_cluster_is_identified_only_when_certain(now: ClusterState, own: int | None) -> None:
     """A guess is none: whoever is told to stop and to move data aside must be the wrong one for certain."""
     assert inventory_cluster_id(now, 3) == own
 
 
-def test_status_says_what_to_do_with_the_other() -> None:
+def test_status_advises_replacing_the_member_of_the_other_cluster() -> None:
     """Only who is in it has something to do, and is told to the end."""
     now = replace(apart("n3"), own=OWN)
     assert set(advise_other_clusters(now)) == {"n3"}
@@ -76,7 +76,7 @@ def test_status_says_what_to_do_with_the_other() -> None:
     assert "`sudo systemctl stop etcd` on n3, then `replace-node --name n3`" in advice
 
 
-def test_stopped_it_is_not_started_again() -> None:
+def test_stopped_member_of_another_cluster_is_recognised_by_its_wal() -> None:
     """Its log says whose it is: `start` would make two of them again."""
     now = apart()
     host = stopped_host("n3", written_by=(OTHER, 3))

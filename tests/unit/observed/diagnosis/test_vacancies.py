@@ -19,7 +19,7 @@ WAY = "`replace-node --name n3 --with n4`"
 
 
 @pytest.mark.parametrize("names", [("n1", "n2", "n3", "n4"), ("n1", "n2", "n4")])
-def test_the_one_is_named_for_the_other(names: tuple[str, ...]) -> None:
+def test_status_advises_replacing_a_lost_member_with_the_new_node(names: tuple[str, ...]) -> None:
     """Whether the inventory still has the old one, or not any more."""
     lost = {"n3": "timed out"} if "n3" in names else {}
     advice = status_of(hosts_without("n3", n4=BLANK_HOST), want=inventory_of(*names), **lost).advice
@@ -39,7 +39,7 @@ def test_the_one_is_named_for_the_other(names: tuple[str, ...]) -> None:
     ],
     ids=["all are well", "nobody new", "both are gone", "one with data of its own"],
 )
-def test_where_there_is_nothing_to_swap(
+def test_no_replacement_is_advised_without_a_lost_member_and_a_new_node(
     names: tuple[str, ...], hosts: dict[str, HostState], lost: str
 ) -> None:
     """Then all is said as ever."""

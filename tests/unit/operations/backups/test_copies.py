@@ -61,7 +61,7 @@ def take(cluster: ClusterSpec, *stores: Folder, name: str = "latest") -> Fetched
     return Fetcher(cluster, stores, own).take(name)
 
 
-def test_a_forged_one_is_not_the_latest(
+def test_latest_is_refused_if_an_unverified_backup_is_the_newest(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     """However good its manifest says it is: who restores says which, as it may be a colleague's, and the newest there is."""
@@ -89,7 +89,9 @@ def test_a_forged_one_is_not_the_latest(
     assert take(cluster, *stores, name=older.name).doubt == "it is not signed"
 
 
-def test_where_nobody_speaks_for_any(cluster: ClusterSpec, stores: tuple[Folder, Folder]) -> None:
+def test_latest_takes_the_newest_backup_if_backups_were_never_signed(
+    cluster: ClusterSpec, stores: tuple[Folder, Folder]
+) -> None:
     """As with all that was made before backups were signed: the newest is taken, and that is said."""
     put_backup(stores[0], manifest(NOW - HOUR))
     newest = put_backup(stores[1], manifest())
@@ -97,7 +99,7 @@ def test_where_nobody_speaks_for_any(cluster: ClusterSpec, stores: tuple[Folder,
     assert (found.manifest, found.doubt, found.passed) == (newest, "it is not signed", ())
 
 
-def test_where_those_that_were_signed_are_gone(
+def test_latest_is_refused_when_all_signed_backups_are_gone(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     """Whoever may delete there has left what he made: the operator has to say that he wants it."""
@@ -111,7 +113,7 @@ def test_where_those_that_were_signed_are_gone(
     assert take(cluster, *stores, name=newest.name).doubt == "it is not signed"
 
 
-def test_older_ones_that_were_never_signed(
+def test_latest_takes_an_older_unsigned_backup_if_the_signed_one_failed(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     """After an update, where the first that is signed could not be restored: the newest that could is taken, as before."""
@@ -122,7 +124,7 @@ def test_older_ones_that_were_never_signed(
     assert found.passed[0].startswith(f"{failed.name} is newer, but was skipped: its test restore failed")
 
 
-def test_an_old_one_is_not_made_young(
+def test_forged_date_does_not_make_an_old_backup_the_latest(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     """By a manifest in another store that gives it today's date."""
@@ -132,7 +134,7 @@ def test_an_old_one_is_not_made_young(
     assert take(cluster, *stores).manifest == newest
 
 
-def test_one_of_ours_and_a_forged_one_of_the_same_name(
+def test_signed_copy_is_preferred_to_an_unsigned_copy_of_the_same_name(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     """Ours is taken, or none: where it is damaged, the other does not step in for it."""
@@ -160,7 +162,7 @@ class TwoFaced(Folder):
             (self.path / name).write_bytes(with_checksums(manifest()).encode())
 
 
-def test_a_store_that_says_this_and_then_that(
+def test_backup_that_changes_while_being_read_is_refused(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     """What was chosen because it is ours has to be so when it is fetched."""
@@ -171,7 +173,7 @@ def test_a_store_that_says_this_and_then_that(
     assert store.asked == 2
 
 
-def test_any_number_of_forged_ones(
+def test_long_list_of_skipped_backups_is_shortened(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     """Do not fill a screen before the question."""
@@ -184,7 +186,7 @@ def test_any_number_of_forged_ones(
     assert [line.partition(" ")[0] for line in messages] == [each.name for each in forged[3:]]
 
 
-def test_the_certificates_are_covered(
+def test_changed_certificate_archive_is_reported_as_damaged(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder], tmp_path: Path
 ) -> None:
     """Whoever lays others beside a backup would give the cluster a CA of his own."""
@@ -196,7 +198,9 @@ def test_the_certificates_are_covered(
         Fetcher(cluster, [stores[0]], tmp_path / "own").take("latest", with_pki=True)
 
 
-def test_a_file_that_has_grown(cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]) -> None:
+def test_copy_larger_than_its_manifest_says_is_skipped(
+    cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
+) -> None:
     """The fetch ends at the size in its manifest, whatever room there is; another store has it as it was."""
     known = ours(stores[0], manifest(), signer)
     ours(stores[1], manifest(), signer)
@@ -207,7 +211,7 @@ def test_a_file_that_has_grown(cluster: ClusterSpec, signer: Signer, stores: tup
     assert f"is larger than expected: more than {known.size} B were received" in found.passed[0]
 
 
-def test_nothing_that_could_be_restored(
+def test_latest_is_refused_if_no_backup_passed_a_test_restore(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     """One of ours that failed is none."""
@@ -217,7 +221,7 @@ def test_nothing_that_could_be_restored(
 
 
 @pytest.mark.parametrize("drilled", [True, False])
-def test_an_unproven_one_with_a_future_date(
+def test_unsigned_backup_dated_in_the_future_is_not_taken_as_latest(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder], drilled: bool
 ) -> None:
     """It is never taken as the latest: the operator has to choose, whether or not one of ours could be restored."""
@@ -229,7 +233,9 @@ def test_an_unproven_one_with_a_future_date(
     assert (f"`restore --from {known.name}`" in caught.value.hint) is drilled
 
 
-def test_a_clock_that_is_behind(cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]) -> None:
+def test_future_dated_backup_is_latest_only_if_the_journal_records_it(
+    cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
+) -> None:
     """All but an old one seem to be of the future: the last is taken where the journal has them, and else it asks."""
     now = datetime.now(UTC).replace(microsecond=0)
     made = [ours(stores[0], manifest(now + at * HOUR), signer) for at in (-9000, 1, 2)]

@@ -80,21 +80,21 @@ def compare(copy: Copy, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Comp
     return run
 
 
-def test_the_same(compare: Compare) -> None:
+def test_drill_passes_when_the_restored_data_matches_the_member(compare: Compare) -> None:
     """Nothing is left to say."""
     restored, drill = compare(MINE)
     assert (drill.ok, drill.said, restored.content) == (True, "", MINE)
 
 
 @pytest.mark.parametrize("other", [replace(MINE, keys=4), replace(MINE, hash=8)])
-def test_something_else(compare: Compare, other: Content) -> None:
+def test_drill_fails_when_the_restored_data_differs_from_the_member(compare: Compare, other: Content) -> None:
     """Both sides are told."""
     _, drill = compare(other)
     assert not drill.ok
     assert f"n1 has {other.keys} keys at revision 100, HashKV {other.hash:08x}" in drill.said
 
 
-def test_the_cluster_compacts_meanwhile(compare: Compare, copy: Copy) -> None:
+def test_drill_compacts_the_copy_when_the_cluster_compacts_meanwhile(compare: Compare, copy: Copy) -> None:
     """The copy is compacted likewise, to compare; what the snapshot holds stays what any later restore will find."""
     restored, drill = compare(hashed(50), hashed(50))
     assert (drill.ok, drill.said) == (True, "")
@@ -102,7 +102,7 @@ def test_the_cluster_compacts_meanwhile(compare: Compare, copy: Copy) -> None:
     assert restored.content == MINE
 
 
-def test_the_cluster_compacts_all_the_time(compare: Compare) -> None:
+def test_drill_compares_only_keys_when_the_cluster_keeps_compacting(compare: Compare) -> None:
     """Faster than it can be restored: the keys are compared, and that the hash was not is said."""
     _, drill = compare(hashed(50), hashed(60))
     assert drill.ok
@@ -122,7 +122,9 @@ def test_the_cluster_compacts_all_the_time(compare: Compare) -> None:
         (ConnectionLost("n1: the link broke"), "the link broke"),
     ],
 )
-def test_a_member_that_does_not_tell(compare: Compare, why: Problem, expected: str) -> None:
+def test_drill_passes_with_a_note_when_the_member_cannot_be_compared(
+    compare: Compare, why: Problem, expected: str
+) -> None:
     """It may be dying, and this its last snapshot: that was restored, and is kept; what could not be compared is said."""
     _, drill = compare(why)
     assert drill.ok

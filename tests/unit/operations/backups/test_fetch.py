@@ -56,7 +56,9 @@ def test_latest_is_the_newest_that_could_be_restored(stores: tuple[Folder, Folde
     assert found.passed == ()
 
 
-def test_what_may_be_newer_is_told(stores: tuple[Folder, Folder], own: Path) -> None:
+def test_latest_reports_skipped_backups_and_stores_that_may_be_newer(
+    stores: tuple[Folder, Folder], own: Path
+) -> None:
     """A store that does not answer, what nobody has tried, or has no manifest: whoever restores loses what came since."""
     one, two = stores
     put_backup(one, manifest(NOW - HOUR))
@@ -72,7 +74,9 @@ def test_what_may_be_newer_is_told(stores: tuple[Folder, Folder], own: Path) -> 
     assert new == f"{untried.name} is newer, but was skipped: it has had no test restore"
 
 
-def test_one_that_claims_to_be_taken_in_the_future(stores: tuple[Folder, Folder], own: Path) -> None:
+def test_latest_is_refused_when_a_backup_is_dated_in_the_future(
+    stores: tuple[Folder, Folder], own: Path
+) -> None:
     """The clock here may be behind, or another was ahead: it asks, and never takes an older one by itself."""
     ahead = put_backup(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
     known = put_backup(stores[1], manifest())
@@ -84,7 +88,9 @@ def test_one_that_claims_to_be_taken_in_the_future(stores: tuple[Folder, Folder]
     )
 
 
-def test_nothing_that_could_be_restored(stores: tuple[Folder, Folder], own: Path) -> None:
+def test_refusal_of_latest_lists_untested_backups_and_failed_stores(
+    stores: tuple[Folder, Folder], own: Path
+) -> None:
     """Which may be as a store does not answer: that is said."""
     one, two = stores
     put_backup(one, manifest(drilled=None))
@@ -95,7 +101,7 @@ def test_nothing_that_could_be_restored(stores: tuple[Folder, Folder], own: Path
     assert caught.value.hint.endswith("`--from NAME` also accepts an untested one")
 
 
-def test_a_store_whose_disk_is_not_mounted(tmp_path: Path, own: Path) -> None:
+def test_missing_backup_folder_is_refused_with_a_hint_to_mount_it(tmp_path: Path, own: Path) -> None:
     """Where that is the only one, no list and no other backup helps."""
     gone = Folder(tmp_path / "disk" / "backups")
     with pytest.raises(Refused) as caught:
@@ -104,7 +110,9 @@ def test_a_store_whose_disk_is_not_mounted(tmp_path: Path, own: Path) -> None:
     assert caught.value.hint == "if it is on a disk or a share, mount it"
 
 
-def test_by_its_name(stores: tuple[Folder, Folder], own: Path) -> None:
+def test_backup_is_fetched_by_name_unless_missing_or_of_another_cluster(
+    stores: tuple[Folder, Folder], own: Path
+) -> None:
     """From the first store that has it, drilled or not; a manifest that speaks of another backup is refused."""
     one, two = stores
     known = put_backup(two, manifest(drilled=None))
@@ -119,7 +127,7 @@ def test_by_its_name(stores: tuple[Folder, Folder], own: Path) -> None:
         Fetcher(cluster_spec(), stores, own).take(known.name)
 
 
-def test_another_clusters_backup_on_purpose(stores: tuple[Folder, Folder], own: Path) -> None:
+def test_foreign_backup_is_fetched_without_its_certificates(stores: tuple[Folder, Folder], own: Path) -> None:
     """The certificates beside it are the other cluster's, and stay there."""
     there = stores[0]
     other = manifest(cluster="other")
@@ -130,7 +138,9 @@ def test_another_clusters_backup_on_purpose(stores: tuple[Folder, Folder], own: 
 
 
 @pytest.mark.parametrize("by_name", [True, False])
-def test_a_damaged_copy_is_passed_over(stores: tuple[Folder, Folder], own: Path, by_name: bool) -> None:
+def test_damaged_copy_is_skipped_for_an_intact_copy_in_another_store(
+    stores: tuple[Folder, Folder], own: Path, by_name: bool
+) -> None:
     """Another store has a sound one: it is taken, and the damage is told. Nothing is left of the first."""
     known = manifest()
     for folder in stores:
@@ -146,7 +156,7 @@ def test_a_damaged_copy_is_passed_over(stores: tuple[Folder, Folder], own: Path,
     assert list(own.iterdir()) == [found.path]
 
 
-def test_what_was_drilled_well_comes_first(stores: tuple[Folder, Folder], own: Path) -> None:
+def test_copy_that_passed_a_test_restore_is_preferred(stores: tuple[Folder, Folder], own: Path) -> None:
     """A copy that nobody could restore is the last resort."""
     one, two = stores
     put_backup(one, manifest(drilled=False))
@@ -161,7 +171,9 @@ def test_what_was_drilled_well_comes_first(stores: tuple[Folder, Folder], own: P
     assert found.passed[-1].startswith(f"{two.url}: its copy of {known.name} was skipped")
 
 
-def test_no_copy_is_sound(stores: tuple[Folder, Folder], own: Path) -> None:
+def test_fetch_is_refused_with_each_stores_reason_if_no_copy_is_usable(
+    stores: tuple[Folder, Folder], own: Path
+) -> None:
     """What each store said is told, also of one that does not answer."""
     one, two = stores
     known = put_backup(one, manifest())
@@ -181,7 +193,7 @@ def test_no_copy_is_sound(stores: tuple[Folder, Folder], own: Path) -> None:
     assert list(own.iterdir()) == [silent.path]
 
 
-def test_damaged_certificates_are_passed_over(
+def test_damaged_certificate_archive_is_skipped_for_another_stores_copy(
     stores: tuple[Folder, Folder], own: Path, tmp_path: Path
 ) -> None:
     """They may be all that is left of a CA: another store has sound ones. So with an encrypted snapshot."""
@@ -213,7 +225,9 @@ def test_damaged_certificates_are_passed_over(
     assert snapshot.endswith(f"{known.name} has changed since it was stored")
 
 
-def test_where_the_newest_certificates_lie(stores: tuple[Folder, Folder], own: Path, tmp_path: Path) -> None:
+def test_newest_certificate_archive_is_found_in_any_store(
+    stores: tuple[Folder, Folder], own: Path, tmp_path: Path
+) -> None:
     """Where none lie beside the backup: in any store; one that does not answer is passed over."""
     one, two = stores
     (tmp_path / "file").touch()
@@ -226,7 +240,9 @@ def test_where_the_newest_certificates_lie(stores: tuple[Folder, Folder], own: P
     assert found == Certificates(two.url, pki_of(manifest(NOW - 5 * HOUR).name))
 
 
-def test_a_wrong_identity_is_no_damage(stores: tuple[Folder, Folder], own: Path, tmp_path: Path) -> None:
+def test_wrong_age_identity_is_a_usage_error_not_damage(
+    stores: tuple[Folder, Folder], own: Path, tmp_path: Path
+) -> None:
     """However many stores have the backup: it is what is wrong that is told."""
     mine, other = (pyrage.x25519.Identity.generate() for _ in range(2))
     (tmp_path / "identity").write_text(str(other))
@@ -242,7 +258,7 @@ def test_a_wrong_identity_is_no_damage(stores: tuple[Folder, Folder], own: Path,
         Fetcher(spec, stores, own).take(f"{known.name}.age")
 
 
-def test_encrypted_and_damaged_or_not_for_us(
+def test_damaged_encrypted_backup_is_distinguished_from_a_wrong_identity(
     stores: tuple[Folder, Folder], own: Path, tmp_path: Path
 ) -> None:
     """Two things: the sum of what is stored tells one from the other, also where no identity is at hand."""
@@ -274,7 +290,9 @@ def test_encrypted_and_damaged_or_not_for_us(
             take(identity)
 
 
-def test_where_to_look(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_backup_argument_resolves_to_a_local_file_or_a_configured_store(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A path names a file; a name is one in the inventory's stores, unless such a file lies here."""
     monkeypatch.chdir(tmp_path)
     spec = replace(cluster_spec(), backup=BackupSpec(to=(str(tmp_path / "backups"),)))

@@ -55,7 +55,7 @@ def names(folder: Folder) -> set[str]:
     return set(folder.sizes())
 
 
-def test_a_silent_place_hides_no_other(full: Folder, tmp_path: Path) -> None:
+def test_failing_store_is_reported_and_other_stores_are_still_listed(full: Folder, tmp_path: Path) -> None:
     """It is told with its reason, and nothing is well."""
     (tmp_path / "file").touch()
     broken = Folder(tmp_path / "file")
@@ -66,7 +66,7 @@ def test_a_silent_place_hides_no_other(full: Folder, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("hours", "late"), [(24, False), (25, True)])
-def test_only_a_drilled_backup_is_young_enough(tmp_path: Path, hours: int, late: bool) -> None:
+def test_only_drilled_backups_count_for_the_age_check(tmp_path: Path, hours: int, late: bool) -> None:
     """One that nobody restored does not count, however young."""
     folder = Folder(tmp_path / "backups")
     store(folder, manifest(NOW - hours * HOUR))
@@ -75,7 +75,7 @@ def test_only_a_drilled_backup_is_young_enough(tmp_path: Path, hours: int, late:
     assert not look_at(Folder(tmp_path / "none")).ok
 
 
-def test_one_that_claims_to_be_taken_in_the_future(tmp_path: Path) -> None:
+def test_future_dated_backup_does_not_count_for_the_age_check(tmp_path: Path) -> None:
     """It says nothing about how old the newest is; it is shown, with what was seen, and stays."""
     folder, ahead = Folder(tmp_path / "backups"), manifest(NOW + 30000 * HOUR)
     store(folder, ahead)
@@ -91,7 +91,7 @@ def test_one_that_claims_to_be_taken_in_the_future(tmp_path: Path) -> None:
     assert pruned(folder).deleted == ()
 
 
-def test_two_that_may_be_the_newest(tmp_path: Path) -> None:
+def test_prune_keeps_the_newest_by_date_and_the_newest_by_revision(tmp_path: Path) -> None:
     """The date says how old the newest is, and `backup.prune` keeps both."""
     folder, dated, higher = Folder(tmp_path / "backups"), manifest(NOW), manifest(NOW - HOUR)
     assert higher.content
@@ -102,7 +102,7 @@ def test_two_that_may_be_the_newest(tmp_path: Path) -> None:
     assert pruned(folder).deleted == ()
 
 
-def test_metrics(full: Folder, tmp_path: Path) -> None:
+def test_metrics_give_the_newest_backup_time_per_store_or_zero(full: Folder, tmp_path: Path) -> None:
     """Times by place; zero where there is nothing, so that an alert on the age fires."""
     write_metrics(tmp_path / "x.prom", look_at(full, Folder(tmp_path / "none")))
     text = (tmp_path / "x.prom").read_text("utf-8")
@@ -114,7 +114,7 @@ def test_metrics(full: Folder, tmp_path: Path) -> None:
     assert 'etcdctl_remote_backup_max_age_seconds{cluster="demo"} 86400\n' in text
 
 
-def test_what_goes_and_what_stays(full: Folder) -> None:
+def test_prune_deletes_old_backups_with_their_manifests_oldest_first(full: Folder) -> None:
     """With its manifest, the oldest first, and told step by step; a second run finds nothing."""
     events: list[Event] = []
     done = pruned(full, events=events)
@@ -126,7 +126,7 @@ def test_what_goes_and_what_stays(full: Folder) -> None:
     assert pruned(full).deleted == ()
 
 
-def test_nothing_goes_unasked(full: Folder) -> None:
+def test_prune_deletes_nothing_without_confirmation(full: Folder) -> None:
     """Whoever says no keeps everything; where nothing goes, nobody is asked."""
     before = names(full)
     with pytest.raises(Declined):
@@ -142,7 +142,7 @@ class Locked(Folder):
         raise Refused(f"{self.url}: {name} cannot be deleted")
 
 
-def test_a_place_that_refuses_does_not_keep_the_others(full: Folder, tmp_path: Path) -> None:
+def test_prune_continues_in_other_stores_when_a_delete_fails(full: Folder, tmp_path: Path) -> None:
     """It is told, also in the journal."""
     locked = Locked(tmp_path / "locked")
     for hours in range(3):
@@ -157,7 +157,7 @@ def test_a_place_that_refuses_does_not_keep_the_others(full: Folder, tmp_path: P
     assert len(look_at(locked).places[0].verdicts) == 3
 
 
-def test_a_manifest_without_its_backup_stays(full: Folder) -> None:
+def test_prune_leaves_a_manifest_whose_backup_is_missing(full: Folder) -> None:
     """A killed run had deleted a backup, and not yet its manifest: that is no backup, and is left alone."""
     oldest = manifest(NOW - 4 * HOUR).name
     full.remove(oldest)
@@ -180,7 +180,7 @@ class Dying(Folder):
 
 
 @pytest.mark.parametrize("removed", [0, 1, 2])
-def test_keys_of_a_cluster_do_not_stay_alone(full: Folder, removed: int) -> None:
+def test_interrupted_prune_leaves_no_certificate_archive_after_a_rerun(full: Folder, removed: int) -> None:
     """They lay beside a backup that goes, as a newer one has them: wherever the run is killed, the next one deletes both."""
     old = manifest(NOW - 9 * HOUR)
     for each in (old, manifest(NOW + HOUR)):
@@ -192,7 +192,7 @@ def test_keys_of_a_cluster_do_not_stay_alone(full: Folder, removed: int) -> None
     assert names(full).isdisjoint({old.name, pki_of(old.name)})
 
 
-def test_a_manifest_that_names_a_file_of_ours(full: Folder, tmp_path: Path) -> None:
+def test_prune_ignores_a_manifest_that_points_outside_the_store(full: Folder, tmp_path: Path) -> None:
     """Whoever may write to a store says nothing about what lies elsewhere: it is no backup, and nothing of it goes."""
     (tmp_path / "inventory.yaml").touch()
     store(full, replace(manifest(NOW - 9 * HOUR), pki="../inventory.yaml"))
@@ -219,7 +219,7 @@ STRANGERS = st.sampled_from(
 
 @settings(deadline=None, max_examples=60)
 @given(st.sets(STRANGERS), st.lists(st.integers(0, 4000), unique=True, max_size=12), st.integers(0, 3))
-def test_never_a_strangers_file(
+def test_prune_never_deletes_unrelated_files(
     tmp_path_factory: pytest.TempPathFactory, strangers: set[str], ages: Sequence[int], last: int
 ) -> None:
     """Whatever lies there: other clusters' backups, and what is named like ours and has no manifest."""
@@ -239,7 +239,7 @@ def test_never_a_strangers_file(
         assert all((folder.path / name).read_text() == f"{name} is mine" for name in strangers)
 
 
-def test_what_nobody_speaks_for_is_shown_and_does_not_count(tmp_path: Path) -> None:
+def test_unsigned_backups_stop_counting_once_a_signing_key_exists(tmp_path: Path) -> None:
     """Before there is a key nobody can tell, and all count as ever; then a place with nothing of ours is not well."""
     folder, spec = Folder(tmp_path / "backups"), replace(retention_spec(), source=tmp_path / "inventory.yaml")
     for hours in range(5):

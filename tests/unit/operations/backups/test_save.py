@@ -60,7 +60,7 @@ def running(now: ClusterState, version: str) -> ClusterState:
     )
 
 
-def test_a_follower_that_has_kept_up(tmp_path: Path) -> None:
+def test_snapshot_is_taken_from_an_up_to_date_follower_by_default(tmp_path: Path) -> None:
     """The furthest of them; the leader where nobody else is left; who is named, if it serves."""
     now = applied(deployed_world(desired_cluster(tmp_path)).observe(), n1=9000, n2=8999, n3=9000)
     assert now.leader == "n1"
@@ -72,7 +72,7 @@ def test_a_follower_that_has_kept_up(tmp_path: Path) -> None:
     assert choose_member(alone) == "n1"
 
 
-def test_who_claims_to_be_far_ahead(tmp_path: Path) -> None:
+def test_member_reporting_an_implausible_raft_index_is_not_chosen(tmp_path: Path) -> None:
     """It is not taken for the only one that has kept up, and another is asked."""
     now = applied(deployed_world(desired_cluster(tmp_path)).observe(), n1=9000, n2=8990, n3=9000)
     end = now.hosts["n3"].endpoint
@@ -82,7 +82,7 @@ def test_who_claims_to_be_far_ahead(tmp_path: Path) -> None:
         assert choose_member(replace(now, hosts=hosts)) == "n2"
 
 
-def test_nobody_to_ask(tmp_path: Path) -> None:
+def test_backup_is_refused_from_an_unhealthy_member_or_without_quorum(tmp_path: Path) -> None:
     """Without a quorum a snapshot may lack what was acknowledged: another task takes that out."""
     world = deployed_world(desired_cluster(tmp_path))
     world.stop("n1")
@@ -97,7 +97,7 @@ def test_nobody_to_ask(tmp_path: Path) -> None:
 GRANT = "user grant-role etcdctl-{} root`"
 
 
-def test_auth_that_denies_us_a_snapshot(tmp_path: Path) -> None:
+def test_snapshot_denied_by_auth_names_the_missing_root_role(tmp_path: Path) -> None:
     """Some releases deny the status already, others only the snapshot: either way the role that is missing is named."""
     now = deployed_world(desired_cluster(tmp_path)).observe()
     denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
@@ -169,14 +169,18 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
 @pytest.mark.parametrize(
     ("runs", "kept"), [("3.5.16+dfsg", "3.5.16"), ("3.7.0-rc.1", "3.7.0"), ("", "3.6.14")]
 )
-def test_the_release_of_a_distributor(save: Back, tmp_path: Path, runs: str, kept: str) -> None:
+def test_manifest_records_the_upstream_version_of_a_vendor_build(
+    save: Back, tmp_path: Path, runs: str, kept: str
+) -> None:
     """It is restored with the release that it was made of; with the inventory's where a member names none."""
     found = save(Folder(tmp_path / "folder"), version=runs)
     assert (found.manifest.version, found.problems) == (kept, ())
 
 
 @pytest.mark.parametrize(("hours", "dated"), [(-2, -2), (0, 0), (2, 0)])
-def test_a_clock_that_differs_is_told(save: Back, tmp_path: Path, hours: int, dated: int) -> None:
+def test_clock_skew_is_reported_and_no_backup_is_dated_in_the_future(
+    save: Back, tmp_path: Path, hours: int, dated: int
+) -> None:
     """Ahead of the hosts, this computer takes their time: none is dated in the future. Behind them, it keeps its own."""
     messages = list[str]()
     found = save(Folder(tmp_path / "folder"), messages=messages, clocks=timedelta(hours=hours)).manifest
@@ -185,7 +189,7 @@ def test_a_clock_that_differs_is_told(save: Back, tmp_path: Path, hours: int, da
     assert any("the clock of this computer is 2 h" in line for line in messages) is (hours != 0)
 
 
-def test_a_store_that_fails_keeps_no_other_from_it(save: Back, tmp_path: Path) -> None:
+def test_failing_store_does_not_prevent_saving_to_other_stores(save: Back, tmp_path: Path) -> None:
     """Both are told, and what to do; what was stored is whole."""
     broken, folder = Broken(tmp_path / "broken"), Folder(tmp_path / "folder")
     found = save(broken, folder)
@@ -197,7 +201,9 @@ def test_a_store_that_fails_keeps_no_other_from_it(save: Back, tmp_path: Path) -
     assert (folder.path / found.manifest.name).read_bytes() == BODY
 
 
-def test_a_folder_that_was_not_there(save: Back, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_newly_created_backup_folder_is_reported(
+    save: Back, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Something may not be mounted, and another disk fills up: that is said."""
     old, new, own = Folder(tmp_path / "old"), Folder(tmp_path / "nas"), Folder(Path("backups"))
     old.path.mkdir()
@@ -208,7 +214,7 @@ def test_a_folder_that_was_not_there(save: Back, tmp_path: Path, monkeypatch: py
     assert saved_document(found)["new_folders"] == [new.url]
 
 
-def test_who_made_it_can_be_told(save: Back, tmp_path: Path) -> None:
+def test_backup_origin_is_verified_by_signature_or_by_journal(save: Back, tmp_path: Path) -> None:
     """It is signed, and the journal has its sum: either is enough, for the certificates beside it, too."""
     folder, store = Folder(tmp_path / "folder"), PkiStore.beside(cluster_spec())
     store.save(store.prepare(cluster_spec(), datetime.now(UTC)))
@@ -225,7 +231,7 @@ def test_who_made_it_can_be_told(save: Back, tmp_path: Path) -> None:
     )
 
 
-def test_what_cannot_be_signed_is_stored_all_the_same(save: Back, tmp_path: Path) -> None:
+def test_backup_is_stored_unsigned_when_there_are_no_certificates(save: Back, tmp_path: Path) -> None:
     """Where there are no certificates, say: it is told, and on this computer the journal speaks for it."""
     folder, messages = Folder(tmp_path / "folder"), list[str]()
     found = save(folder, messages=messages)
@@ -239,7 +245,7 @@ def test_what_cannot_be_signed_is_stored_all_the_same(save: Back, tmp_path: Path
     assert look(folder, "demo").doubts == {found.manifest.name: "it is not signed"}
 
 
-def test_what_is_not_what_the_member_holds(save: Back, tmp_path: Path) -> None:
+def test_mismatching_snapshot_is_stored_but_marked_as_failed(save: Back, tmp_path: Path) -> None:
     """It is stored, as it may be all there is; it is no good backup, and the task fails."""
     folder = Folder(tmp_path / "folder")
     found = save(folder, ok=False)
@@ -247,13 +253,13 @@ def test_what_is_not_what_the_member_holds(save: Back, tmp_path: Path) -> None:
     assert [each.drilled for each in look(folder, "demo").manifests] == [False]
 
 
-def test_keys_go_along_encrypted_or_not_at_all() -> None:
+def test_with_pki_without_recipients_is_a_usage_error() -> None:
     """Nobody named for whom: exit 2."""
     with pytest.raises(UsageError, match="--with-pki"):
         sealed_pki(cluster_spec())
 
 
-def test_whoever_is_to_open_it_can(tmp_path: Path) -> None:
+def test_identity_that_cannot_decrypt_the_backups_is_refused(tmp_path: Path) -> None:
     """Else every backup would be green, and none of any use."""
     mine, other = pyrage.x25519.Identity.generate(), pyrage.x25519.Identity.generate()
     key = tmp_path / "identity.txt"
@@ -270,7 +276,7 @@ def test_whoever_is_to_open_it_can(tmp_path: Path) -> None:
         ask(other, key)
 
 
-def test_an_identity_with_a_passphrase(tmp_path: Path) -> None:
+def test_passphrase_protected_identity_is_refused(tmp_path: Path) -> None:
     """It is the right one, and nobody can use it so: that is said, as `restore` would."""
     key = tmp_path / "id_ed25519"
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "secret", "-f", key], check=True)

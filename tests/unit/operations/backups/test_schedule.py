@@ -82,7 +82,7 @@ def had(want: DesiredState, world: ClusterWorld) -> set[Schedule | None]:
 
 
 @pytest.mark.parametrize("size", [1, 3])
-def test_installs_once_and_disturbs_nobody(tmp_path: Path, size: int) -> None:
+def test_schedule_is_installed_once_without_restarting_members(tmp_path: Path, size: int) -> None:
     """The second plan is empty, and so is a deploy's: what is there is no stranger's."""
     want = desired_cluster(tmp_path, size)
     world = deployed_world(want)
@@ -107,7 +107,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
         assert not planned(want, world), f"killed at step {cut}"
 
 
-def test_what_is_not_said_stays_as_it_is(tmp_path: Path) -> None:
+def test_options_that_are_not_given_keep_their_values(tmp_path: Path) -> None:
     """A run without flags, after another laptop's, changes nothing; one flag changes one thing."""
     want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR, 5))
@@ -116,7 +116,7 @@ def test_what_is_not_said_stays_as_it_is(tmp_path: Path) -> None:
     assert had(want, world) == {Schedule(("n1", "n2", "n3"), HOUR, 5, max_size=1 << 30)}
 
 
-def test_who_was_away_is_brought_up_to_date(tmp_path: Path) -> None:
+def test_node_with_an_outdated_schedule_gets_the_majoritys_schedule(tmp_path: Path) -> None:
     """What most nodes have is what was asked for last, whoever comes first by name."""
     want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR))
@@ -143,7 +143,7 @@ def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
     assert not planned(want, world)
 
 
-def test_a_new_node_gets_what_the_others_have(tmp_path: Path) -> None:
+def test_new_node_gets_the_schedule_of_the_other_nodes(tmp_path: Path) -> None:
     """Until then the others let it take no turn, and `add-node` says so."""
     want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR))
@@ -158,7 +158,7 @@ def test_a_new_node_gets_what_the_others_have(tmp_path: Path) -> None:
     assert not list(unscheduled(deployed_world(want).observe(), ["n3"]))
 
 
-def test_who_is_out_of_reach_keeps_its_turn_if_it_has_one(tmp_path: Path) -> None:
+def test_unreachable_node_keeps_its_turn_only_if_already_scheduled(tmp_path: Path) -> None:
     """One that never had a schedule would let its turns pass; either is said."""
     want = desired_cluster(tmp_path)
 
@@ -212,7 +212,7 @@ def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
 # -- the end of it ---------------------------------------------------------------------------
 
 
-def test_removal_takes_all_of_it(tmp_path: Path) -> None:
+def test_removal_deletes_all_schedule_files(tmp_path: Path) -> None:
     """What was there before is there after; the second plan is empty."""
     want = desired_cluster(tmp_path)
     before = {name: set(machine.paths) for name, machine in deployed_world(want).machines.items()}
@@ -223,7 +223,7 @@ def test_removal_takes_all_of_it(tmp_path: Path) -> None:
     assert not plan_removal(want.cluster, seen(want, world))
 
 
-def test_destroy_takes_it_first(tmp_path: Path) -> None:
+def test_destroy_removes_the_backup_timer_first(tmp_path: Path) -> None:
     """Nobody begins a backup of a member that is being taken away."""
     want = desired_cluster(tmp_path)
     world = scheduled(want)
@@ -239,7 +239,7 @@ def test_destroy_takes_it_first(tmp_path: Path) -> None:
 # -- what is typed and printed ---------------------------------------------------------------
 
 
-def test_flags_that_say_two_things_are_refused() -> None:
+def test_conflicting_or_invalid_flags_are_refused() -> None:
     for given in (
         {"show": True, "remove": True},
         {"show": False, "remove": True},
@@ -253,7 +253,7 @@ def test_flags_that_say_two_things_are_refused() -> None:
         asked("5h", 0, 0, "")
 
 
-def test_the_line_for_cron(tmp_path: Path) -> None:
+def test_cron_line_uses_absolute_quoted_paths(tmp_path: Path) -> None:
     """Whole paths, quoted for the shell, and `%` for cron; often enough that one may fail."""
     cluster = replace(desired_cluster(tmp_path).cluster, source=Path("/home/ann's/100%/inventory.yaml"))
     assert cron(cluster, Path("/opt/x y/etcdctl-remote")) == (
@@ -271,7 +271,7 @@ def test_the_line_for_cron(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("protect", ["none", "passphrase"])
-def test_cron_saves_the_certificates_and_asks_nobody(
+def test_cron_line_saves_certificates_only_if_backups_are_encrypted(
     tmp_path: Path, protect: Literal["none", "passphrase"]
 ) -> None:
     """Only for whom backups are encrypted; sealed keys of CAs go along sealed."""

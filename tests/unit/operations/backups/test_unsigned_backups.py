@@ -50,7 +50,7 @@ def laptop(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_they_are_taken_and_said_to_be_unproven(laptop: Path) -> None:
+def test_unsigned_backups_are_fetched_and_marked_as_unverified(laptop: Path) -> None:
     """By `latest` and by name; their journal names no backup and holds no sum, so it speaks for none."""
     cluster = reader.load(laptop / "inventory.yaml")
     store = Store.beside(cluster)
@@ -73,7 +73,7 @@ def former(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return released.sources("0.1.0", tmp_path_factory.mktemp("former"))
 
 
-def test_a_colleague_with_the_former_release(laptop: Path, former: Path) -> None:
+def test_former_release_shares_certificates_but_rejects_signed_backups(laptop: Path, former: Path) -> None:
     """His certificates are ours, and ours his, with the key in them; of a signed backup he is told to use our release."""
 
     def his(*words: str) -> Done:

@@ -68,7 +68,7 @@ def drill(folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Dr
     return run
 
 
-def test_what_can_be_restored_is_noted(folder: Folder, drill: Drill) -> None:
+def test_successful_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: Drill) -> None:
     """Also of one that nobody had tried."""
     known = stored(folder, content=None, drills=())
     assert known.content
@@ -77,7 +77,7 @@ def test_what_can_be_restored_is_noted(folder: Folder, drill: Drill) -> None:
     assert (after.drilled, after.content) == (True, known.content)
 
 
-def test_what_is_wrong_with_it_is_noted(folder: Folder, drill: Drill) -> None:
+def test_failed_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: Drill) -> None:
     """etcd does not take it; it holds something else; bytes have changed: `latest` passes it over from then on."""
     known = stored(folder)
     assert known.content
@@ -98,14 +98,18 @@ def test_what_is_wrong_with_it_is_noted(folder: Folder, drill: Drill) -> None:
     "why",
     [NoRoom("no room"), Refused("there is no etcd 3.6.14 to restore it with"), Locked("somebody is at work")],
 )
-def test_what_is_wrong_with_the_way_is_told_only(folder: Folder, drill: Drill, why: Problem) -> None:
+def test_failure_unrelated_to_the_backup_is_reported_but_not_recorded(
+    folder: Folder, drill: Drill, why: Problem
+) -> None:
     """Nobody knows more of the backup than before: it stays the one that a disaster takes."""
     known = stored(folder)
     assert drill(why).problem == why.message
     assert look(folder, "demo").manifests == (known,)
 
 
-def test_a_store_that_does_not_answer_hides_no_other(folder: Folder, drill: Drill, tmp_path: Path) -> None:
+def test_failing_store_is_reported_and_other_stores_are_still_verified(
+    folder: Folder, drill: Drill, tmp_path: Path
+) -> None:
     """It is told, and all is not well; where it is the only one, that is the error."""
     known = stored(folder)
     assert known.content
@@ -119,7 +123,7 @@ def test_a_store_that_does_not_answer_hides_no_other(folder: Folder, drill: Dril
         verify(fake_session(), [silent], tmp_path)
 
 
-def test_the_newest_is_one_whose_age_is_known(folder: Folder, drill: Drill) -> None:
+def test_verify_skips_a_backup_dated_in_the_future(folder: Folder, drill: Drill) -> None:
     """One that claims to be taken in the future would be restored each time, and no other for years."""
     known = stored(folder)
     assert known.content
@@ -127,7 +131,7 @@ def test_the_newest_is_one_whose_age_is_known(folder: Folder, drill: Drill) -> N
     assert drill(known.content).manifest.name == known.name
 
 
-def test_nothing_to_verify(folder: Folder, tmp_path: Path) -> None:
+def test_verify_without_a_matching_backup_is_a_usage_error(folder: Folder, tmp_path: Path) -> None:
     """A name that nobody has, or another cluster's backups only."""
     store(folder, manifest(NOW, cluster="demo-eu"))
     for name in ("", manifest(cluster="demo-eu").name):
@@ -141,7 +145,7 @@ def recorded_drill(folder: Folder) -> tuple[bool, str]:
     return found.drilled, found.signature
 
 
-def test_a_drill_makes_no_backup_ours(
+def test_verify_does_not_sign_unsigned_or_foreign_backups(
     folder: Folder, drill: Drill, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """One that was not signed stays so, one that another has signed keeps what he has said; ours is signed anew."""
@@ -178,7 +182,9 @@ class TwoFaced(Folder):
             (self.path / name).write_bytes(replace(document, seconds=document.seconds + 1).encode())
 
 
-def test_what_changes_meanwhile_is_not_noted(folder: Folder, drill: Drill, tmp_path: Path) -> None:
+def test_result_is_not_recorded_if_the_manifest_changes_during_verify(
+    folder: Folder, drill: Drill, tmp_path: Path
+) -> None:
     """What came out is of another backup than the one that somebody spoke for."""
     known = stored(folder)
     assert known.content

@@ -52,7 +52,9 @@ def damaged(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Folder, Man
     return folder, newest
 
 
-def test_it_is_named_and_passed_over(damaged: tuple[Folder, Manifest], tmp_path: Path) -> None:
+def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
+    damaged: tuple[Folder, Manifest], tmp_path: Path
+) -> None:
     """`backup.list`, `backup.prune`, `backup.verify` and `restore --from latest`."""
     folder, bad = damaged
     report = listed(retention_spec(KEEP_ONE), [folder], NOW)
@@ -77,7 +79,7 @@ def test_it_is_named_and_passed_over(damaged: tuple[Folder, Manifest], tmp_path:
     assert manifest(NOW - timedelta(hours=2)).name not in folder.sizes()
 
 
-def test_the_latest_is_the_one_that_was_made_last(tmp_path: Path) -> None:
+def test_latest_follows_the_journal_when_dates_and_revisions_disagree(tmp_path: Path) -> None:
     """The laptop's clock was two hours ahead when the older one was taken. Without the journal it asks."""
     folder = Folder(tmp_path / "backups")
     older, newer = manifest(NOW), manifest(NOW - timedelta(hours=1))
@@ -93,7 +95,7 @@ def test_the_latest_is_the_one_that_was_made_last(tmp_path: Path) -> None:
     assert caught.value.hosts == {older.name: "revision 1234", newer.name: "revision 5000"}
 
 
-def test_by_its_name_there_is_a_way_to_the_file(tmp_path: Path) -> None:
+def test_refusal_of_a_damaged_manifest_shows_how_to_restore_the_file(tmp_path: Path) -> None:
     """Which may be whole: followed word for word, it is taken without the manifest."""
     folder, own = Folder(tmp_path / "backups"), tmp_path / "own"
     own.mkdir()

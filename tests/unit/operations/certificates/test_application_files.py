@@ -47,7 +47,7 @@ def given_to(folder: Path, owner: int, group: int, mode: int) -> None:
 
 @as_root
 @pytest.mark.parametrize(("owner", "mode"), [(POSTGRES, 0o600), (0, 0o640), (POSTGRES, 0o400)])
-def test_a_new_key_has_the_readers_of_the_one_before(
+def test_reissued_key_keeps_the_owner_and_mode_of_the_old_key(
     spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, owner: int, mode: int
 ) -> None:
     """By `certs.issue` and `certs.export`; at no moment can more read it, nor fewer."""
@@ -72,7 +72,7 @@ def test_a_new_key_has_the_readers_of_the_one_before(
     assert set(keys) == {before["patroni.key"]}
 
 
-def test_who_has_to_read_a_key_is_told_the_first_time(spec: ClusterSpec, tmp_path: Path) -> None:
+def test_first_issue_says_which_user_must_be_able_to_read_the_key(spec: ClusterSpec, tmp_path: Path) -> None:
     """And where to copy it; not of the operator's own, nor of one that root reads."""
     for asked, user in (
         (IssueOptions(kind="patroni"), "the user postgres"),
@@ -87,7 +87,7 @@ def test_who_has_to_read_a_key_is_told_the_first_time(spec: ClusterSpec, tmp_pat
 
 
 @as_root
-def test_a_folder_in_which_one_may_not_look(spec: ClusterSpec, tmp_path: Path) -> None:
+def test_inaccessible_output_folder_is_refused(spec: ClusterSpec, tmp_path: Path) -> None:
     """It is refused as any other that cannot be written to."""
     (tmp_path / "theirs").mkdir(0o700)
     found = Bundle(tmp_path / "theirs" / "out", {"ca.crt": frozenset()}, frozenset())
@@ -99,7 +99,7 @@ def test_a_folder_in_which_one_may_not_look(spec: ClusterSpec, tmp_path: Path) -
         os.setresuid(0, 0, 0)
 
 
-def test_another_users_files_are_left_to_root(
+def test_non_root_user_cannot_overwrite_another_users_files(
     spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Who cannot give a new key to its reader does not take the old one away; before anything is signed."""
@@ -114,7 +114,7 @@ def test_another_users_files_are_left_to_root(
 
 
 @as_root
-def test_root_follows_nothing_that_others_have_laid(spec: ClusterSpec, tmp_path: Path) -> None:
+def test_root_refuses_to_follow_another_users_symlink(spec: ClusterSpec, tmp_path: Path) -> None:
     """Not to another folder, and no pipe in the place of a file keeps it waiting."""
     theirs, elsewhere = tmp_path / "theirs", tmp_path / "elsewhere"
     theirs.mkdir()
@@ -133,7 +133,7 @@ def test_root_follows_nothing_that_others_have_laid(spec: ClusterSpec, tmp_path:
         issue(spec, IssueOptions("app", out=str(theirs)), NOW)
 
 
-def test_that_some_read_cas_only_at_their_start_is_told(spec: ClusterSpec, tmp_path: Path) -> None:
+def test_changed_ca_file_prints_a_note_to_restart_applications(spec: ClusterSpec, tmp_path: Path) -> None:
     """Where the file is written anew with others in it."""
     out = str(tmp_path / "out")
     export(spec, IssueOptions(out=out), NOW)

@@ -49,7 +49,9 @@ def obey(deployment: Deployment, *commands: str) -> None:
             issue(deployment.cluster, IssueOptions(**flags, days=days, out=out), now)
 
 
-def test_typed_as_often_as_it_asks_for(make_deployment: DeploymentFactory, tmp_path: Path) -> None:
+def test_ca_replacement_waits_twice_for_applications_to_be_updated(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
     """Before the leaves change, and before the old CA is dropped; without what it names it goes no step further."""
     deployment, out = make_deployment(), tmp_path / "sql"
     issuing(deployment, out, kind="patroni", days=30)
@@ -72,7 +74,7 @@ def test_typed_as_often_as_it_asks_for(make_deployment: DeploymentFactory, tmp_p
     deployment.assert_converged()
 
 
-def test_the_last_words_before_a_pause_name_what_is_next(
+def test_pause_message_names_the_next_command_for_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
     """Not the replacement, where that would only stop at once."""
@@ -85,7 +87,9 @@ def test_the_last_words_before_a_pause_name_what_is_next(
     assert f"`certs.issue --name patroni --kind patroni --days 30 --out {out}`" in deployment.messages[-1]
 
 
-def test_the_plan_says_that_it_waits(make_deployment: DeploymentFactory, tmp_path: Path) -> None:
+def test_plan_ends_at_the_state_that_waits_for_applications(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
     """It ends with the state that comes first, and nothing of the others is promised."""
     deployment = make_deployment()
     issuing(deployment, tmp_path / "sql", kind="patroni")
@@ -100,7 +104,7 @@ def test_the_plan_says_that_it_waits(make_deployment: DeploymentFactory, tmp_pat
 
 
 @pytest.mark.parametrize("begun", [False, True])
-def test_the_clusters_name_goes_on_without_them(
+def test_confirm_continues_without_waiting_for_applications(
     make_deployment: DeploymentFactory, tmp_path: Path, begun: bool
 ) -> None:
     """From the beginning, and where it waits; the plan says who is left behind. Another name is none."""
@@ -116,7 +120,9 @@ def test_the_clusters_name_goes_on_without_them(
     assert ca_state(deployment) is None
 
 
-def test_whom_it_does_not_wait_for(make_deployment: DeploymentFactory, tmp_path: Path) -> None:
+def test_no_wait_for_a_peer_ca_or_expired_or_revoked_certificates(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
     """A new CA for peers concerns no application; what has expired, or was revoked, concerns nobody."""
     deployment, now = make_deployment(), datetime.now(UTC)
     issuing(deployment, tmp_path / "sql", kind="patroni", days=1)
@@ -129,7 +135,9 @@ def test_whom_it_does_not_wait_for(make_deployment: DeploymentFactory, tmp_path:
     assert holders(deployment.store.root, replace(deployment.held, revocations=lists), now) == ()
 
 
-def test_each_folder_is_an_application(make_deployment: DeploymentFactory, tmp_path: Path) -> None:
+def test_each_output_folder_counts_as_a_separate_application(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
     """Three servers under one name are three; where a folder is gone, the newest took its place."""
     deployment = make_deployment()
     folders = [tmp_path / name for name in ("one", "two", "gone")]
@@ -145,7 +153,7 @@ def test_each_folder_is_an_application(make_deployment: DeploymentFactory, tmp_p
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files to others")
-def test_a_folder_that_was_given_away(
+def test_new_output_folder_replaces_a_folder_owned_by_another_user(
     make_deployment: DeploymentFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Newer files go to another one, which counts from then on: whoever owns the first copies them from there."""
@@ -164,7 +172,7 @@ def test_a_folder_that_was_given_away(
     assert ca_state(deployment) is None
 
 
-def test_two_folders_that_were_given_away(
+def test_refusal_lists_every_output_folder_owned_by_another_user(
     make_deployment: DeploymentFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Two applications under one name: the later folder does not hide the earlier one."""
@@ -179,7 +187,7 @@ def test_two_folders_that_were_given_away(
     assert f"You cannot write to {folders[0]}, {folders[1]}:" in caught.value.hint
 
 
-def test_a_register_that_does_not_say_where_files_are(
+def test_old_register_without_folders_learns_them_from_an_export(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
     """As older releases wrote it: the operator knows the folder, and from then on the store does."""
@@ -190,7 +198,7 @@ def test_a_register_that_does_not_say_where_files_are(
     assert waits(deployment) == [f"certs.issue --name billing --out {out}"]
 
 
-def test_one_that_is_no_client_gets_the_cas_as_well(
+def test_server_only_certificate_gets_the_new_cas_through_issue(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
     """`certs.export` gives out certificates of clients only."""
@@ -203,7 +211,9 @@ def test_one_that_is_no_client_gets_the_cas_as_well(
     assert ca_state(deployment) is State.NEW_LEAVES
 
 
-def test_whoever_made_a_request_is_asked_for_it(make_deployment: DeploymentFactory, tmp_path: Path) -> None:
+def test_certificate_issued_from_a_csr_needs_a_csr_again(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
     """The CAs can be given out at once; the key is its owner's."""
     deployment, out = make_deployment(), tmp_path / "app"
     request = tmp_path / "app.csr"
@@ -222,7 +232,7 @@ def test_whoever_made_a_request_is_asked_for_it(make_deployment: DeploymentFacto
     assert waits(deployment) == [f"certs.issue --name app --out {out} --csr FILE"]
 
 
-def test_a_lone_member_takes_the_name_for_its_restart_only(
+def test_confirming_a_single_members_restart_does_not_skip_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
     """Who gives it because there is no member to spare has not agreed to part with applications."""
@@ -242,7 +252,9 @@ def test_a_lone_member_takes_the_name_for_its_restart_only(
     assert mutual_trust(deployment, out, "patroni") == (True, True)
 
 
-def test_what_was_given_is_noted_once(make_deployment: DeploymentFactory, tmp_path: Path) -> None:
+def test_repeated_export_is_recorded_once_and_a_damaged_record_is_named(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
     """A timer that exports every day does not fill the store; a damaged note is named."""
     deployment = make_deployment()
     issuing(deployment, tmp_path / "sql", kind="patroni")

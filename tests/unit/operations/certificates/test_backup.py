@@ -75,7 +75,9 @@ def saved(cluster: ClusterSpec, store: Store, identity: Path, name: str = "backu
     return out
 
 
-def test_there_and_back(cluster: ClusterSpec, store: Store, identity: Path) -> None:
+def test_backup_and_restore_reproduce_the_store_byte_for_byte(
+    cluster: ClusterSpec, store: Store, identity: Path
+) -> None:
     """Byte for byte; the same again is nothing to do; what stands there is moved aside."""
     out = saved(cluster, store, identity)
     assert out.stat().st_mode & 0o777 == 0o600
@@ -98,7 +100,9 @@ def test_there_and_back(cluster: ClusterSpec, store: Store, identity: Path) -> N
         saved(cluster, store, identity)
 
 
-def test_plain_age_and_tar_open_it(cluster: ClusterSpec, store: Store, identity: Path) -> None:
+def test_backup_can_be_opened_with_plain_age_and_tar(
+    cluster: ClusterSpec, store: Store, identity: Path
+) -> None:
     """An operator without this program gets everything back."""
     out = saved(cluster, store, identity)
     plain = pyrage.decrypt(out.read_bytes(), [pyrage.x25519.Identity.from_str(identity.read_text())])
@@ -109,7 +113,7 @@ def test_plain_age_and_tar_open_it(cluster: ClusterSpec, store: Store, identity:
     assert not any("lock" in name for name in names)
 
 
-def test_a_passphrase_does_as_well(cluster: ClusterSpec, store: Store) -> None:
+def test_backup_can_be_encrypted_with_a_passphrase(cluster: ClusterSpec, store: Store) -> None:
     """Where there are no recipients."""
     out = cluster.source.parent / "by-passphrase.age"
     backup(cluster, store, out, (), Passphrase("ask", lambda what: Secret(b"correct horse")))
@@ -128,7 +132,7 @@ def crafted(path: Path, identity: Path, entries: dict[str, bytes | str]) -> Path
     return path
 
 
-def test_whatever_is_wrong_changes_nothing(
+def test_restore_of_an_invalid_file_changes_nothing(
     cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
 ) -> None:
     """Cut short, changed, somebody else's, no backup at all, or one of a damaged store."""
@@ -205,7 +209,9 @@ def test_a_restore_killed_anywhere_is_finished_by_the_next(
     assert change == 2
 
 
-def test_a_file_of_something_else_is_no_age_file(cluster: ClusterSpec, store: Store, tmp_path: Path) -> None:
+def test_non_age_file_is_refused_before_asking_for_a_passphrase(
+    cluster: ClusterSpec, store: Store, tmp_path: Path
+) -> None:
     """Said before anything that would open it is asked for."""
     (tmp_path / "notes.txt").write_text("hello")
     keys = Keyring(CaKeySpec("passphrase"), lambda _: pytest.fail("it asked"))
@@ -231,7 +237,7 @@ def test_a_backup_that_cannot_be_written_leaves_nothing(
     assert list(out.iterdir()) == []
 
 
-def test_a_copy_from_before_backups_were_signed(
+def test_restoring_an_old_copy_keeps_the_backup_signing_key(
     cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
 ) -> None:
     """The key that signs them stays, wherever the restore is killed; one that has a key brings its own."""
@@ -253,7 +259,9 @@ def test_a_copy_from_before_backups_were_signed(
     assert store.signer().signed(b"x", signer.sign(b"x"))
 
 
-def test_a_file_without_an_end(cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path) -> None:
+def test_restore_refuses_a_file_over_the_size_limit(
+    cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
+) -> None:
     """It is no backup of certificates, and is not read to find that out."""
     with (tmp_path / "endless.age").open("wb") as file:
         file.truncate(1 << 40)

@@ -26,7 +26,7 @@ def kinds(todo: object) -> list[str]:
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
 @pytest.mark.parametrize("task", ["rotate", "replace_ca"])
-def test_a_new_ca_everywhere_and_all_restart_together(
+def test_expired_ca_is_replaced_and_all_members_restart_together(
     make_deployment: DeploymentFactory, task: str, pki: str
 ) -> None:
     """It says what is different from usual, and wants the cluster's name."""
@@ -47,7 +47,7 @@ def test_a_new_ca_everywhere_and_all_restart_together(
     deployment.assert_converged()
 
 
-def test_yes_is_not_enough(make_deployment: DeploymentFactory) -> None:
+def test_replacing_an_expired_ca_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
     """What interrupts wants the cluster's name; nothing is saved without it, or with another."""
     deployment = expired(make_deployment)
     before = deployment.held.seen
@@ -57,7 +57,7 @@ def test_yes_is_not_enough(make_deployment: DeploymentFactory) -> None:
     assert (deployment.held.seen, deployment.world.done) == (before, [])
 
 
-def test_a_dry_run_shows_it(make_deployment: DeploymentFactory) -> None:
+def test_dry_run_shows_a_plan_and_changes_nothing(make_deployment: DeploymentFactory) -> None:
     """And changes nothing."""
     deployment = expired(make_deployment)
     before = deployment.held.seen
@@ -75,7 +75,7 @@ def test_members_that_are_down_are_started(make_deployment: DeploymentFactory) -
     deployment.assert_converged()
 
 
-def test_killed_at_every_step_it_is_finished(make_deployment: DeploymentFactory) -> None:
+def test_replacement_killed_at_any_step_can_be_finished(make_deployment: DeploymentFactory) -> None:
     """With the CA that was made already; where two serve again, the third restarts alone."""
     total = expired(make_deployment).rotate(dry_run=True).changes
     for cut in range(total):
@@ -95,7 +95,7 @@ def test_killed_at_every_step_it_is_finished(make_deployment: DeploymentFactory)
         deployment.assert_converged()
 
 
-def test_the_unreachable_is_left_out_and_follows(make_deployment: DeploymentFactory) -> None:
+def test_unreachable_host_is_skipped_and_updated_by_a_later_run(make_deployment: DeploymentFactory) -> None:
     """Two of three are brought back; the third when it is there again."""
     deployment = expired(make_deployment)
     deployment.lose("n3")

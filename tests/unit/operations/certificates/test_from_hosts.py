@@ -38,7 +38,9 @@ def lost(deployment: Deployment, *nodes: str) -> None:
 
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
-def test_all_is_as_it_was_but_for_the_keys_of_the_cas(make_deployment: DeploymentFactory, pki: str) -> None:
+def test_store_is_rebuilt_from_hosts_without_the_ca_keys(
+    make_deployment: DeploymentFactory, pki: str
+) -> None:
     """A deploy has nothing to do; what would have to be signed says how there comes to be a CA that can."""
     deployment = make_deployment(pki=pki)
     before = deployment.held
@@ -52,7 +54,9 @@ def test_all_is_as_it_was_but_for_the_keys_of_the_cas(make_deployment: Deploymen
 
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
-def test_new_cas_come_while_the_cluster_serves(make_deployment: DeploymentFactory, pki: str) -> None:
+def test_cas_with_lost_keys_are_replaced_without_an_outage(
+    make_deployment: DeploymentFactory, pki: str
+) -> None:
     """In the usual three states; from then on this computer signs again."""
     deployment = make_deployment(pki=pki)
     lost(deployment)
@@ -77,7 +81,9 @@ def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(make_deployment: 
     deployment.assert_never_disrupted()
 
 
-def test_lost_while_a_ca_was_replaced(make_deployment: DeploymentFactory) -> None:
+def test_store_lost_during_a_ca_replacement_is_rebuilt_and_replaceable(
+    make_deployment: DeploymentFactory,
+) -> None:
     """Members trust two CAs, and the leaves are of the second: both are trusted on, and both replaced."""
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
@@ -89,7 +95,7 @@ def test_lost_while_a_ca_was_replaced(make_deployment: DeploymentFactory) -> Non
     deployment.assert_never_disrupted()
 
 
-def test_applications_that_nobody_knows_of_any_more(
+def test_ca_replacement_refuses_to_lock_out_unknown_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
     """No state that cuts one off comes by itself, however often it is typed; each stop names what they need."""
@@ -140,7 +146,7 @@ def holding(deployment: Deployment) -> dict[str, dict[str, bytes]]:
     }
 
 
-def test_a_ca_that_one_host_alone_trusts(make_deployment: DeploymentFactory) -> None:
+def test_ca_trusted_by_only_one_host_is_reported_and_not_imported(make_deployment: DeploymentFactory) -> None:
     """It is not made everybody's, even if that host shows a certificate of it; who has it is told."""
     deployment = make_deployment()
     files, held = holding(deployment), deployment.held
@@ -175,7 +181,9 @@ class Telling:
 
 
 @pytest.mark.parametrize("fault", ["no folder", "no bundle", "damaged"])
-def test_a_host_without_certificates(make_deployment: DeploymentFactory, fault: str) -> None:
+def test_host_without_certificates_is_skipped_and_reported(
+    make_deployment: DeploymentFactory, fault: str
+) -> None:
     """The others' come back, and it is named; new CAs need its own, and say how it goes on without."""
     deployment = make_deployment()
     files: dict[str, Files | None] = dict(holding(deployment))
@@ -202,7 +210,7 @@ def test_a_host_without_certificates(make_deployment: DeploymentFactory, fault: 
         from_hosts._read(session, {"n2": state.hosts["n2"]})
 
 
-def test_names_that_the_lost_key_would_have_to_sign(make_deployment: DeploymentFactory) -> None:
+def test_added_names_must_wait_until_the_lost_ca_is_replaced(make_deployment: DeploymentFactory) -> None:
     """Whoever has added some is told that they come after the new CAs, and not sent back to where he is."""
     deployment = make_deployment()
     lost(deployment)
@@ -218,7 +226,7 @@ def test_names_that_the_lost_key_would_have_to_sign(make_deployment: DeploymentF
     deployment.assert_converged()
 
 
-def test_what_was_revoked_stays_so(make_deployment: DeploymentFactory) -> None:
+def test_revocation_lists_are_recovered_from_hosts(make_deployment: DeploymentFactory) -> None:
     """The list is on the nodes, and whoever has none is refused by everybody."""
     deployment = make_deployment()
     leaf = deployment.held.leaves[next(iter(deployment.held.leaves))]
@@ -236,7 +244,9 @@ def test_what_was_revoked_stays_so(make_deployment: DeploymentFactory) -> None:
     assert deployment.held.revocations.entries[0].ports == ("client", "peer")
 
 
-def test_the_journal_tells_of_a_cluster(make_deployment: DeploymentFactory) -> None:
+def test_journal_shows_a_cluster_as_deployed_until_destroy_succeeds(
+    make_deployment: DeploymentFactory,
+) -> None:
     """Steps on hosts do, until a destroy has ended well: then a new CA is what comes next."""
     deployment = make_deployment()
     assert not deployed(deployment.cluster)

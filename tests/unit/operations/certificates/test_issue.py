@@ -88,7 +88,7 @@ def test_a_client_is_signed_by_the_ca_for_clients_and_registered(spec: ClusterSp
         ("patroni", "", "patroni"),
     ],
 )
-def test_kinds_say_how_they_are_used(
+def test_each_kind_gets_its_files_and_a_configuration_snippet(
     spec: ClusterSpec, tmp_path: Path, kind: str, subject: str, stem: str
 ) -> None:
     """Names, files, and a snippet that is YAML and names the files; an address is in none of them."""
@@ -122,7 +122,7 @@ def test_patroni_gets_a_login_only_if_auth_is_known_to_be_on(spec: ClusterSpec, 
     assert set(section) & {"username", "password"} == ({"username", "password"} if auth else set())
 
 
-def test_what_scrapes_is_told_the_port_for_metrics(spec: ClusterSpec) -> None:
+def test_prometheus_snippet_uses_the_metrics_port(spec: ClusterSpec) -> None:
     """Where the cluster has one; and an address that only a host knows is left to be filled in."""
     one, two, three = spec.nodes
     nodes = (replace(one, advertise="fd00::1"), replace(two, address=None, interface="eth1"), three)
@@ -138,7 +138,7 @@ def test_what_scrapes_is_told_the_port_for_metrics(spec: ClusterSpec) -> None:
 
 
 @pytest.mark.parametrize("kind", ["patroni", "gateway"])
-def test_who_speaks_to_the_json_gateway_has_no_common_name(
+def test_json_gateway_clients_get_a_certificate_without_a_common_name(
     spec: ClusterSpec, tmp_path: Path, kind: str
 ) -> None:
     """The register, a copy of the newest and the list know it by the name it was issued under."""
@@ -152,7 +152,7 @@ def test_who_speaks_to_the_json_gateway_has_no_common_name(
     assert again.certificate.leaf == handed.certificate.leaf
 
 
-def test_one_from_before_is_told_to_be_issued_anew(spec: ClusterSpec, tmp_path: Path) -> None:
+def test_export_advises_reissuing_an_old_patroni_certificate(spec: ClusterSpec, tmp_path: Path) -> None:
     """Patroni's had a common name once."""
     issue(spec, IssueOptions("patroni"), NOW)
     meta = root(spec) / "issued" / "0001" / "issued.json"
@@ -168,7 +168,7 @@ def test_one_from_before_is_told_to_be_issued_anew(spec: ClusterSpec, tmp_path: 
     assert not warns()
 
 
-def test_that_its_ca_is_on_its_way_out_is_told(spec: ClusterSpec) -> None:
+def test_issue_warns_while_the_signing_ca_is_being_replaced(spec: ClusterSpec) -> None:
     """As long as both are trusted and the old one signs; not where only the CA for peers is replaced."""
     store = Store.beside(spec)
 
@@ -184,7 +184,7 @@ def test_that_its_ca_is_on_its_way_out_is_told(spec: ClusterSpec) -> None:
     assert notes_now() == []
 
 
-def test_root_is_told_and_a_long_life_is_cut(spec: ClusterSpec) -> None:
+def test_root_name_gets_a_warning_and_validity_is_capped_by_the_ca(spec: ClusterSpec) -> None:
     """Nothing outlives its CA."""
     handed = issue(spec, IssueOptions("root", days=99_999_999_999), NOW)
     held = Store.beside(spec).load()
@@ -235,7 +235,7 @@ def test_a_bad_request_or_folder_changes_nothing(spec: ClusterSpec, tmp_path: Pa
     assert contents(tmp_path) == before
 
 
-def test_the_line_that_makes_another_repeats_what_was_asked_for(spec: ClusterSpec, tmp_path: Path) -> None:
+def test_reissue_command_repeats_kind_usage_names_and_csr(spec: ClusterSpec, tmp_path: Path) -> None:
     """Kind, usages, names, and that there was a request."""
     asked = IssueOptions("a", "patroni", "server,client", "b.example.net,10.0.0.9")
     assert issue(spec, asked, NOW).certificate.reissue_command() == (
@@ -245,7 +245,7 @@ def test_the_line_that_makes_another_repeats_what_was_asked_for(spec: ClusterSpe
     assert made.reissue_command() == "certs.issue --name app --csr FILE"
 
 
-def test_without_a_ca_nothing_is_made(tmp_path: Path) -> None:
+def test_issue_is_refused_without_a_ca(tmp_path: Path) -> None:
     """A CA that nobody trusts would be worse than none."""
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     with pytest.raises(Refused, match="the certificates of demo are not in certs/demo") as caught:
@@ -256,7 +256,7 @@ def test_without_a_ca_nothing_is_made(tmp_path: Path) -> None:
     assert contents(tmp_path) == {}
 
 
-def test_only_our_own_predecessors_are_written_over(spec: ClusterSpec, tmp_path: Path) -> None:
+def test_issue_overwrites_only_files_that_it_issued_earlier(spec: ClusterSpec, tmp_path: Path) -> None:
     """Anything else is refused, before the register is touched; a link is never followed."""
     out = tmp_path / "out"
     issue(spec, IssueOptions("app", out=str(out)), NOW)
@@ -279,7 +279,7 @@ def test_only_our_own_predecessors_are_written_over(spec: ClusterSpec, tmp_path:
         assert len(issued(root(spec))) == before
 
 
-def test_a_request_gives_all_but_the_key(spec: ClusterSpec, tmp_path: Path) -> None:
+def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_path: Path) -> None:
     """The register has none, and what is printed says whose it is."""
     handed = issue(spec, IssueOptions("app", out=str(tmp_path / "out"), csr=csr(tmp_path)), NOW)
     assert modes(tmp_path / "out") == {"app.crt": "644", "ca.crt": "644"}
@@ -333,7 +333,7 @@ def test_a_failure_of_the_disk_leaves_no_half_files(
 
 
 @pytest.mark.parametrize("kind", ["", "prometheus", "patroni"])
-def test_export_prints_kubeadms_section_where_it_may_be_meant(
+def test_export_of_an_application_prints_no_kubeadm_section(
     spec: ClusterSpec, tmp_path: Path, kind: str
 ) -> None:
     """With the operator's and kube-apiserver's; another application has no use for it."""
@@ -346,7 +346,7 @@ def test_export_prints_kubeadms_section_where_it_may_be_meant(
     assert (kind in document) == bool(kind)
 
 
-def test_the_line_that_makes_another_has_the_same_flags(spec: ClusterSpec) -> None:
+def test_reissue_command_repeats_the_requested_days(spec: ClusterSpec) -> None:
     """The register knows the days that were asked for; of one that was entered before it did, none are named."""
     issue(spec, IssueOptions("short", "patroni", days=7), NOW)
     issue(spec, IssueOptions("usual", usage="client,server", names="a.example"), NOW)
@@ -379,7 +379,7 @@ def test_export_issues_an_operator_once(spec: ClusterSpec, tmp_path: Path) -> No
     assert str(document["etcdctl"]) in text
 
 
-def test_export_gives_nothing_that_members_refuse(spec: ClusterSpec, tmp_path: Path) -> None:
+def test_export_never_writes_a_revoked_or_expired_certificate(spec: ClusterSpec, tmp_path: Path) -> None:
     """Revoked or ended: an application's is refused, the operator's is issued anew."""
     for name in ("app", "operator"):
         one = issue(spec, IssueOptions(name), NOW).certificate
@@ -400,7 +400,7 @@ def test_export_gives_nothing_that_members_refuse(spec: ClusterSpec, tmp_path: P
         export(spec, IssueOptions(out=""), NOW)
 
 
-def test_a_request_far_too_large_is_not_read(spec: ClusterSpec, tmp_path: Path) -> None:
+def test_csr_over_the_size_limit_is_refused(spec: ClusterSpec, tmp_path: Path) -> None:
     """It is another file; nothing is issued."""
     (tmp_path / "big.csr").write_bytes(b"0" * 70_000)
     with pytest.raises(UsageError, match="the limit is 64 KiB"):

@@ -61,7 +61,7 @@ def verdicts(report: CertReport, node: str) -> set[tuple[str, Validity]]:
     return {(row.place, row.verdict) for row in report.rows if row.node == node}
 
 
-def test_nothing_anywhere(folder: Path) -> None:
+def test_list_before_the_first_deploy_shows_missing_certificates(folder: Path) -> None:
     """Before the first deploy: rows, no traceback, and a note that there is nothing to compare with."""
     report = certs(opened(folder))
     assert not report.deployed
@@ -71,7 +71,7 @@ def test_nothing_anywhere(folder: Path) -> None:
     )
 
 
-def test_hosts_out_of_reach(folder: Path) -> None:
+def test_unreachable_hosts_are_listed_with_their_reasons(folder: Path) -> None:
     """One that was never reached, and two that do not answer: each with its reason; the laptop's are judged."""
     stored(folder)
     for answer in (LoginFailed("n1: sudo asks for a password"), TimedOut("n1: read certificates: 30 s")):
@@ -84,7 +84,7 @@ def test_hosts_out_of_reach(folder: Path) -> None:
         assert report.deployed
 
 
-def test_a_damaged_store_hides_nothing_of_the_nodes(folder: Path) -> None:
+def test_node_certificates_are_listed_even_if_the_store_is_damaged(folder: Path) -> None:
     """It is told, with the way out; nothing is compared."""
     stored(folder)
     (folder / "certs/demo/generations/0001/generation.json").write_text("{")
@@ -95,7 +95,7 @@ def test_a_damaged_store_hides_nothing_of_the_nodes(folder: Path) -> None:
     assert report.deployed
 
 
-def test_a_key_that_should_be_sealed(folder: Path) -> None:
+def test_unencrypted_ca_key_is_reported_if_the_inventory_wants_encryption(folder: Path) -> None:
     """It is told what the inventory says, and what brings the key to it."""
     stored(folder)
     here = opened(folder)
@@ -105,7 +105,7 @@ def test_a_key_that_should_be_sealed(folder: Path) -> None:
     assert "run `certs.init` to encrypt it that way" in note
 
 
-def test_a_ca_that_is_being_replaced(folder: Path) -> None:
+def test_ca_replacement_in_progress_is_reported_with_its_state(folder: Path) -> None:
     """How far it has come, and how to go on; the CA to come is trusted, the old one signs."""
     stored(folder)
     store, now = Store(folder / "certs" / "demo"), datetime.now(UTC)
@@ -121,13 +121,13 @@ def test_a_ca_that_is_being_replaced(folder: Path) -> None:
     assert "(state 2 of 3, use new certificates)" in certs(opened(folder)).notes[0]
 
 
-def test_a_mistake_of_ours_is_not_hidden(folder: Path) -> None:
+def test_internal_error_is_not_swallowed(folder: Path) -> None:
     """What is no Problem ends the task."""
     with pytest.raises(Problem, match="ZeroDivisionError"):
         certs(opened(folder, ZeroDivisionError("x")))
 
 
-def test_it_only_reads(folder: Path) -> None:
+def test_list_runs_only_read_only_commands(folder: Path) -> None:
     """So it works on a connection that refuses everything else."""
     stored(folder)
     found = opened(folder)
@@ -139,7 +139,7 @@ def test_it_only_reads(folder: Path) -> None:
         assert [asked.writes for asked in host.asked] == [False]
 
 
-def test_what_applications_use_is_in_the_list(folder: Path) -> None:
+def test_application_certificates_are_listed(folder: Path) -> None:
     """The newest of each name, and what is revoked, marked so; a damaged register hides nothing else, and is told."""
     stored(folder)
     found = opened(folder)

@@ -49,7 +49,7 @@ def test_every_metric_has_help_and_type() -> None:
     assert text.endswith("\n")
 
 
-def test_the_dates() -> None:
+def test_expiry_dates_are_exported_as_unix_timestamps() -> None:
     """Seconds of the epoch, with who and where."""
     found = samples(metrics.exposition(report()))
     ends = {
@@ -66,7 +66,7 @@ def test_the_dates() -> None:
     assert found["etcdctl_remote_certs_unreachable_hosts", 'cluster="demo"'] == 1
 
 
-def test_what_is_wrong_is_zero() -> None:
+def test_missing_certificate_sets_the_ok_metric_to_zero() -> None:
     """Also where there is no certificate; its date is then not told. Old age alone is told by the date."""
     lost = with_files(healthy_certificates(), "n1", {"server.crt": None})
     found = samples(metrics.exposition(report(replace(lost, now=BORN + timedelta(days=300)))))
@@ -77,7 +77,7 @@ def test_what_is_wrong_is_zero() -> None:
     assert len([name for name, _ in found if name.endswith("certificate_not_after_timestamp_seconds")]) == 23
 
 
-def test_two_cas_at_one_place_are_one_sample() -> None:
+def test_two_cas_with_the_same_labels_give_one_sample() -> None:
     """A set of labels that stands twice spoils the whole file: the worse of them counts."""
     bad = Row("n1", "peer CA", "disk", None, None, (Flaw(Validity.MISSING, "x", "y"),))
     rows = (Row("n1", "peer CA", "disk"), bad, Row("n1", "peer CA", "disk"))
@@ -92,7 +92,7 @@ def test_labels_are_escaped() -> None:
     assert samples(text)
 
 
-def test_it_is_replaced_at_once(tmp_path: Path) -> None:
+def test_metrics_file_is_replaced_atomically(tmp_path: Path) -> None:
     """Readable for the collector, nothing left beside it."""
     file = tmp_path / "etcd.prom"
     file.write_text("old")
@@ -103,7 +103,7 @@ def test_it_is_replaced_at_once(tmp_path: Path) -> None:
     assert [path.name for path in tmp_path.iterdir()] == ["etcd.prom"]
 
 
-def test_a_file_that_cannot_be_written(tmp_path: Path) -> None:
+def test_unwritable_metrics_file_is_a_usage_error(tmp_path: Path) -> None:
     """Wrong usage, with the reason; nothing is left behind."""
     with pytest.raises(UsageError, match="it is a directory"):
         prometheus.writable(tmp_path)

@@ -35,7 +35,7 @@ def steps_of(number: int, todo: object) -> list[str]:
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
 @pytest.mark.parametrize("size", [1, 3, 5])
-def test_two_rolling_restarts_and_none_for_leaves(
+def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
     make_deployment: DeploymentFactory, size: int, pki: str
 ) -> None:
     """Everybody trusts the new CA only, shows leaves of it, and nobody was ever refused."""
@@ -61,7 +61,7 @@ def test_two_rolling_restarts_and_none_for_leaves(
     deployment.assert_converged()
 
 
-def test_the_plan_is_what_is_done(make_deployment: DeploymentFactory) -> None:
+def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: DeploymentFactory) -> None:
     """A dry run shows all three states, in the order and with the steps that follow; nothing changes."""
     deployment = make_deployment()
     before = deployment.held.seen
@@ -85,7 +85,7 @@ def test_the_plan_names_each_new_leaf(make_deployment: DeploymentFactory) -> Non
     assert leaves == [f"{kind.value} certificate for {node}" for node in ("n1", "n2", "n3") for kind in Kind]
 
 
-def test_clients_are_warned_with_the_day(make_deployment: DeploymentFactory) -> None:
+def test_plan_warns_clients_with_the_old_cas_expiry_date(make_deployment: DeploymentFactory) -> None:
     """What they have to trust before the leaves change, and from when on they are refused."""
     deployment = make_deployment()
     day = f"{deployment.held.authorities.client.not_after:%Y-%m-%d}"
@@ -106,7 +106,9 @@ def test_applications_with_certificates_of_the_old_ca_are_named(make_deployment:
 
 
 @pytest.mark.parametrize("which", ["client", "peer"])
-def test_one_of_two_cas(make_deployment: DeploymentFactory, which: str) -> None:
+def test_replacing_one_ca_keeps_the_other_ca_and_its_leaves(
+    make_deployment: DeploymentFactory, which: str
+) -> None:
     """The other CA stays, and so do its leaves."""
     deployment = make_deployment()
     old, before = deployment.held, deployment.starts()
@@ -122,7 +124,9 @@ def test_one_of_two_cas(make_deployment: DeploymentFactory, which: str) -> None:
     deployment.assert_converged()
 
 
-def test_one_of_one_ca_is_wrong_usage(make_deployment: DeploymentFactory) -> None:
+def test_replacing_only_the_client_ca_is_refused_if_the_ca_is_shared(
+    make_deployment: DeploymentFactory,
+) -> None:
     """Clients and peers share it."""
     deployment = make_deployment(pki="peer_ca: same")
     before = deployment.held.seen
@@ -131,7 +135,7 @@ def test_one_of_one_ca_is_wrong_usage(make_deployment: DeploymentFactory) -> Non
     assert deployment.held.seen == before
 
 
-def test_leaves_alone_are_not_renewed_while_members_lag_behind(make_deployment: DeploymentFactory) -> None:
+def test_leaf_renewal_is_refused_while_members_run_with_old_cas(make_deployment: DeploymentFactory) -> None:
     """Cut off in the last state: some trust both, some the new only; whose task it is is said."""
     deployment = make_deployment()
     todo = deployment.replace_ca(dry_run=True)
@@ -150,7 +154,7 @@ def test_leaves_alone_are_not_renewed_while_members_lag_behind(make_deployment: 
     deployment.assert_converged()
 
 
-def test_status_tells_of_a_replacement_that_waits(
+def test_status_reports_an_unfinished_ca_replacement(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A run was cut off, a deploy brought the state to its end, and all serve: nobody else remembers."""
@@ -179,7 +183,7 @@ def test_status_tells_of_a_replacement_that_waits(
     assert messages == [note]
 
 
-def test_every_host_is_needed(make_deployment: DeploymentFactory) -> None:
+def test_replacement_is_refused_if_a_host_is_unreachable(make_deployment: DeploymentFactory) -> None:
     """One that is out of reach would be locked out by the last state."""
     deployment = make_deployment()
     deployment.lose("n2")
@@ -189,7 +193,7 @@ def test_every_host_is_needed(make_deployment: DeploymentFactory) -> None:
     assert (deployment.held.seen, deployment.world.done) == (before, [])
 
 
-def test_a_missing_release_is_the_business_of_deploy(make_deployment: DeploymentFactory) -> None:
+def test_replacement_is_refused_if_a_host_lacks_the_etcd_release(make_deployment: DeploymentFactory) -> None:
     """Nothing is installed on the way."""
     deployment = make_deployment()
     deployment.world.machines["n2"].releases.clear()
@@ -211,7 +215,7 @@ def test_no_quorum_is_refused(make_deployment: DeploymentFactory) -> None:
     assert deployment.held.seen == before
 
 
-def test_a_leader_that_changes_meanwhile(make_deployment: DeploymentFactory) -> None:
+def test_replacement_succeeds_while_the_leader_keeps_changing(make_deployment: DeploymentFactory) -> None:
     """Each state looks anew at who leads."""
     deployment = make_deployment()
     deployment.world.leader = "n1"
@@ -240,7 +244,9 @@ def test_a_member_that_is_down_is_started_on_the_way(make_deployment: Deployment
     deployment.assert_converged()
 
 
-def test_twice_are_two_replacements(make_deployment: DeploymentFactory) -> None:
+def test_second_run_after_a_finished_replacement_creates_another_ca(
+    make_deployment: DeploymentFactory,
+) -> None:
     """A finished one is finished: asked for again, the next CA is made."""
     deployment = make_deployment()
     deployment.replace_ca()
@@ -252,7 +258,7 @@ def test_twice_are_two_replacements(make_deployment: DeploymentFactory) -> None:
     deployment.assert_converged()
 
 
-def test_a_store_that_no_member_trusts_any_more_restarts_nobody(make_deployment: DeploymentFactory) -> None:
+def test_outdated_store_is_refused_and_no_member_restarts(make_deployment: DeploymentFactory) -> None:
     """An older copy, of before a replacement: its leaves would shut each member out as it restarts."""
     deployment = make_deployment()
     older = deployment.held
@@ -271,7 +277,7 @@ def test_a_store_that_no_member_trusts_any_more_restarts_nobody(make_deployment:
     assert (deployment.held.seen, deployment.starts()) == (before, starts)
 
 
-def test_signing_elsewhere_is_told_before_anything_is_begun(
+def test_plan_lists_the_certificates_an_external_ca_must_sign(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
     """From CAs of our own to somebody else's, through a folder: who signs what is in the plan, once, and by name."""
@@ -302,7 +308,7 @@ def test_signing_elsewhere_is_told_before_anything_is_begun(
     deployment.assert_converged()
 
 
-def test_nobody_is_cut_off_by_a_new_ca(
+def test_replacement_is_refused_if_peers_could_not_reconnect(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Who could not make its links anew is told before the first CA is made."""

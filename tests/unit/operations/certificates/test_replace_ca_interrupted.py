@@ -43,7 +43,7 @@ def test_killed_at_every_step_the_next_run_finishes(
         deployment.assert_converged()
 
 
-def test_killed_twice_and_more(make_deployment: DeploymentFactory) -> None:
+def test_replacement_finishes_although_killed_repeatedly(make_deployment: DeploymentFactory) -> None:
     """Every run is cut off after a step of its own: it gets there all the same."""
     deployment = make_deployment()
     for _ in range(40):
@@ -60,7 +60,7 @@ def test_killed_twice_and_more(make_deployment: DeploymentFactory) -> None:
 
 
 @pytest.mark.parametrize("cut", range(0, 24, 2))
-def test_a_deploy_after_a_kill_brings_the_state_and_keeps_it(
+def test_deploy_after_a_kill_completes_the_current_state_only(
     make_deployment: DeploymentFactory, cut: int
 ) -> None:
     """It neither advances nor goes back; the replacement is finished by its own task."""
@@ -88,7 +88,9 @@ def test_a_deploy_after_a_kill_brings_the_state_and_keeps_it(
     ("pause", "back"),
     [("before-leaves", None), ("before-drop", State.TRUST_BOTH), ("", State.NEW_LEAVES)],
 )
-def test_back_from_each_state(make_deployment: DeploymentFactory, pause: str, back: State | None) -> None:
+def test_rollback_goes_back_one_state_from_each_state(
+    make_deployment: DeploymentFactory, pause: str, back: State | None
+) -> None:
     """One state back, rolling where bundles change; and then to the end."""
     deployment = make_deployment()
     deployment.replace_ca(pause=pause)
@@ -114,7 +116,9 @@ def test_back_from_each_state(make_deployment: DeploymentFactory, pause: str, ba
 
 @pytest.mark.long
 @pytest.mark.parametrize("pause", ["before-leaves", "before-drop", ""])
-def test_back_killed_at_every_step(make_deployment: DeploymentFactory, pause: str) -> None:
+def test_rollback_killed_at_any_step_is_finished_by_deploy(
+    make_deployment: DeploymentFactory, pause: str
+) -> None:
     """A deploy finishes what going back began, and so does the replacement's own task."""
     for cut in (0, 1, 3, 4, 7, 10):
         deployment = make_deployment()
@@ -136,7 +140,7 @@ def test_back_killed_at_every_step(make_deployment: DeploymentFactory, pause: st
 
 
 @pytest.mark.parametrize("cut", [1, 4, 10, 13, 16, 20, 23])
-def test_back_from_a_replacement_that_was_cut_off(make_deployment: DeploymentFactory, cut: int) -> None:
+def test_interrupted_replacement_can_be_rolled_back(make_deployment: DeploymentFactory, cut: int) -> None:
     """In any state, half done: what was begun is undone by a state, and finished later."""
     deployment = make_deployment()
     deployment.world.budget = cut

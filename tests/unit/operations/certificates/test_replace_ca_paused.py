@@ -40,7 +40,7 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
     deployment.assert_converged()
 
 
-def test_a_pause_that_is_past_is_wrong_usage(make_deployment: DeploymentFactory) -> None:
+def test_pause_at_a_point_already_passed_is_a_usage_error(make_deployment: DeploymentFactory) -> None:
     """The leaves have changed already: nobody could wait for that any more."""
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
@@ -52,7 +52,9 @@ def test_a_pause_that_is_past_is_wrong_usage(make_deployment: DeploymentFactory)
     assert deployment.held.seen == held
 
 
-def test_before_the_drop_the_old_client_is_taken_and_then_no_more(make_deployment: DeploymentFactory) -> None:
+def test_old_client_certificate_is_accepted_until_the_old_ca_is_dropped(
+    make_deployment: DeploymentFactory,
+) -> None:
     """That is what a pause is for."""
     deployment = make_deployment()
     old = deployment.held.client("n1").certificate_pem.decode()
@@ -62,7 +64,9 @@ def test_before_the_drop_the_old_client_is_taken_and_then_no_more(make_deploymen
 
 
 @pytest.mark.parametrize("pause", ["before-leaves", "before-drop"])
-def test_names_that_change_in_the_middle(make_deployment: DeploymentFactory, pause: str) -> None:
+def test_names_added_during_a_pause_are_issued_and_kept(
+    make_deployment: DeploymentFactory, pause: str
+) -> None:
     """The leaves concerned are issued by whoever signs in that state."""
     deployment = make_deployment()
     deployment.replace_ca(pause=pause)
@@ -122,7 +126,7 @@ def test_leaves_that_a_running_member_would_not_take_are_not_installed(
     deployment.assert_converged()
 
 
-def test_a_ca_that_was_to_be_another_one_is_not_confused(make_deployment: DeploymentFactory) -> None:
+def test_replacing_the_other_ca_during_a_replacement_is_refused(make_deployment: DeploymentFactory) -> None:
     """Asked for the other CA in the middle of a replacement: refused, and what is under way is named."""
     deployment = make_deployment()
     deployment.replace_ca(which=frozenset(("client",)), pause="before-leaves")

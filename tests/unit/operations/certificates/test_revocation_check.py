@@ -69,7 +69,7 @@ def prove(want: DesiredState, wanted: RevokeOptions) -> None:
         (("n2", False, "h2"), Acceptance(False, "closed"), "does not accept a valid certificate: closed"),
     ],
 )
-def test_one_member_that_errs_fails_it_all(
+def test_check_fails_if_any_member_gives_the_wrong_answer(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: tuple[str, bool, str], answer: Acceptance, said: str
 ) -> None:
     """It is named, with what it did; silence is no refusal."""
@@ -82,7 +82,7 @@ def test_one_member_that_errs_fails_it_all(
     assert caught.value.exit_code == 1
 
 
-def test_the_certificate_itself_is_shown_where_its_key_is_here(
+def test_check_presents_the_revoked_certificate_if_its_key_is_stored(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """To every member, in both protocols; who is busy is asked again."""
@@ -94,7 +94,9 @@ def test_the_certificate_itself_is_shown_where_its_key_is_here(
     assert shown == [one.credential] * 7
 
 
-def test_a_twin_is_shown_where_it_is_not(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_check_presents_a_certificate_of_the_same_serial_without_the_key(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The same serial, signed by the CA of each port; nothing of it is kept."""
     want = desired_with_store(tmp_path)
     shown = proving(want, monkeypatch, {})
@@ -110,7 +112,7 @@ def test_a_twin_is_shown_where_it_is_not(tmp_path: Path, monkeypatch: pytest.Mon
     assert set(tmp_path.rglob("*")) == before
 
 
-def test_without_any_key_it_is_not_said_to_be_proven(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_check_fails_as_unverified_without_any_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The list is there, and that is said; success is not."""
     want, _ = without_ca_key(desired_with_store(tmp_path))
     proving(want, monkeypatch, {})

@@ -114,7 +114,7 @@ def test_killed_after_each_step_the_rest_is_planned(tmp_path: Path) -> None:
         assert world.has_quorum()
 
 
-def test_the_first_list_of_peers_is_said_to_be_that(tmp_path: Path) -> None:
+def test_first_peer_revocation_list_restarts_every_member(tmp_path: Path) -> None:
     """It restarts every member like the first of clients; it is not the first revocation."""
     want = desired_with_store(tmp_path)
     world = deployed(want)
@@ -128,7 +128,7 @@ def test_the_first_list_of_peers_is_said_to_be_that(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("release", ["3.4.23", "3.5.16", "3.5.30", "3.6.12"])
-def test_every_release_refuses_what_is_revoked(tmp_path: Path, release: str) -> None:
+def test_revocation_is_planned_for_every_etcd_release(tmp_path: Path, release: str) -> None:
     """None ignores lists as we start it: GHSA-3wh4-j44w-pg92 takes `listen-client-http-urls` (test_revoked.py)."""
     want = desired_with_store(tmp_path, release)
     now = deployed(want).observe()
@@ -142,7 +142,7 @@ def test_every_release_refuses_what_is_revoked(tmp_path: Path, release: str) -> 
     assert sorted(restarts(plan(later, replace(now, hosts=hosts)))) == ["n1", "n2", "n3"]
 
 
-def test_without_a_quorum_or_a_cluster_nothing_is_done(tmp_path: Path) -> None:
+def test_revoke_is_refused_without_a_quorum_or_a_running_cluster(tmp_path: Path) -> None:
     """As a deploy refuses; and a cluster that does not run yet proves nothing."""
     want = desired_with_store(tmp_path)
     world = deployed(want)
@@ -155,7 +155,7 @@ def test_without_a_quorum_or_a_cluster_nothing_is_done(tmp_path: Path) -> None:
         plan(later, world.observe())
 
 
-def test_what_else_is_to_do_goes_along_and_is_said(tmp_path: Path) -> None:
+def test_revoke_includes_pending_deploy_changes_and_says_so(tmp_path: Path) -> None:
     """Unless the certificate may be one that a node still uses: then the nodes come first."""
     want = desired_with_store(tmp_path)
     world = deployed(want)
@@ -200,7 +200,7 @@ def test_a_former_leaf_that_is_damaged_is_an_unknown_serial(tmp_path: Path) -> N
     assert (target.known, target.revoked.ports) == (False, ("client", "peer"))
 
 
-def test_one_ca_for_all_means_one_list_for_all(tmp_path: Path) -> None:
+def test_shared_ca_revokes_on_both_client_and_peer_port(tmp_path: Path) -> None:
     """An application's certificate would be accepted on the peer port, too."""
     want = desired_with_store(tmp_path, extra="pki: {peer_ca: same}")
     issue_client(want)
@@ -220,14 +220,14 @@ def test_one_ca_for_all_means_one_list_for_all(tmp_path: Path) -> None:
         (RevokeOptions(serial="f" * 41), "is not a certificate serial number"),
     ],
 )
-def test_bad_input_is_told(tmp_path: Path, wanted: RevokeOptions, said: str) -> None:
+def test_bad_input_is_a_usage_error(tmp_path: Path, wanted: RevokeOptions, said: str) -> None:
     want = desired_with_store(tmp_path)
     issue_client(want)
     with pytest.raises(UsageError, match=said):
         revocation_targets(want, wanted)
 
 
-def test_serials_are_read_as_others_write_them(tmp_path: Path) -> None:
+def test_serials_are_accepted_in_openssl_and_browser_formats(tmp_path: Path) -> None:
     """openssl in capitals, browsers with colons; whose it is stands in the register."""
     want = desired_with_store(tmp_path)
     serial = issue_client(want).leaf.serial
@@ -243,7 +243,7 @@ def test_serials_are_read_as_others_write_them(tmp_path: Path) -> None:
         assert (target.revoked.name, target.revoked.serial) == ("app", serial)
 
 
-def test_by_name_all_that_has_not_ended_is_revoked(tmp_path: Path) -> None:
+def test_revoke_by_name_covers_all_unexpired_certificates(tmp_path: Path) -> None:
     """An expired one needs no list; if nothing else is left, that is said."""
     want = desired_with_store(tmp_path)
     short = issue(want.cluster, IssueOptions("app", days=1), NOW).certificate.leaf.serial
@@ -271,7 +271,7 @@ def owners(ca: Authority, *serials: str) -> bytes:
     return builder.sign(load_key(ca.key), hashes.SHA256()).public_bytes(Encoding.PEM)
 
 
-def test_without_the_key_the_owners_list_is_taken(tmp_path: Path) -> None:
+def test_without_the_ca_key_a_supplied_revocation_list_is_used(tmp_path: Path) -> None:
     """It has to hold what is revoked here, and may hold more; without it the way is named."""
     want = desired_with_store(tmp_path)
     serial = issue_client(want).leaf.serial

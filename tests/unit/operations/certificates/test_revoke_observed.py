@@ -34,7 +34,7 @@ def planned(deployment: Deployment, serial: str = UNHEARD) -> Plan:
     )
 
 
-def test_a_serial_nobody_knows_is_revoked_where_nothing_else_is_to_do(tmp_path: Path) -> None:
+def test_unknown_serial_is_revoked_if_no_other_changes_are_pending(tmp_path: Path) -> None:
     """Straight after a deploy the hosts are as the inventory says, and nothing else is said."""
     found = new_deployment(tmp_path)
     todo = planned(found)
@@ -44,7 +44,7 @@ def test_a_serial_nobody_knows_is_revoked_where_nothing_else_is_to_do(tmp_path: 
     assert not [note for note in todo.notes if "also includes the changes of `deploy`" in note]
 
 
-def test_nodes_that_differ_come_first(tmp_path: Path) -> None:
+def test_unknown_serial_is_refused_while_nodes_differ_from_the_store(tmp_path: Path) -> None:
     """They may use what is to be revoked."""
     found = new_deployment(tmp_path)
     change_pki_file(found.world, "n2", "ca.crt", sha256="0" * 64)
@@ -89,7 +89,9 @@ def deployed(deployment: Deployment) -> Plan:
     ],
     ids=["deploy", "revoke", "rotate", "replace the CA"],
 )
-def test_nobody_goes_back_to_an_older_list(tmp_path: Path, task: Callable[[Deployment], Any]) -> None:
+def test_installing_an_older_revocation_list_is_refused(
+    tmp_path: Path, task: Callable[[Deployment], Any]
+) -> None:
     """What would be accepted again is named, on each node, and nothing was done."""
     found = new_deployment(tmp_path)
     behind(found)
@@ -102,7 +104,7 @@ def test_nobody_goes_back_to_an_older_list(tmp_path: Path, task: Callable[[Deplo
     assert found.world.done == []
 
 
-def test_the_list_of_a_node_leads_out(tmp_path: Path) -> None:
+def test_revocation_list_copied_from_a_node_can_be_imported(tmp_path: Path) -> None:
     """As the refusal says: it was signed by our CA, and holds what was forgotten."""
     found = new_deployment(tmp_path)
     newer = behind(found)
@@ -112,7 +114,7 @@ def test_the_list_of_a_node_leads_out(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("serial", ["def", "abc"])
-def test_a_list_is_taken_in_where_no_node_needs_it(
+def test_imported_list_is_saved_even_if_the_nodes_already_have_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, serial: str
 ) -> None:
     """They have it already: it is saved all the same, and proven where it refuses; then `plan` is content."""
@@ -130,7 +132,7 @@ def test_a_list_is_taken_in_where_no_node_needs_it(
     assert ports == {2379}, "no list of peers holds it"
 
 
-def test_without_a_list_what_nodes_refuse_already_is_saved_too(
+def test_revocation_that_nodes_already_enforce_is_saved_in_the_store(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An application's, that the older store knows: a new list is signed, and nobody is asked for a name."""
@@ -153,7 +155,7 @@ def test_without_a_list_what_nodes_refuse_already_is_saved_too(
     assert not deployed(found)
 
 
-def test_what_an_older_store_does_not_know_leads_to_the_list_of_a_node(tmp_path: Path) -> None:
+def test_revoke_with_an_outdated_store_advises_importing_a_nodes_list(tmp_path: Path) -> None:
     """A `deploy` first would be refused for the same reason."""
     found = new_deployment(tmp_path)
     behind(found)
@@ -162,7 +164,9 @@ def test_what_an_older_store_does_not_know_leads_to_the_list_of_a_node(tmp_path:
     assert "certs.revoke --serial def --crl ca.crl`" in caught.value.hint
 
 
-def test_a_store_without_two_lists_takes_in_both(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_store_missing_both_revocation_lists_must_import_both(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """One alone would leave the other unknown, and be refused for it."""
     found = new_deployment(tmp_path)
     kept = found.store.root.with_name("kept")
@@ -193,7 +197,7 @@ def test_a_store_without_two_lists_takes_in_both(tmp_path: Path, monkeypatch: py
     assert not deployed(found)
 
 
-def test_a_serial_nobody_knows_takes_the_name_of_the_cluster(
+def test_revoking_an_unknown_serial_requires_the_cluster_name(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It may be mistyped: --yes is not enough; once it is revoked it is known."""
@@ -219,7 +223,7 @@ def test_a_serial_nobody_knows_takes_the_name_of_the_cluster(
     assert not revoke(found.session(), unattended_consent(found.shown), RevokeOptions(serial=UNHEARD))
 
 
-def test_a_list_that_nobody_can_read_is_put_right(tmp_path: Path) -> None:
+def test_deploy_replaces_an_unreadable_revocation_list(tmp_path: Path) -> None:
     """It shuts everybody out: that is mended, not refused."""
     found = new_deployment(tmp_path)
     ship(found, "abc")
@@ -227,7 +231,7 @@ def test_a_list_that_nobody_can_read_is_put_right(tmp_path: Path) -> None:
     assert deployed(found).hosts == ("n2",)
 
 
-def test_what_has_ended_may_leave_the_list() -> None:
+def test_expired_certificates_may_be_dropped_from_the_revocation_list() -> None:
     """It is known still; what only the other port refuses is not."""
     now = datetime(2026, 11, 21, tzinfo=UTC)
     ca = Authority.create("demo", "ecdsa-p256", 900, now)

@@ -24,7 +24,7 @@ from tests.simulation.deployment import (
 )
 
 
-def test_every_leaf_is_renewed_and_nobody_restarts(make_deployment: DeploymentFactory) -> None:
+def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFactory) -> None:
     """One stage a node, the leader last; each reason is said; the second run does nothing."""
     deployment = make_deployment()
     deployment.world.leader = "n2"
@@ -50,7 +50,7 @@ def test_nothing_due_is_nothing_to_do(make_deployment: DeploymentFactory) -> Non
     assert deployment.held.seen == before
 
 
-def test_the_last_third_is_due(make_deployment: DeploymentFactory) -> None:
+def test_leaves_are_due_in_the_last_third_of_their_validity(make_deployment: DeploymentFactory) -> None:
     """By default; and a window that is given counts instead of it."""
     deployment = make_deployment(born=days_ago(250))
     assert not deployment.rotate(Due(timedelta(days=30)), dry_run=True)
@@ -68,7 +68,7 @@ def test_the_last_third_is_due(make_deployment: DeploymentFactory) -> None:
         (Due(timedelta(days=400), (Kind.SERVER,), ("n3",)), {("n3", "server")}),
     ],
 )
-def test_only_what_is_asked_for_is_renewed(
+def test_only_the_selected_kinds_and_nodes_are_renewed(
     make_deployment: DeploymentFactory, due: Due, renewed: set[tuple[str, str]]
 ) -> None:
     """Kinds, nodes, a window: the others keep what they have, on the laptop and on their disks."""
@@ -151,7 +151,7 @@ def test_names_that_changed_in_the_inventory_reissue_the_leaves_concerned(
         (None, "n2: server.crt is missing"),
     ],
 )
-def test_a_damaged_file_is_put_right(
+def test_damaged_certificate_file_on_a_host_is_rewritten(
     make_deployment: DeploymentFactory, change: dict[str, object] | None, said: str
 ) -> None:
     """What is wrong with it is said; the certificate itself stays the same."""
@@ -168,7 +168,9 @@ def test_a_damaged_file_is_put_right(
     deployment.assert_converged()
 
 
-def test_a_host_with_other_certificates_gets_ours(make_deployment: DeploymentFactory) -> None:
+def test_host_certificates_that_differ_from_the_store_are_replaced(
+    make_deployment: DeploymentFactory,
+) -> None:
     """Somebody put others there: that is said, and undone."""
     deployment = make_deployment()
     former = deployment.held.node_files("n2")
@@ -218,7 +220,7 @@ def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> 
     deployment.assert_converged()
 
 
-def test_nobody_reached_is_unreachable(make_deployment: DeploymentFactory) -> None:
+def test_rotate_exits_3_if_no_host_is_reachable(make_deployment: DeploymentFactory) -> None:
     """Exit code 3, and nothing saved."""
     deployment = make_deployment()
     before = deployment.held.seen
@@ -230,7 +232,7 @@ def test_nobody_reached_is_unreachable(make_deployment: DeploymentFactory) -> No
     assert deployment.held.seen == before
 
 
-def test_hosts_that_are_no_members_get_nothing(make_deployment: DeploymentFactory) -> None:
+def test_rotate_is_refused_if_a_host_is_not_a_member(make_deployment: DeploymentFactory) -> None:
     """Neither keys nor certificates go to a host that no deploy made a member."""
     deployment = make_deployment()
     deployment.world.machines["n2"] = Machine("n2", deployment.world.machines["n2"].peer)
@@ -243,7 +245,7 @@ def test_hosts_that_are_no_members_get_nothing(make_deployment: DeploymentFactor
     assert deployment.held.seen == before
 
 
-def test_no_certificates_here(make_deployment: DeploymentFactory) -> None:
+def test_rotate_is_refused_without_a_local_certificate_store(make_deployment: DeploymentFactory) -> None:
     """Another laptop: which folder is missing is said, and none is made."""
     deployment = make_deployment()
     deployment.cluster = replace(
@@ -263,7 +265,7 @@ def test_members_of_another_store_are_not_touched(make_deployment: DeploymentFac
     assert other.world.done == []
 
 
-def test_a_gate_that_closes_in_the_middle_stops_the_run(make_deployment: DeploymentFactory) -> None:
+def test_rotation_stops_when_a_member_goes_down_after_planning(make_deployment: DeploymentFactory) -> None:
     """A member that falls while others are switched: no further one is touched."""
     deployment = make_deployment()
     session = deployment.session()
@@ -289,7 +291,7 @@ def test_members_that_trust_other_cas_than_the_store_are_left_alone(
     assert deployment.world.done == []
 
 
-def test_nobody_is_touched_while_another_is_sick(make_deployment: DeploymentFactory) -> None:
+def test_rotate_is_refused_while_another_member_is_unhealthy(make_deployment: DeploymentFactory) -> None:
     """n3 takes nobody any more, and its certificates are not why: one more such member would cost the quorum."""
     other, deployment = make_deployment(), make_deployment()
     deployment.world.machines["n3"].trusts = other.world.machines["n3"].trusts
@@ -316,7 +318,7 @@ def test_a_ca_in_its_last_third_is_named(make_deployment: DeploymentFactory) -> 
     deployment.assert_converged()
 
 
-def test_what_was_not_carried_out_is_an_error(make_deployment: DeploymentFactory) -> None:
+def test_rotate_fails_if_the_final_check_finds_differences(make_deployment: DeploymentFactory) -> None:
     """A host that lost its file again while the run went on: success is said only of what is seen."""
     deployment = make_deployment()
     apply = deployment.world.apply

@@ -14,7 +14,7 @@ from tests.simulation.cluster import Crash
 from tests.simulation.deployment import FORCED, DeploymentFactory, days_ago
 
 
-def test_back_takes_the_leaves_before(make_deployment: DeploymentFactory) -> None:
+def test_rollback_restores_the_previous_leaves_without_a_restart(make_deployment: DeploymentFactory) -> None:
     """Without a restart; and there and back again."""
     deployment = make_deployment()
     first, starts = deployment.shows(), deployment.starts()
@@ -31,7 +31,7 @@ def test_back_takes_the_leaves_before(make_deployment: DeploymentFactory) -> Non
     deployment.assert_converged()
 
 
-def test_there_may_be_nothing_to_go_back_to(make_deployment: DeploymentFactory) -> None:
+def test_rollback_is_refused_without_earlier_certificates(make_deployment: DeploymentFactory) -> None:
     """A first generation has none before it."""
     deployment = make_deployment()
     with pytest.raises(Refused, match="has no earlier certificates"):
@@ -64,7 +64,7 @@ def test_expired_leaves_are_replaced_under_members_that_still_run(make_deploymen
     deployment.assert_converged()
 
 
-def test_members_that_fell_over_expired_leaves_are_started(make_deployment: DeploymentFactory) -> None:
+def test_members_that_crashed_on_expired_leaves_are_started(make_deployment: DeploymentFactory) -> None:
     """Those whose process is gone, and nobody else."""
     deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
     deployment.world.cut_links()
@@ -76,7 +76,9 @@ def test_members_that_fell_over_expired_leaves_are_started(make_deployment: Depl
     deployment.assert_converged()
 
 
-def test_killed_in_a_rescue_the_next_run_finishes(make_deployment: DeploymentFactory) -> None:
+def test_interrupted_renewal_of_expired_leaves_is_finished_by_a_rerun(
+    make_deployment: DeploymentFactory,
+) -> None:
     """Half of the hosts with new certificates and half with expired ones."""
     for cut in range(6):
         deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
@@ -98,7 +100,7 @@ def test_killed_in_a_rescue_the_next_run_finishes(make_deployment: DeploymentFac
         deployment.assert_converged()
 
 
-def test_a_store_older_than_a_revocation_cuts_nobody_off(make_deployment: DeploymentFactory) -> None:
+def test_store_older_than_a_revocation_is_refused(make_deployment: DeploymentFactory) -> None:
     """Members refuse everybody without the list they were started with."""
     deployment = make_deployment()
     older = deployment.held

@@ -165,7 +165,9 @@ def test_a_wrong_passphrase_changes_nothing(sealed: ClusterSpec, tmp_path: Path)
     assert contents(tmp_path) == before
 
 
-def test_files_in_the_way_cost_no_passphrase(sealed: ClusterSpec, tmp_path: Path) -> None:
+def test_conflicting_files_are_refused_before_asking_for_the_passphrase(
+    sealed: ClusterSpec, tmp_path: Path
+) -> None:
     """What can be seen without a signature is."""
     (tmp_path / "app.key").write_text("mine")
     keys, person = asking(sealed)
@@ -197,7 +199,9 @@ def test_revoking_opens_the_key_once_and_a_plan_never(sealed: ClusterSpec) -> No
 # -- an intermediate -----------------------------------------------------------------------------
 
 
-def test_an_intermediate_stands_behind_the_leaf(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
+def test_certificate_files_include_the_intermediate_ca(
+    plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
+) -> None:
     """In the files, and in what is given for a request; whom to trust is the root alone."""
     spec = replace(plain, pki=PkiSpec(peer_ca="same"))
     certs_init(spec, Store.beside(spec), Imports(f"{ca.chain},{ca.key}"), dry_run=False)
@@ -216,7 +220,7 @@ def test_an_intermediate_stands_behind_the_leaf(plain: ClusterSpec, ca: openssl.
 
 
 @pytest.mark.parametrize("outside", [False, True])
-def test_what_an_intermediate_signed_is_fit(
+def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path, *, outside: bool
 ) -> None:
     """By the chain that it carries: `certs` finds nothing wrong with an application's certificate."""
@@ -236,7 +240,9 @@ def test_what_an_intermediate_signed_is_fit(
 # -- a CA elsewhere ------------------------------------------------------------------------------
 
 
-def test_a_command_signs(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
+def test_external_command_signs_an_application_certificate(
+    plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
+) -> None:
     """It is told what for; the chain stands behind the leaf, and an export takes it again."""
     spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
     handed = issue(spec, IssueOptions("app", days=20, out=str(tmp_path / "app")), datetime.now(UTC))
@@ -269,7 +275,9 @@ def test_a_command_that_fails_leaves_nothing(plain: ClusterSpec, ca: openssl.Mad
     assert not (tmp_path / "out").exists()
 
 
-def test_through_a_folder(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
+def test_issue_waits_for_an_external_ca_to_sign_through_a_folder(
+    plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
+) -> None:
     """A request and what to do with it; once answered it goes on. The second one is another."""
     spec = waiting(elsewhere(plain, ca), ca)
     folder = tmp_path / "requests"
@@ -292,7 +300,7 @@ def test_through_a_folder(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) 
     assert accepted(spec, tmp_path / "out", "app", tmp_path) == ("etcd-server-n1", "app")
 
 
-def test_an_answer_is_taken_once(
+def test_externally_signed_certificate_is_imported_only_once(
     plain: ClusterSpec, ca: openssl.Made, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Also where a run was killed after the certificate was entered, and before its request was removed."""
@@ -308,7 +316,9 @@ def test_an_answer_is_taken_once(
     assert len(issued(root(spec))) == 1
 
 
-def test_what_a_ca_elsewhere_is_not_asked_for(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
+def test_external_ca_cannot_sign_a_supplied_csr_or_a_revocation_list(
+    plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
+) -> None:
     """Somebody's request, a list of what is revoked."""
     spec = waiting(elsewhere(plain, ca), ca)
     with pytest.raises(Refused):
@@ -327,7 +337,7 @@ def test_what_a_ca_elsewhere_is_not_asked_for(plain: ClusterSpec, ca: openssl.Ma
     assert contents(tmp_path) == before
 
 
-def test_that_a_list_is_needed_is_said_before_any_host_is_asked(
+def test_revoke_with_an_external_ca_and_no_list_is_refused_early(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
     """By the inventory's file alone."""
@@ -346,7 +356,9 @@ pki: {{peer_ca: same, external: {{trust: {ca.certificate.with_name("root.crt")},
         refuse_bad_input(plain.source, RevokeOptions("app"))
 
 
-def test_the_issuing_cas_list_is_taken(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
+def test_only_the_issuing_cas_revocation_list_is_accepted(
+    plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
+) -> None:
     """An intermediate's, which only leaves carry; not that of somebody of the same name under another root."""
     spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
     one = issuing(spec, out=str(tmp_path / "app")).certificate

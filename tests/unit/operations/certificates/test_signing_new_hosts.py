@@ -34,7 +34,7 @@ def recovering(deployment: Deployment, folder: Path) -> None:
 
 
 @pytest.mark.parametrize("task", [restoring, undoing, recovering])
-def test_a_leaf_that_is_due_and_a_key_that_is_sealed(
+def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, task: Callable[[Deployment, Path], None]
 ) -> None:
     """A name was added since: stand-ins on all hosts would be the end of the quorum."""

@@ -54,7 +54,7 @@ def destroyed(opened: Any, consent: Consent) -> Plan:
 
 
 @pytest.mark.parametrize("task", [start, stop, destroyed])
-def test_certificates_of_other_nodes_say_nothing_about_these(
+def test_store_of_a_cluster_on_other_nodes_is_refused_and_unchanged(
     spec: ClusterSpec, task: Callable[..., Plan]
 ) -> None:
     """Neither is anything of theirs touched, nor does our token go when theirs is destroyed."""
@@ -66,7 +66,7 @@ def test_certificates_of_other_nodes_say_nothing_about_these(
     assert {command.writes for host in hosts for command in host.asked} == {False}
 
 
-def test_hosts_that_carry_our_token_are_ours_wherever_they_are(spec: ClusterSpec) -> None:
+def test_hosts_with_our_token_are_accepted_at_new_addresses(spec: ClusterSpec) -> None:
     """Their addresses changed under them: they can still be stopped, and destroyed."""
     other = elsewhere(spec)
     config = UnitConfig(
@@ -78,7 +78,7 @@ def test_hosts_that_carry_our_token_are_ours_wherever_they_are(spec: ClusterSpec
     refuse_other_store(other, None, ClusterState({"n1": HostState("n1")}))
 
 
-def test_destroy_of_what_is_gone_already_forgets_it(spec: ClusterSpec) -> None:
+def test_destroy_on_blank_hosts_removes_the_clusters_record(spec: ClusterSpec) -> None:
     """The hosts were reinstalled, or a destroy was cut off at its end: a new deploy then begins anew."""
     blank = fake_session(*(CannedHost(node.name, BLANK) for node in spec.nodes), spec=spec)
     before, shown = held(spec).token, list[Plan]()

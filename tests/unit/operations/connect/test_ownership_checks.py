@@ -43,7 +43,9 @@ FOREIGN = command_result(f"{INSTALLED}\n@@end\n")
         ),
     ],
 )
-def test_hosts_of_somebody_else_are_refused(answer: Answer, says: str, way: str, partial: bool) -> None:
+def test_hosts_of_another_installation_are_refused(
+    answer: Answer, says: str, way: str, partial: bool
+) -> None:
     """Every task is, one that only looks, too."""
     opened = fake_session(
         CannedHost("n1", {"observe": answer}), CannedHost("n2", {"observe": TimedOut("n2: late")})
@@ -56,7 +58,7 @@ def test_hosts_of_somebody_else_are_refused(answer: Answer, says: str, way: str,
 
 
 @pytest.mark.parametrize("other", [member("demo"), BLANK])
-def test_one_host_of_somebody_else_beside_others(other: Answer) -> None:
+def test_foreign_host_is_skipped_by_partial_tasks_and_refused_by_others(other: Answer) -> None:
     """A task that goes on without lost hosts goes on without it, and says why; any other names it."""
     mine, theirs = CannedHost("n1", {"observe": other}), CannedHost("n2", {"observe": FOREIGN})
     opened = refuse_others(fake_session(mine, theirs), partial=True)
@@ -67,7 +69,7 @@ def test_one_host_of_somebody_else_beside_others(other: Answer) -> None:
     assert set(caught.value.hosts) == {"n2"}
 
 
-def test_in_an_emergency_nobody_is_refused() -> None:
+def test_silent_blank_or_unreadable_hosts_are_not_refused_as_foreign() -> None:
     """No certificates here, a host that does not answer, a mark that cannot be read, a blank one."""
     torn = command_result("@@marker\n{}\n@@end\n")
     unhealthy = TimedOut("n2: late")
@@ -79,14 +81,14 @@ def test_in_an_emergency_nobody_is_refused() -> None:
     assert refuse_others(opened, partial=False) is opened
 
 
-def test_an_etcd_that_has_nothing_of_what_ours_takes() -> None:
+def test_other_etcd_with_different_unit_paths_and_ports_is_tolerated() -> None:
     """Its unit, places and ports are others: both may run there."""
     beside = command_result(f"{INSTALLED}port=4001\nport=4002\n\n@@end\n")
     opened = fake_session(CannedHost("n1", {"observe": beside}))
     assert refuse_others(opened, partial=False) is opened
 
 
-def test_certificates_of_another_cluster_of_the_name(tmp_path: Path) -> None:
+def test_certificates_of_another_cluster_of_the_same_name_are_refused(tmp_path: Path) -> None:
     """Where all hosts say the same it is the folder that is wrong, not they: a CA made anew, say."""
     unit = (
         "@@installed\ndata=/var/lib/etcd\nconfig=/etc/etcd\netcdctl=/usr/local/bin/etcdctl\ntoken=another\n"

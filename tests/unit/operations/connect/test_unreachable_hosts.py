@@ -28,7 +28,7 @@ def hint_for(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = 
     return unreachable_hosts.problem(seeing).hint
 
 
-def test_the_way_without_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hint_for_a_lost_host_names_replace_node_or_remove_node(monkeypatch: pytest.MonkeyPatch) -> None:
     """By the host that was named for it; else off the list. Where nothing can be signed nobody new comes."""
     four, three = inventory_of("n1", "n2", "n3", "n4"), inventory_of("n1", "n2", "n3")
     instead = "see that the host is up; if n3 is lost permanently, run `replace-node --name n3 --with n4`"
@@ -39,7 +39,7 @@ def test_the_way_without_it(monkeypatch: pytest.MonkeyPatch) -> None:
     assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)).startswith(off)
 
 
-def test_who_is_not_lost() -> None:
+def test_no_removal_hint_for_a_new_cluster_or_a_host_key_error() -> None:
     """A host that answers, or a cluster that is none yet."""
     fresh = {name: HostState(name) for name in ("n1", "n2")}
     assert hint_for(inventory_of("n1", "n2", "n3"), fresh) == "see that the host is up"

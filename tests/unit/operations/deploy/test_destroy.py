@@ -55,7 +55,7 @@ def test_takes_everything_away_and_keeps_the_data(tmp_path: Path, size: int) -> 
     assert not planned(want, world)
 
 
-def test_deletes_data_only_when_told(tmp_path: Path) -> None:
+def test_data_is_deleted_only_with_delete_data(tmp_path: Path) -> None:
     """The note shouts."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -85,7 +85,7 @@ def test_stops_everywhere_before_anything_is_taken(tmp_path: Path) -> None:
     assert taking.hosts == ("n1", "n2", "n3")
 
 
-def test_what_says_whose_it_is_goes_last(tmp_path: Path) -> None:
+def test_marker_identity_file_and_unit_are_removed_last(tmp_path: Path) -> None:
     """Data first, the unit with the cluster's token at the very end."""
     todo = planned(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path)))
     mine = [step for step in todo.stages[-1].steps if step.host == "n2"]
@@ -165,7 +165,7 @@ def test_another_clusters_hosts_are_refused(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("running", [True, False])
-def test_one_stranger_stops_it_all(tmp_path: Path, running: bool) -> None:
+def test_destroy_is_refused_if_one_host_has_a_foreign_etcd(tmp_path: Path, running: bool) -> None:
     """An etcd somebody set up by hand, running or not, is not ours to stop."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -175,7 +175,7 @@ def test_one_stranger_stops_it_all(tmp_path: Path, running: bool) -> None:
     assert set(caught.value.hosts) == {"n2"}
 
 
-def test_a_host_without_any_sign_is_left_alone(tmp_path: Path) -> None:
+def test_host_that_was_never_deployed_to_is_left_alone(tmp_path: Path) -> None:
     """It was never deployed to: no step names it, whatever release directories it has."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -184,7 +184,7 @@ def test_a_host_without_any_sign_is_left_alone(tmp_path: Path) -> None:
     assert {step.host for stage in todo.stages for step in stage.steps} == {"n1", "n2"}
 
 
-def test_another_cluster_of_the_same_name_is_a_stranger(tmp_path: Path) -> None:
+def test_another_cluster_of_the_same_name_is_refused(tmp_path: Path) -> None:
     """Staging and production both called `etcd`: the token tells them apart, the name does not."""
     want, other = desired_cluster(tmp_path), desired_cluster(tmp_path / "other")
     world = deployed_world(want)
@@ -194,7 +194,7 @@ def test_another_cluster_of_the_same_name_is_a_stranger(tmp_path: Path) -> None:
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
 
 
-def test_data_without_a_unit_is_nobodys(tmp_path: Path) -> None:
+def test_data_without_a_unit_is_refused(tmp_path: Path) -> None:
     """An identity file has a name and no token: that is too little to move data."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -222,7 +222,7 @@ def test_foreign_files_in_the_data_directory_stay(tmp_path: Path, delete_data: b
     assert any(note.startswith("n2: /var/lib/etcd is kept") for note in todo.notes)
 
 
-def test_a_database_without_a_log_is_ours_only_under_our_unit(tmp_path: Path) -> None:
+def test_database_without_a_wal_is_moved_aside_only_under_our_unit(tmp_path: Path) -> None:
     """There it is moved aside; the cluster's name on the host is not enough."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -239,7 +239,7 @@ def test_a_database_without_a_log_is_ours_only_under_our_unit(tmp_path: Path) ->
     assert set(caught.value.hosts) == {"n2"}
 
 
-def test_a_wal_of_its_own_goes_with_the_data(tmp_path: Path) -> None:
+def test_separate_wal_directory_is_moved_aside_with_the_data(tmp_path: Path) -> None:
     """Both or neither."""
     want = desired_cluster(tmp_path)
     cluster = replace(want.cluster, paths=replace(want.cluster.paths, wal="/wal"))
@@ -259,7 +259,7 @@ def test_a_wal_of_its_own_goes_with_the_data(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("change", ["data", "wal", "config", "bin"])
-def test_what_lies_elsewhere_is_not_left_behind(tmp_path: Path, change: str) -> None:
+def test_destroy_is_refused_if_inventory_paths_differ_from_the_hosts(tmp_path: Path, change: str) -> None:
     """Private keys would stay where nobody looks for them, and it would be called gone."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -273,7 +273,7 @@ def test_what_lies_elsewhere_is_not_left_behind(tmp_path: Path, change: str) -> 
     assert planned(want, world)
 
 
-def test_a_host_lost_on_the_way_ends_it(tmp_path: Path) -> None:
+def test_destroy_fails_if_a_host_is_unreachable(tmp_path: Path) -> None:
     """It is never counted as destroyed."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe(installed(want.cluster))
@@ -300,7 +300,7 @@ def test_operators_files_beside_ours_stay(tmp_path: Path) -> None:
     assert set(kept) <= set(world.machines["n1"].paths)
 
 
-def test_data_that_was_removed_already_is_said_to_be_lost(tmp_path: Path) -> None:
+def test_plan_warns_if_a_running_members_data_is_already_gone(tmp_path: Path) -> None:
     """Its member still runs on it: whoever types the cluster's name knows that nothing of it is kept."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe(installed(want.cluster))

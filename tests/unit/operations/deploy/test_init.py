@@ -19,7 +19,7 @@ def write(path: Path) -> Path:
     return operation.init(str(path), cluster="demo", nodes=["n1=10.0.0.11"], version="", login=SshFlags())
 
 
-def test_a_file_that_is_there_stays(tmp_path: Path) -> None:
+def test_init_does_not_overwrite_an_existing_file(tmp_path: Path) -> None:
     """It is somebody's inventory."""
     path = write(tmp_path / "inventory.yaml")
     path.write_text("mine")
@@ -38,7 +38,7 @@ def test_an_inventory_that_would_be_refused_is_not_written(tmp_path: Path) -> No
     assert run("init", *WORDS, folder=tmp_path).returncode == 0
 
 
-def test_what_only_the_reader_refuses_is_not_written_either(tmp_path: Path) -> None:
+def test_inventory_with_too_many_nodes_is_not_written(tmp_path: Path) -> None:
     """The limit on the number of nodes is in the schema, not in the checks of the flags."""
     nodes = [f"n{number}=10.0.0.{number}" for number in range(1, 52)]
     with pytest.raises(UsageError, match="expected at most 50") as caught:
@@ -77,7 +77,7 @@ def test_a_full_disk_leaves_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_folder_that_is_missing(tmp_path: Path) -> None:
+def test_missing_folder_is_a_usage_error(tmp_path: Path) -> None:
     """One line, exit 2, and what helps."""
     done = run("init", "-i", "sub dir/b.yaml", *WORDS, folder=tmp_path)
     assert (done.returncode, done.stdout) == (2, "")
@@ -88,7 +88,7 @@ def test_a_folder_that_is_missing(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_folder_that_cannot_be_written_to() -> None:
+def test_unwritable_folder_is_a_usage_error() -> None:
     """Not even root makes a file in sysfs."""
     with pytest.raises(UsageError, match=r"/sys/b\.yaml cannot be written: ") as caught:
         write(Path("/sys/b.yaml"))

@@ -19,7 +19,7 @@ from tests.unit.operations.plan_steps import restart_order
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
-def test_everybody_restarts_the_leader_last(tmp_path: Path, size: int) -> None:
+def test_every_member_restarts_once_and_the_leader_last(tmp_path: Path, size: int) -> None:
     """Each once, and of three or more never more than one is away."""
     want = desired_cluster(tmp_path, size)
     world = deployed_world(want)
@@ -46,7 +46,7 @@ def test_a_leader_that_cannot_hand_over_is_not_restarted(tmp_path: Path) -> None
     assert world.leader == "n1"
 
 
-def test_only_those_that_are_named(tmp_path: Path) -> None:
+def test_only_the_named_members_restart(tmp_path: Path) -> None:
     """In the order that does least harm, not in the one they are given in."""
     want = desired_cluster(tmp_path, 5)
     assert restart_order(plan(want, deployed_world(want).observe(), ("n4", "n2"))) == ["n2", "n4"]
@@ -55,7 +55,7 @@ def test_only_those_that_are_named(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("size", "found"), [(1, (Risk.OUTAGE,)), (2, (Risk.OUTAGE,)), (3, (Risk.SPARE,)), (5, ())]
 )
-def test_what_it_may_cost(tmp_path: Path, size: int, found: tuple[Risk, ...]) -> None:
+def test_restart_risks_depend_on_the_cluster_size(tmp_path: Path, size: int, found: tuple[Risk, ...]) -> None:
     """One or two members have none to spare, three just one."""
     want = desired_cluster(tmp_path, size)
     assert risks(plan(want, deployed_world(want).observe(), ())) == found
@@ -72,7 +72,9 @@ def changed(now: ClusterState, node: str, **what: Any) -> ClusterState:
         ({"missing": ("/usr/local/bin/etcd",)}, "/usr/local/bin/etcd is missing; run `deploy`"),
     ],
 )
-def test_who_would_not_come_back_is_not_restarted(tmp_path: Path, what: dict[str, Any], said: str) -> None:
+def test_restart_refuses_members_that_would_not_start_again(
+    tmp_path: Path, what: dict[str, Any], said: str
+) -> None:
     """All of them are named, and nothing is planned."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
@@ -84,7 +86,7 @@ def test_who_would_not_come_back_is_not_restarted(tmp_path: Path, what: dict[str
     assert said in caught.value.hosts["n1"]
 
 
-def test_who_is_down_is_for_start(tmp_path: Path) -> None:
+def test_restart_refuses_a_stopped_member_and_advises_start(tmp_path: Path) -> None:
     """It is said, and nothing is touched."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -94,7 +96,7 @@ def test_who_is_down_is_for_start(tmp_path: Path) -> None:
     assert "`start`" in caught.value.hosts["n2"]
 
 
-def test_nobody_restarts_where_nobody_could_serve(tmp_path: Path) -> None:
+def test_restart_is_refused_when_stopped_members_prevent_a_quorum(tmp_path: Path) -> None:
     """It would be waited for in vain. One that hangs, where enough others run, is restarted: that may help."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -109,7 +111,7 @@ def test_nobody_restarts_where_nobody_could_serve(tmp_path: Path) -> None:
     assert restart_order(plan(want, now, ("n1",))) == ["n1"]
 
 
-def test_the_gate_stops_it_when_another_goes_meanwhile(tmp_path: Path) -> None:
+def test_restart_stops_when_another_member_goes_down_after_planning(tmp_path: Path) -> None:
     """The plan was made of three members that serve; one is gone when its first turn comes."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)

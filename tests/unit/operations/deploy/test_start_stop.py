@@ -41,7 +41,7 @@ def hosts(todo: Plan) -> list[str]:
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
-def test_stop_and_start(tmp_path: Path, size: int) -> None:
+def test_stop_and_start_keep_the_data_and_are_idempotent(tmp_path: Path, size: int) -> None:
     """All down, all up, nothing lost; done twice each is nothing to do."""
     want = desired_cluster(tmp_path, size)
     world = deployed_world(want)
@@ -79,7 +79,7 @@ def hollowed(want: DesiredState, *names: str) -> ClusterState:
 
 
 @pytest.mark.parametrize("answers", [True, False])
-def test_a_member_whose_data_was_removed_is_not_stopped_for_good(tmp_path: Path, answers: bool) -> None:
+def test_stop_refuses_a_member_whose_data_was_removed(tmp_path: Path, answers: bool) -> None:
     """Silent or not, it runs on what it holds open, and never starts again: who, what and the ways out are said."""
     want = desired_cluster(tmp_path)
     now = hollowed(want, "n2")
@@ -94,7 +94,7 @@ def test_a_member_whose_data_was_removed_is_not_stopped_for_good(tmp_path: Path,
         assert word in caught.value.hint
 
 
-def test_nor_is_a_quorum(tmp_path: Path) -> None:
+def test_stop_is_refused_when_a_majority_has_lost_its_data(tmp_path: Path) -> None:
     """With two of three hollow, `start` could not bring the cluster back."""
     want = desired_cluster(tmp_path)
     with pytest.raises(
@@ -103,7 +103,7 @@ def test_nor_is_a_quorum(tmp_path: Path) -> None:
         plan_stop(want.cluster, hollowed(want, "n1", "n2"))
 
 
-def test_data_that_goes_while_the_question_stands_ends_the_stop(tmp_path: Path) -> None:
+def test_stop_is_refused_if_data_disappears_during_the_confirmation(tmp_path: Path) -> None:
     """An hour may pass before the answer: what is true then decides."""
     want = desired_cluster(tmp_path)
     opened = replay_session(want, hollowed(want), hollowed(want, "n3"))
@@ -111,7 +111,7 @@ def test_data_that_goes_while_the_question_stands_ends_the_stop(tmp_path: Path) 
         stop(opened, unattended_consent([], confirm="demo"))
 
 
-def test_only_what_is_down_is_started(tmp_path: Path) -> None:
+def test_only_stopped_members_are_started(tmp_path: Path) -> None:
     """A running member is left alone."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -133,7 +133,7 @@ def test_all_are_started_together(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("members", "named"), [(1, 3), (3, 5)])
-def test_who_is_to_join_is_no_reason_to_leave_the_others_down(
+def test_nodes_not_yet_added_do_not_prevent_starting_the_members(
     tmp_path: Path, members: int, named: int
 ) -> None:
     """The inventory names new nodes before they join; of how many a majority is needed, the members' units say."""
@@ -151,7 +151,7 @@ def test_who_is_to_join_is_no_reason_to_leave_the_others_down(
     assert world.has_quorum()
 
 
-def test_where_a_quorum_answers_whoever_is_down_is_started(tmp_path: Path) -> None:
+def test_stopped_member_is_started_when_the_cluster_has_a_quorum(tmp_path: Path) -> None:
     """More members may be listed than the inventory has nodes: who serves proves that there are enough."""
     want, world = growing_cluster(tmp_path, 5, 5)
     world.stop("n1")
@@ -162,7 +162,7 @@ def test_where_a_quorum_answers_whoever_is_down_is_started(tmp_path: Path) -> No
     assert hosts(todo) == ["n1"]
 
 
-def test_a_host_of_somebody_else_is_no_lost_one(tmp_path: Path) -> None:
+def test_start_skips_a_foreign_host_and_is_marked_incomplete(tmp_path: Path) -> None:
     """The others are started, and the run is not taken for a whole one."""
     want, world = growing_cluster(tmp_path, 3, 3)
     world.stop("n1")
@@ -242,7 +242,7 @@ def test_an_etcd_set_up_by_hand_is_not_touched(tmp_path: Path) -> None:
     )
 
 
-def test_a_first_start_that_waits_can_be_stopped(tmp_path: Path) -> None:
+def test_member_waiting_in_its_first_start_can_be_stopped(tmp_path: Path) -> None:
     """Ours before it has its marker: the identity file says so."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -253,7 +253,7 @@ def test_a_first_start_that_waits_can_be_stopped(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("planner", [plan_start, plan_stop])
-def test_a_host_lost_on_the_way_ends_it(tmp_path: Path, planner: object) -> None:
+def test_planning_fails_if_no_host_is_reachable(tmp_path: Path, planner: object) -> None:
     """Nothing is known of it, so nothing is planned."""
     want = desired_cluster(tmp_path)
     now = seen(want, deployed_world(want))
@@ -313,7 +313,7 @@ def test_a_running_member_without_its_data_still_votes(tmp_path: Path) -> None:
     assert advice[-1].endswith("See `logs --node n3`, then run `start`")
 
 
-def test_a_member_that_runs_and_does_not_serve_is_no_success(tmp_path: Path) -> None:
+def test_start_is_incomplete_if_a_running_member_is_unhealthy(tmp_path: Path) -> None:
     """There is nobody to start: the way out is named, and the task has failed."""
     want = desired_cluster(tmp_path)
     now = seen(want, deployed_world(want))
@@ -324,7 +324,7 @@ def test_a_member_that_runs_and_does_not_serve_is_no_success(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("wal", [Data.ABSENT, Data.EMPTY, Data.OTHER])
-def test_a_member_without_its_log_is_not_started(tmp_path: Path, wal: Data) -> None:
+def test_member_without_its_wal_is_not_started(tmp_path: Path, wal: Data) -> None:
     """A log on a disk of its own is the member's data too."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -338,7 +338,7 @@ def test_a_member_without_its_log_is_not_started(tmp_path: Path, wal: Data) -> N
     assert todo.notes[0].startswith("n2 is not started: /wal ")
 
 
-def test_who_never_had_etcd_or_does_not_tell_is_left_out(tmp_path: Path) -> None:
+def test_start_skips_blank_masked_or_unknown_hosts(tmp_path: Path) -> None:
     """A blank host that the others know is to be replaced; an unknown one is nobody's to guess."""
     lost = "/var/lib/etcd does not exist, but it is in the member list: run `replace-node --name n2`"
     want = desired_cluster(tmp_path)
@@ -362,7 +362,7 @@ def test_who_never_had_etcd_or_does_not_tell_is_left_out(tmp_path: Path) -> None
         assert todo.notes[0].startswith(f"n2 is not started: {why}")
 
 
-def test_too_few_to_elect_are_not_started(tmp_path: Path) -> None:
+def test_start_is_refused_with_too_few_members_for_a_quorum(tmp_path: Path) -> None:
     """One of three cannot elect: saying so beats waiting for what cannot come."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)

@@ -68,7 +68,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int
 
 
 @pytest.mark.parametrize("running", [False, True], ids=["between two tries", "in a try"])
-def test_a_host_that_was_rebooted_before_it_was_listed(tmp_path: Path, running: bool) -> None:
+def test_add_finishes_on_a_host_rebooted_before_it_became_a_member(tmp_path: Path, running: bool) -> None:
     """Its unit is enabled, so systemd starts etcd again and again, and etcd ends as it is no member."""
     want, world = growing_cluster(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
@@ -109,7 +109,7 @@ def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
     assert world.who["n4"] != former
 
 
-def test_who_is_no_member_is_named_by_deploy(tmp_path: Path) -> None:
+def test_deploy_refuses_new_nodes_and_advises_add_node(tmp_path: Path) -> None:
     """With the task that resolves it; the order of the inventory alone is no change."""
     want, world = growing_cluster(tmp_path, 3, 5)
     with pytest.raises(Refused) as caught:
@@ -120,7 +120,7 @@ def test_who_is_no_member_is_named_by_deploy(tmp_path: Path) -> None:
     assert not planner.plan(turned, world.observe())
 
 
-def test_a_host_with_data_is_no_newcomer(tmp_path: Path) -> None:
+def test_host_with_existing_data_cannot_be_added(tmp_path: Path) -> None:
     """Its data is of a member that was removed, or of nobody knows which cluster."""
     want, world = growing_cluster(tmp_path, 3, 4)
     add(want, world)
@@ -140,7 +140,7 @@ def test_the_address_of_another_member_is_refused(tmp_path: Path) -> None:
         refuse_unfit_nodes(want, world.observe(), ["n4"])
 
 
-def test_data_that_comes_meanwhile_is_not_begun_beside(tmp_path: Path) -> None:
+def test_add_stops_if_data_appears_on_the_host_after_planning(tmp_path: Path) -> None:
     """Nothing is added where the data directory is not proven empty right before."""
     want, world = growing_cluster(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
@@ -150,7 +150,7 @@ def test_data_that_comes_meanwhile_is_not_begun_beside(tmp_path: Path) -> None:
     assert len(world.roster) == 3
 
 
-def test_another_learner_comes_first(tmp_path: Path) -> None:
+def test_add_is_refused_while_another_learner_exists(tmp_path: Path) -> None:
     """etcd has one at a time."""
     want, world = growing_cluster(tmp_path, 3, 4)
     world.roster[0x99] = MemberEntry(0x99, "", "https://10.9.9.9:2380", learner=True, started=False)
@@ -167,7 +167,7 @@ def test_unknown_names_change_nothing(tmp_path: Path) -> None:
         arguments.known(path, "n2", "n9")
 
 
-def test_catching_up_is_told(tmp_path: Path) -> None:
+def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
     """How far, how fast, and how long yet."""
     want, world = growing_cluster(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
@@ -208,7 +208,7 @@ def test_catching_up_is_told(tmp_path: Path) -> None:
     assert catching(now) is None
 
 
-def test_nobody_is_added_while_etcd_would_not(tmp_path: Path) -> None:
+def test_add_is_refused_while_too_few_voters_are_healthy(tmp_path: Path) -> None:
     """One of three is down: with four all three are needed. Nothing is installed, and it is said what to do."""
     want, world = growing_cluster(tmp_path, 3, 4)
     world.stop("n3")
@@ -230,7 +230,9 @@ def test_nobody_is_added_while_etcd_would_not(tmp_path: Path) -> None:
         ("3.7.1", False),
     ],
 )
-def test_older_releases_want_every_voter(tmp_path: Path, version: str, refused: bool) -> None:
+def test_older_releases_need_every_voter_healthy_to_add_a_member(
+    tmp_path: Path, version: str, refused: bool
+) -> None:
     """One of five is down: four are a majority of six, which is enough since 3.5.30 and 3.6.11."""
     want, world = growing_cluster(tmp_path, 5, 6)
     world.stop("n5")
@@ -244,7 +246,7 @@ def test_older_releases_want_every_voter(tmp_path: Path, version: str, refused: 
     assert bool(install.gate(replace(now, hosts=hosts))) == refused
 
 
-def test_who_is_to_be_added_and_out_of_reach_is_named(tmp_path: Path) -> None:
+def test_unreachable_new_node_is_reported_as_left_out(tmp_path: Path) -> None:
     """A host that is down is not passed over in silence; a member that is down is no matter of this task."""
     want, world = growing_cluster(tmp_path, 3, 5)
     now = world.observe()
@@ -255,7 +257,7 @@ def test_who_is_to_be_added_and_out_of_reach_is_named(tmp_path: Path) -> None:
     assert "n5 is left out: n5: no route to host" in todo.notes
 
 
-def test_nobody_joins_beside_a_member_at_no_address(tmp_path: Path) -> None:
+def test_add_is_refused_while_a_member_has_no_valid_peer_url(tmp_path: Path) -> None:
     """Who joins is told the addresses of all, and etcd compares them: that one has to go first."""
     want, world = growing_cluster(tmp_path, 3, 4)
     now = world.observe()

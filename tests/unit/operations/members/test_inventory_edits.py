@@ -124,7 +124,9 @@ def test_a_member_that_is_gone_leaves_the_inventory(tmp_path: Path) -> None:
     assert sorted(entry.name for entry in world.roster.values()) == ["n1", "n3"]
 
 
-def test_whose_member_is_gone_has_no_certificates_here(make_deployment: Callable[..., Deployment]) -> None:
+def test_removed_nodes_certificates_are_dropped_from_the_store(
+    make_deployment: Callable[..., Deployment],
+) -> None:
     """So that they can be revoked, and are not given to whoever joins under that name later."""
     deployment = make_deployment()
     deployment.cluster.source.write_text(THREE_NODES)
@@ -142,7 +144,7 @@ def test_whose_member_is_gone_has_no_certificates_here(make_deployment: Callable
     assert {node for node, _ in after.credentials} == {"n1", "n3"}
 
 
-def test_links_are_looked_at_when_it_is_planned(tmp_path: Path) -> None:
+def test_remove_node_checks_peer_links_while_planning(tmp_path: Path) -> None:
     """What the gate will see, the plan can show."""
     want = desired_cluster(tmp_path, 5)
     want.cluster.source.write_text(THREE_NODES + "  n4: 10.0.0.4\n  n5: 10.0.0.5\n")
@@ -152,7 +154,7 @@ def test_links_are_looked_at_when_it_is_planned(tmp_path: Path) -> None:
     assert session.dialled == [("n1", "n2", "n3", "n4", "n5")]
 
 
-def test_a_node_stays_in_the_inventory_while_a_member_may_be_it(tmp_path: Path) -> None:
+def test_node_stays_in_the_inventory_while_a_member_has_its_name(tmp_path: Path) -> None:
     """At another address, under the same name."""
     want = desired_cluster(tmp_path)
     want.cluster.source.write_text(THREE_NODES)

@@ -45,7 +45,7 @@ def rebuilt(tmp_path: Path) -> tuple[DesiredState, MembershipWorld]:
     return replace(want, cluster=cluster), world
 
 
-def test_a_host_made_anew_elsewhere_is_replaced(tmp_path: Path) -> None:
+def test_replacing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path: Path) -> None:
     """The dead member of its name goes: there are five voters again, not six."""
     want, world = rebuilt(tmp_path)
     run(plan_replacement(want, world.observe(), "n5", ""), world)
@@ -54,7 +54,7 @@ def test_a_host_made_anew_elsewhere_is_replaced(tmp_path: Path) -> None:
     assert {e.peer for e in world.voters()} >= {"https://10.0.0.77:2380"}
 
 
-def test_a_host_made_anew_elsewhere_is_removed(tmp_path: Path) -> None:
+def test_removing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path: Path) -> None:
     """The dead member of its name goes from the list, too; until then nothing lets it out of the inventory."""
     want, world = rebuilt(tmp_path)
     now, node = world.observe(), want.cluster.node("n5")
@@ -66,7 +66,7 @@ def test_a_host_made_anew_elsewhere_is_removed(tmp_path: Path) -> None:
     assert membership.confirmed(now, partial(listed_as, want.cluster, now, node), but="n5") is None
 
 
-def test_a_host_made_anew_elsewhere_is_not_added(tmp_path: Path) -> None:
+def test_adding_a_host_rebuilt_at_a_new_address_is_refused(tmp_path: Path) -> None:
     """A voter more would be one that can never answer."""
     want, world = rebuilt(tmp_path)
     now = world.observe()
@@ -76,7 +76,7 @@ def test_a_host_made_anew_elsewhere_is_not_added(tmp_path: Path) -> None:
     assert "replace-node --name n5" in (caught.value.hint or "")
 
 
-def test_a_dead_node_under_another_name_is_not_just_forgotten(tmp_path: Path) -> None:
+def test_unreachable_renamed_node_is_refused_as_ambiguous(tmp_path: Path) -> None:
     """Nobody can tell which member it was: one of those of no node, perhaps."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
@@ -90,7 +90,7 @@ def test_a_dead_node_under_another_name_is_not_just_forgotten(tmp_path: Path) ->
     assert f"{world.who['n3']:x} (n3)" in caught.value.hosts["db3"]
 
 
-def test_a_copied_disk_makes_nobody_a_member(tmp_path: Path) -> None:
+def test_node_with_a_copy_of_another_members_disk_is_refused(tmp_path: Path) -> None:
     """n6 is a copy of n1: neither it nor n1 goes in the name of the other."""
     want, wide = desired_cluster(tmp_path, 5), desired_cluster(tmp_path, 6)
     now = membership_world(want).observe()
@@ -105,7 +105,7 @@ def test_a_copied_disk_makes_nobody_a_member(tmp_path: Path) -> None:
         assert seen in caught.value.hosts[name]
 
 
-def test_an_id_alone_is_not_enough(tmp_path: Path) -> None:
+def test_matching_member_id_with_another_name_and_address_is_refused(tmp_path: Path) -> None:
     """A host that reports the id of a member of another name at another address."""
     want = desired_cluster(tmp_path)
     now = membership_world(want).observe()
@@ -119,7 +119,7 @@ def test_an_id_alone_is_not_enough(tmp_path: Path) -> None:
     assert "is named n3 and is at https://10.0.0.3:2380" in caught.value.hosts["db3"]
 
 
-def test_a_namesake_goes_first_and_by_its_id(tmp_path: Path) -> None:
+def test_second_member_with_a_nodes_name_must_be_removed_by_id_first(tmp_path: Path) -> None:
     """A ghost that bears a node's name: nobody is removed by that name."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)

@@ -16,7 +16,7 @@ from tests.simulation.membership import MemberEntry, membership_world
 NEW = "10.0.0.77"
 
 
-def test_learners_strangers_and_taken_addresses_stay(tmp_path: Path) -> None:
+def test_readdress_refuses_learners_non_members_and_taken_addresses(tmp_path: Path) -> None:
     """etcd once made a voter of a learner that was moved; a URL that another member has is refused."""
     want = desired_cluster(tmp_path)
     world, there = membership_world(want), moved(want.cluster, "n2", NEW)
@@ -44,7 +44,7 @@ def test_learners_strangers_and_taken_addresses_stay(tmp_path: Path) -> None:
         ("behind", NEW, "configured with `advertise`"),
     ],
 )
-def test_bad_input_is_refused_before_anybody_is_asked(
+def test_bad_input_is_refused_before_any_host_is_contacted(
     tmp_path: Path, name: str, address: str, said: str
 ) -> None:
     """Exit 2, nothing changed."""

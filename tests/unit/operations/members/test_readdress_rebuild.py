@@ -22,7 +22,9 @@ from tests.simulation.consent import unattended_consent
 from tests.simulation.machine import DATA, Machine
 
 
-def test_all_that_was_acknowledged_goes_along(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_readdress_of_all_members_keeps_every_acknowledged_write(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """And all serve where the inventory has them."""
     found = moved_deployment(tmp_path, monkeypatch)
     assert not found.world.has_quorum()
@@ -39,7 +41,7 @@ def test_all_that_was_acknowledged_goes_along(tmp_path: Path, monkeypatch: pytes
         pytest.param(False, 1, marks=pytest.mark.long),
     ],
 )
-def test_killed_after_any_step(
+def test_readdress_killed_after_any_step_is_finished_by_a_rerun(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, blank: bool, every: int
 ) -> None:
     """The same words again end it; what was written in between is kept, and so is who has no data yet."""
@@ -65,7 +67,7 @@ def test_killed_after_any_step(
         assert all(machine.ready for machine in found.world.machines.values()), f"killed at step {cut}"
 
 
-def test_a_host_that_came_back_with_a_disk_from_before(
+def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The cluster was made anew without it since, and began at a low term: the old log goes further, and has less."""
@@ -84,7 +86,9 @@ def test_a_host_that_came_back_with_a_disk_from_before(
     assert not any("to keep them" in note for note in found.shown[-1].notes)
 
 
-def test_a_unit_that_names_too_few(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_outdated_unit_does_not_make_a_minority_count_as_a_quorum(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It was out of reach while others joined: two of five are no majority."""
     found = moved_deployment(tmp_path, monkeypatch, 5)
     world = found.world
@@ -102,7 +106,7 @@ def test_a_unit_that_names_too_few(tmp_path: Path, monkeypatch: pytest.MonkeyPat
 
 
 @pytest.mark.parametrize("hours", [0, 2])
-def test_one_that_was_cut_off_before_its_last_note(
+def test_rerun_after_a_kill_at_the_very_end_restarts_no_member(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, hours: int
 ) -> None:
     """All serve: the next run notes that it is done, however late; no member is stopped."""
@@ -118,7 +122,9 @@ def test_one_that_was_cut_off_before_its_last_note(
     assert found.starts() == starts
 
 
-def test_members_that_are_only_stopped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_stopped_members_are_advised_start_before_readdress(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Started where they were they keep their ids; once that was in vain, the move that makes them anew is named."""
     found = moved_deployment(tmp_path, monkeypatch)
     found.world.stop_all()

@@ -55,7 +55,9 @@ ALL = {"n1": "10.1.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"}
 
 
 @pytest.mark.parametrize("moving", [ALL, {"n2": "10.1.0.2"}, {"n1": "fd00::1", "n3": "fd00::3"}])
-def test_each_is_told_then_restarts(tmp_path: Path, moving: dict[str, str]) -> None:
+def test_each_moving_member_is_updated_in_the_list_and_then_restarted(
+    tmp_path: Path, moving: dict[str, str]
+) -> None:
     """Only who moves restarts, the leader last, and there is a quorum all the time."""
     want, world = begun(tmp_path, **moving)
     todo = plan(want, world.observe())
@@ -72,7 +74,7 @@ def test_each_is_told_then_restarts(tmp_path: Path, moving: dict[str, str]) -> N
 
 
 @pytest.mark.parametrize("moving", [{"n3": "10.1.0.3"}, ALL])
-def test_a_blank_machine_in_place_of_a_lost_one(tmp_path: Path, moving: dict[str, str]) -> None:
+def test_blank_host_must_be_replaced_before_members_move(tmp_path: Path, moving: dict[str, str]) -> None:
     """The others list its member where it was: it is replaced, and never started as that one; then all go on."""
     want, world = begun(tmp_path, **moving)
     lose_data(world, "n3", all_of_it=True)
@@ -89,7 +91,7 @@ def test_a_blank_machine_in_place_of_a_lost_one(tmp_path: Path, moving: dict[str
     assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
-def test_from_an_address_to_a_name_and_back(tmp_path: Path) -> None:
+def test_member_moves_from_an_ip_address_to_a_dns_name_and_back(tmp_path: Path) -> None:
     """What others dial may be either."""
     plain, world = begun(tmp_path, n3="10.0.0.3")
     node = replace(plain.cluster.node("n3"), advertise="n3.example.net")
@@ -115,7 +117,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
         assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
-def test_two_hosts_that_swapped_addresses(tmp_path: Path) -> None:
+def test_two_members_can_swap_addresses(tmp_path: Path) -> None:
     """etcd lists no address twice: the one whose address the other gets is listed nowhere until its turn."""
     want, world = begun(tmp_path, 5, n1="10.0.0.2", n2="10.0.0.1")
     world.stop("n1")
@@ -127,7 +129,7 @@ def test_two_hosts_that_swapped_addresses(tmp_path: Path) -> None:
     assert world.machines["n1"].log == world.acknowledged
 
 
-def test_deploy_names_the_way_before_anything_else(tmp_path: Path) -> None:
+def test_deploy_advises_readdress_before_adding_nodes(tmp_path: Path) -> None:
     """Also of a trial on one machine that is to become three: who is to join is spoken of once it has moved."""
     want, world = begun(tmp_path, 1, n1="10.1.0.1")
     three = desired_cluster(tmp_path, 3)
@@ -142,14 +144,14 @@ def test_deploy_names_the_way_before_anything_else(tmp_path: Path) -> None:
     )
 
 
-def test_the_inventory_names_the_way_off_the_loopback(tmp_path: Path) -> None:
+def test_loopback_error_in_the_inventory_advises_readdress(tmp_path: Path) -> None:
     """Whoever adds nodes to a trial on one machine reads this first."""
     text = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1, n2: 10.0.0.2}\n'
     with pytest.raises(UsageError, match="To move a member that is already running, use `readdress`"):
         reader.parse(text, tmp_path / "inventory.yaml")
 
 
-def test_without_a_quorum_all_name_the_same_way(tmp_path: Path) -> None:
+def test_without_a_quorum_deploy_start_and_recover_advise_readdress(tmp_path: Path) -> None:
     """The old addresses are gone: no task sends to another, and none begins anew at the new ones."""
     want, world = begun(tmp_path, **ALL)
     now = world.observe()
@@ -170,7 +172,7 @@ def test_without_a_quorum_all_name_the_same_way(tmp_path: Path) -> None:
         assert caught.value.hint.startswith("run `readdress --confirm demo`")
 
 
-def test_a_host_gets_no_certificate_for_what_it_only_says(tmp_path: Path) -> None:
+def test_address_that_the_hosts_certificate_does_not_name_is_refused(tmp_path: Path) -> None:
     """Who stays where it is, while another moves, is there by its present certificate."""
     want, world = begun(tmp_path, n1="10.1.0.1", n2="10.1.0.2")
     there = staying(want.cluster, world.observe(), "n2", want.generation)
@@ -185,7 +187,7 @@ def test_a_host_gets_no_certificate_for_what_it_only_says(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("name", ["", "n1", "n3"])
-def test_a_move_names_who_has_to_be_replaced(
+def test_readdress_advises_replace_node_for_a_blank_host(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     """Before anything else is said of a blank machine, whoever was to move."""

@@ -46,7 +46,9 @@ def settled(want: DesiredState, world: MembershipWorld, name: str) -> None:
 @pytest.mark.parametrize("size", [2, 3, 5])
 @pytest.mark.parametrize("name", ["n1", "n2"])
 @pytest.mark.parametrize("leader", ["n1", "n2"])
-def test_any_member_goes(tmp_path: Path, size: int, name: str, leader: str) -> None:
+def test_any_member_can_be_removed_without_restarting_the_others(
+    tmp_path: Path, size: int, name: str, leader: str
+) -> None:
     """Also the first of the inventory, also the leader; no process of another one is touched."""
     want = desired_cluster(tmp_path, size)
     world = membership_world(want)
@@ -74,7 +76,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: st
         settled(want, world, "n1")
 
 
-def test_who_is_dialled_by_another_name_now_goes_and_comes_back(tmp_path: Path) -> None:
+def test_member_whose_advertise_name_was_edited_can_be_removed(tmp_path: Path) -> None:
     """`advertise` was edited: it moves (`test_readdress_rolling`), or goes as any other."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
@@ -87,7 +89,7 @@ def test_who_is_dialled_by_another_name_now_goes_and_comes_back(tmp_path: Path) 
     settled(want, world, "n3")
 
 
-def test_a_dead_one_goes_from_afar(tmp_path: Path) -> None:
+def test_unreachable_member_is_removed_without_touching_its_host(tmp_path: Path) -> None:
     """Its host is out of reach: it leaves the list, and nothing is tried on it."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
@@ -104,7 +106,7 @@ def test_a_dead_one_goes_from_afar(tmp_path: Path) -> None:
     assert world.machines["n3"].log == world.acknowledged
 
 
-def test_never_by_a_part_of_an_address(tmp_path: Path) -> None:
+def test_member_is_matched_by_its_whole_address_not_a_prefix(tmp_path: Path) -> None:
     """Of 10.0.0.2, .21 and .22 exactly the one that is meant goes."""
     text = (
         'cluster: demo\nversion: "3.6.14"\nnodes: {a: 10.0.0.21, b: 10.0.0.2, c: 10.0.0.22, d: 10.0.0.212}\n'
@@ -122,7 +124,7 @@ def test_never_by_a_part_of_an_address(tmp_path: Path) -> None:
         settled(want, world, name)
 
 
-def test_nobody_removes_the_last(tmp_path: Path) -> None:
+def test_last_voter_cannot_be_removed(tmp_path: Path) -> None:
     """A cluster cannot be without a member."""
     want = desired_cluster(tmp_path, 1)
     world = membership_world(want)
@@ -131,7 +133,9 @@ def test_nobody_removes_the_last(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("size", "named"), [(2, True), (3, True), (4, False), (5, False)])
-def test_what_leaves_just_a_quorum_is_agreed_to_by_name(tmp_path: Path, size: int, named: bool) -> None:
+def test_removal_that_leaves_no_spare_member_is_flagged_as_a_risk(
+    tmp_path: Path, size: int, named: bool
+) -> None:
     """From two or three: then nobody more may fail; from four or five one more may."""
     want = desired_cluster(tmp_path, size)
     found = risks(plan_removal(want, membership_world(want).observe(), "n2"))
@@ -150,7 +154,7 @@ def test_a_removal_that_costs_the_quorum_is_refused(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["old", "77"])
-def test_a_member_of_no_inventory_goes_by_name_or_id(tmp_path: Path, name: str) -> None:
+def test_member_missing_from_the_inventory_is_removed_by_name_or_id(tmp_path: Path, name: str) -> None:
     """Nobody knows its host; the list is all there is of it."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
@@ -160,7 +164,7 @@ def test_a_member_of_no_inventory_goes_by_name_or_id(tmp_path: Path, name: str) 
     assert len(world.roster) == 3
 
 
-def test_two_of_one_name_are_told_apart_by_their_ids(tmp_path: Path) -> None:
+def test_ambiguous_or_unknown_member_names_are_refused(tmp_path: Path) -> None:
     """Nor is a node's own member taken for a ghost."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
@@ -188,7 +192,7 @@ def test_without_a_quorum_nothing_is_planned(tmp_path: Path) -> None:
 # -- promote, move-leader, members ---------------------------------------------------------------
 
 
-def test_the_leader_moves_where_it_is_told(tmp_path: Path) -> None:
+def test_move_leader_transfers_to_the_named_member_or_a_follower(tmp_path: Path) -> None:
     """To the one that is named, or to a follower; not to itself."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
@@ -210,7 +214,7 @@ def test_the_leader_moves_where_it_is_told(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("ill", [{"halting": "reboot at noon"}, {"packaging": "dpkg"}])
-def test_nobody_leads_who_is_about_to_go(tmp_path: Path, ill: dict[str, str]) -> None:
+def test_leadership_is_not_moved_to_a_host_about_to_go_down(tmp_path: Path, ill: dict[str, str]) -> None:
     """Neither by name nor by choice; nor where that is seen only once the gate is asked."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
@@ -229,7 +233,7 @@ def test_nobody_leads_who_is_about_to_go(tmp_path: Path, ill: dict[str, str]) ->
         move_leader.plan(want.cluster, replace(before, hosts=hosts), "")
 
 
-def test_a_host_that_just_came_up_is_waited_for(tmp_path: Path) -> None:
+def test_move_leader_waits_for_a_host_that_just_booted(tmp_path: Path) -> None:
     """As in every other task; but a follower that need not be waited for is chosen first."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
@@ -265,7 +269,7 @@ def test_only_learners_are_promoted(tmp_path: Path) -> None:
         promote.plan(want.cluster, world.observe(), "n3")
 
 
-def test_who_is_out_of_reach_gets_the_new_list_later(tmp_path: Path) -> None:
+def test_promote_skips_an_unreachable_host_and_updates_it_later(tmp_path: Path) -> None:
     """The promotion goes on without it, and says so; the same task writes what was left out, once it is back."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
@@ -317,7 +321,7 @@ def test_every_member_is_listed_with_what_to_do(tmp_path: Path) -> None:
     assert "`remove-node --name 77`" in rows["77"].fix
 
 
-def test_a_leader_out_of_reach_cannot_hand_over(tmp_path: Path) -> None:
+def test_plan_notes_that_an_unreachable_leader_cannot_hand_over(tmp_path: Path) -> None:
     """Its etcd is well, its sshd is not: that writes wait for an election is in the plan."""
     want = desired_cluster(tmp_path)
     now = membership_world(want).observe()
@@ -331,7 +335,7 @@ def test_a_leader_out_of_reach_cannot_hand_over(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("linked", [True, False])
-def test_who_may_still_vote_is_told(tmp_path: Path, linked: bool) -> None:
+def test_removing_an_unreachable_member_that_may_still_vote_is_a_risk(tmp_path: Path, linked: bool) -> None:
     """Out of reach for us, and not for another member: the name is asked for, and the plan says why."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
@@ -349,7 +353,7 @@ def test_who_may_still_vote_is_told(tmp_path: Path, linked: bool) -> None:
     assert risks(todo) == ((Risk.THIN,) if linked else ())
 
 
-def test_another_goes_while_the_leader_is_out_of_reach(tmp_path: Path) -> None:
+def test_follower_can_be_removed_while_the_leaders_host_is_unreachable(tmp_path: Path) -> None:
     """Whoever answers says who leads: the leader itself need not."""
     want = desired_cluster(tmp_path, 5)
     world = membership_world(want)

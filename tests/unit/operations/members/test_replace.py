@@ -60,7 +60,9 @@ def begun(tmp_path: Path, by: str, lost: str) -> tuple[DesiredState, MembershipW
 
 
 @pytest.mark.parametrize(("name", "by", "lost"), CASES)
-def test_a_member_is_replaced(tmp_path: Path, name: str, by: str, lost: str) -> None:
+def test_member_is_replaced_by_a_new_member_with_a_new_id(
+    tmp_path: Path, name: str, by: str, lost: str
+) -> None:
     """By a new member with another id; what was there is moved aside; the others are not touched."""
     want, world = begun(tmp_path, by, lost)
     former, starts = world.who[name], {n: m.starts for n, m in world.machines.items()}
@@ -71,7 +73,7 @@ def test_a_member_is_replaced(tmp_path: Path, name: str, by: str, lost: str) -> 
     assert len(world.machines[name].aside) == (0 if lost else 1)
 
 
-def test_a_host_that_came_up_a_moment_ago_costs_no_name(tmp_path: Path) -> None:
+def test_recently_booted_host_does_not_require_the_cluster_name(tmp_path: Path) -> None:
     """A run that a reboot cut off is gone on with by the same words: the gate waits until that host is counted on."""
     want = desired_cluster(tmp_path, 4)
     now = membership_world(desired_cluster(tmp_path), [want]).observe()
@@ -80,7 +82,7 @@ def test_a_host_that_came_up_a_moment_ago_costs_no_name(tmp_path: Path) -> None:
     assert [risk for risk in risks(todo) if risk.severe] == []
 
 
-def test_nobody_is_removed_who_could_not_be_replaced(tmp_path: Path) -> None:
+def test_replace_is_refused_before_removal_if_another_learner_exists(tmp_path: Path) -> None:
     """etcd takes one learner at a time: two voters would be left, and a refusal."""
     want = desired_cluster(tmp_path, 4)
     world = membership_world(desired_cluster(tmp_path), [want])
@@ -118,7 +120,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, name: str,
         )
 
 
-def test_the_new_member_is_kept_while_the_note_is_there(tmp_path: Path) -> None:
+def test_rerun_keeps_the_new_member_while_the_pending_note_exists(tmp_path: Path) -> None:
     """Unless it has lost its data; once the run has ended well, the next one replaces it."""
     want, world = begun(tmp_path, "", "")
     before = plan_replacement(want, world.observe(), "n2", "")
@@ -136,7 +138,7 @@ def test_the_new_member_is_kept_while_the_note_is_there(tmp_path: Path) -> None:
     assert plan_replacement(want, world.observe(), "n2", "").changes == before.changes
 
 
-def test_a_learner_that_lost_its_data_is_replaced_wherever_that_is_killed(tmp_path: Path) -> None:
+def test_learner_without_data_is_replaced_despite_a_kill_at_any_step(tmp_path: Path) -> None:
     """It was the new member of an interrupted replacement; it never starts again under its id."""
     for cut in itertools.count():
         want, world = begun(tmp_path, "", "n2")
@@ -157,7 +159,7 @@ def test_a_learner_that_lost_its_data_is_replaced_wherever_that_is_killed(tmp_pa
 
 
 @pytest.mark.parametrize("size", [2, 4])
-def test_killed_anywhere_by_another_host_in_clusters_of_any_size(tmp_path: Path, size: int) -> None:
+def test_killed_replacement_by_another_host_finishes_at_any_size(tmp_path: Path, size: int) -> None:
     """Also where the new one votes already, and the old one is still to go."""
     new = f"n{size + 1}"
     for cut in itertools.count():
@@ -174,7 +176,7 @@ def test_killed_anywhere_by_another_host_in_clusters_of_any_size(tmp_path: Path,
             break
 
 
-def test_who_votes_already_takes_nobodys_place(tmp_path: Path) -> None:
+def test_existing_voter_cannot_be_the_replacement(tmp_path: Path) -> None:
     """One would go, and nobody come: only a run that was cut off, and brought the new one, is gone on with."""
     want = desired_cluster(tmp_path, 5)
     world = membership_world(desired_cluster(tmp_path, 5), [want])
@@ -193,7 +195,7 @@ def test_who_votes_already_takes_nobodys_place(tmp_path: Path) -> None:
         ("n3", "replace-node n5 {n5:x}", False),
     ],
 )
-def test_only_the_note_of_this_replacement_lets_a_voter_take_the_place(
+def test_voter_is_accepted_as_replacement_only_with_a_matching_note(
     tmp_path: Path, host: str, text: str, resumed: bool
 ) -> None:
     """It lies on the new node, and names the old node and the very member that is listed."""
@@ -209,7 +211,7 @@ def test_only_the_note_of_this_replacement_lets_a_voter_take_the_place(
 
 
 @pytest.mark.parametrize("by", ["", "n2"])
-def test_the_only_voter_stays(tmp_path: Path, by: str) -> None:
+def test_only_voter_cannot_be_replaced(tmp_path: Path, by: str) -> None:
     """Nobody could tell its removal, and nobody would have its data."""
     want = desired_cluster(tmp_path, 2)
     world = membership_world(desired_cluster(tmp_path, 1), [want])
@@ -219,7 +221,7 @@ def test_the_only_voter_stays(tmp_path: Path, by: str) -> None:
 
 
 @pytest.mark.parametrize(("lost", "first"), [("", JoinAsLearner), ("n2", RemoveMember)])
-def test_the_order_keeps_the_most_voters(tmp_path: Path, lost: str, first: type) -> None:
+def test_new_member_joins_first_unless_the_old_member_is_dead(tmp_path: Path, lost: str, first: type) -> None:
     """All well: the new one joins first. One dead: etcd adds nobody in time, so the dead one goes first."""
     want, world = begun(tmp_path, "n4", lost)
     steps = [

@@ -36,7 +36,9 @@ def reached(tmp_path: Path, node: str) -> ClusterSpec:
         ),
     ],
 )
-def test_a_host_that_is_written_stays(tmp_path: Path, node: str, follows: bool, expected: str) -> None:
+def test_ssh_follows_the_new_address_unless_host_is_set_explicitly(
+    tmp_path: Path, node: str, follows: bool, expected: str
+) -> None:
     """Also one that is the same as the old address."""
     cluster = reached(tmp_path, node)
     assert ssh_address.follows(cluster, cluster.node("n2"), OLD, NEW) == follows
@@ -50,7 +52,7 @@ def booted(boot: str) -> CannedHost:
 
 
 @pytest.mark.parametrize("boot", ["a", "b"])
-def test_only_the_node_itself_answers_there(
+def test_move_is_refused_if_the_new_address_reaches_another_machine(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, boot: str
 ) -> None:
     """Another machine has that address, or SSH's configuration leads there; the connection is ended."""
@@ -69,7 +71,9 @@ def test_only_the_node_itself_answers_there(
     assert closed == [True]
 
 
-def test_where_ssh_gets_no_answer_nothing_is_begun(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_move_is_refused_if_ssh_cannot_reach_the_new_address(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A host that is written is not tried: SSH stays there."""
 
     def nobody(*_: object, **__: object) -> None:

@@ -94,7 +94,7 @@ def recovering(want: DesiredState, world: SnapshotWorld, at: datetime = AT) -> P
     return planned(want, now, survivor_logs(world, now), at)
 
 
-def test_a_cluster_out_of_one_member(tmp_path: Path) -> None:
+def test_recover_rebuilds_the_cluster_from_one_surviving_member(tmp_path: Path) -> None:
     """All serve what it had; it is stopped before its data is copied, and nobody else is touched until that is safe."""
     want = desired_cluster(tmp_path)
     world = struck(want)
@@ -112,7 +112,7 @@ def test_a_cluster_out_of_one_member(tmp_path: Path) -> None:
     assert world.has_quorum()
 
 
-def test_revisions_after_a_second_recovery(tmp_path: Path) -> None:
+def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Path) -> None:
     """They are raised from where the first had raised them to: not by as much again, nor beyond what JSON numbers hold."""
     want = desired_cluster(tmp_path)
     world, began = struck(want), []
@@ -127,7 +127,7 @@ def test_revisions_after_a_second_recovery(tmp_path: Path) -> None:
     assert max(began) < 1 << 53
 
 
-def test_killed_after_any_step(tmp_path: Path) -> None:
+def test_recover_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> None:
     """The next run ends it, though there is data on many hosts by then; and an undo still gives back the survivor."""
     want = desired_cluster(tmp_path)
     for cut in range(recovering(want, struck(want)).changes):
@@ -149,7 +149,7 @@ def test_killed_after_any_step(tmp_path: Path) -> None:
         assert world.holds() == [["first"], None, None], f"killed at step {cut}"
 
 
-def test_killed_while_two_of_five_are_left(tmp_path: Path) -> None:
+def test_killed_recover_keeps_the_newest_data_of_two_survivors(tmp_path: Path) -> None:
     """What only one of them has is in the new cluster, whoever had his data replaced when the run was killed."""
     want = desired_cluster(tmp_path, 5)
 
@@ -170,7 +170,7 @@ def test_killed_while_two_of_five_are_left(tmp_path: Path) -> None:
         assert world.holds() == [["first", "second"]] * 5, f"killed at step {cut}"
 
 
-def test_a_quorum_is_not_recovered(tmp_path: Path) -> None:
+def test_recover_is_refused_while_a_quorum_exists_or_can_be_started(tmp_path: Path) -> None:
     """Whether it serves, may serve, or could: each is another task; nothing at all is a restore."""
     want = desired_cluster(tmp_path)
     for name, world, said, way in (
@@ -192,7 +192,7 @@ def test_a_quorum_is_not_recovered(tmp_path: Path) -> None:
         refuse_alive(want, replace(now, hosts={**now.hosts, "n1": silent}), "")
 
 
-def test_one_that_was_cut_off_while_its_members_started(tmp_path: Path) -> None:
+def test_rerun_after_a_kill_during_the_start_starts_the_remaining_members(tmp_path: Path) -> None:
     """It serves by then. The next run starts who is left, and notes that it is done; the one after has nothing to do."""
     cluster = new_deployment(tmp_path)
     path = cluster.cluster.paths.restore_note
@@ -210,7 +210,7 @@ def test_one_that_was_cut_off_while_its_members_started(tmp_path: Path) -> None:
         module.recover(cluster.session(), unattended_consent([], confirm="demo"), tmp_path)
 
 
-def test_a_quorum_that_came_back(tmp_path: Path) -> None:
+def test_recover_stops_if_the_quorum_returns_after_planning(tmp_path: Path) -> None:
     """While somebody read the question: nobody is stopped."""
     want = desired_cluster(tmp_path)
     first = recovering(want, struck(want)).stages[0]
@@ -221,7 +221,7 @@ def test_a_quorum_that_came_back(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("end", [Failed, KeyboardInterrupt])
 @pytest.mark.parametrize(("ended", "expected"), [(0, False), (1, True)])
-def test_a_way_back_is_told_once_there_is_one(
+def test_undo_hint_is_printed_only_once_an_undo_is_possible(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
@@ -251,7 +251,9 @@ def test_a_way_back_is_told_once_there_is_one(
     ) == expected
 
 
-def test_a_survivor_that_fills_the_quota(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_recover_is_refused_if_the_database_exceeds_the_quota(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It is known before anybody is stopped: the new members would take no write. etcd's own quota is 2 GiB."""
     cluster = new_deployment(tmp_path)
     for name in ("n2", "n3"):
@@ -267,7 +269,7 @@ def test_a_survivor_that_fills_the_quota(tmp_path: Path, monkeypatch: pytest.Mon
     assert cluster.world.machines["n1"].running
 
 
-def test_the_furthest_is_taken() -> None:
+def test_survivor_with_the_newest_log_is_chosen_unless_a_node_is_named() -> None:
     """As raft elects: the later term, then the greater index; or who was named."""
     found = {
         one.node: one for one in (survivor("n1", 900), survivor("n2", 20, term=3), survivor("n3", 19, term=3))
@@ -291,7 +293,7 @@ def test_the_furthest_is_taken() -> None:
         ("/var/lib/etcd has 5 KiB free, a copy takes 9 KiB", Incomplete),
     ],
 )
-def test_a_survivor_whose_data_is_damaged(tmp_path: Path, why: str, kind: type[Failed]) -> None:
+def test_damaged_survivor_data_is_reported_as_damaged(tmp_path: Path, why: str, kind: type[Failed]) -> None:
     """It is told as such, with etcd's reason; nothing else is taken for that."""
     places = ("/var/lib/etcd", "", "/opt/etcd/v3.6.14", "/etc/etcd/pki/current")
     step = SnapshotFromData("n1", *places, "0.wal", survivor("n1", 9).tail, tmp_path / "recovered.db")
@@ -302,7 +304,7 @@ def test_a_survivor_whose_data_is_damaged(tmp_path: Path, why: str, kind: type[F
     assert ("n1: its data is damaged" in caught.value.message) == (kind is Unreadable)
 
 
-def test_whose_data_to_take_instead(tmp_path: Path) -> None:
+def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) -> None:
     """That of the survivor that goes furthest of the others, or a backup."""
     cluster, found = (
         desired_cluster(tmp_path).cluster,
@@ -323,7 +325,7 @@ def test_whose_data_to_take_instead(tmp_path: Path) -> None:
     assert caught.value.hint == "restore a backup with `restore --from latest --confirm demo`"
 
 
-def test_what_may_be_lost_is_said(tmp_path: Path) -> None:
+def test_loss_note_says_which_writes_may_be_lost(tmp_path: Path) -> None:
     """What the others knew beyond the last entry of the one that is taken; and members that nobody names any more."""
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, struck(want))
@@ -339,7 +341,7 @@ def test_what_may_be_lost_is_said(tmp_path: Path) -> None:
     )
 
 
-def test_what_others_still_have_is_lost_for_certain(tmp_path: Path) -> None:
+def test_loss_note_names_the_nodes_that_have_newer_writes(tmp_path: Path) -> None:
     """Somebody named a node that is behind: how far, who goes further, and how that is kept."""
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, struck(want))
@@ -353,7 +355,7 @@ def test_what_others_still_have_is_lost_for_certain(tmp_path: Path) -> None:
     assert " (log entries of the later term 3)" in loss_note(want.cluster, now, found, found["n1"])
 
 
-def test_the_plan_says_what_is_lost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_plan_reports_the_loss_for_the_named_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """For the node that was named, not for the furthest."""
     cluster = new_deployment(tmp_path)
     cluster.world.stop_all()
@@ -367,7 +369,7 @@ def test_the_plan_says_what_is_lost(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     )
 
 
-def test_others_in_place_of_the_lost(tmp_path: Path) -> None:
+def test_plan_warns_to_keep_members_dropped_from_the_inventory_off(tmp_path: Path) -> None:
     """As many nodes as before, and two of them new: the old ones may be alive where nobody sees them."""
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, struck(want))
@@ -382,7 +384,9 @@ def test_others_in_place_of_the_lost(tmp_path: Path) -> None:
         assert any("n3 (https://10.0.0.3:2380). Keep each one off" in note for note in todo.notes)
 
 
-def test_who_serves_on_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_running_member_outside_the_inventory_is_refused(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Asked from the survivor's host: another cluster's member there counts it not among its own."""
     found = new_deployment(tmp_path)
     alone = replace(found.cluster, nodes=found.cluster.nodes[:1])
@@ -406,7 +410,7 @@ def test_who_serves_on_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 
 
 @pytest.mark.parametrize("apart", [False, True])
-def test_logs_are_read_where_they_are(tmp_path: Path, apart: bool) -> None:
+def test_wal_is_read_from_its_directory_and_a_missing_wal_is_reported(tmp_path: Path, apart: bool) -> None:
     """Below the data, or in a directory of their own; who cannot be read is told, and stops nobody."""
     place = tmp_path / ("log" if apart else "data/member") / "wal"
     place.mkdir(parents=True)
@@ -436,7 +440,7 @@ def test_logs_are_read_where_they_are(tmp_path: Path, apart: bool) -> None:
 
 
 @pytest.mark.parametrize("answers", ["out", "err"])
-def test_a_host_whose_log_has_no_end(tmp_path: Path, answers: str) -> None:
+def test_endless_log_output_is_reported_without_filling_memory(tmp_path: Path, answers: str) -> None:
     """It stops nobody, and is not held in memory."""
 
     class Endless(CannedHost):
@@ -457,7 +461,9 @@ def test_a_host_whose_log_has_no_end(tmp_path: Path, answers: str) -> None:
     assert most < 16 << 20
 
 
-def test_a_log_that_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unreadable_log_is_refused_unless_a_node_is_named(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It may go furthest, so nobody else's is taken unasked; who is named is taken without it."""
     cluster = new_deployment(tmp_path, 5)
     for name in ("n3", "n4", "n5"):
@@ -474,7 +480,9 @@ def test_a_log_that_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert "n2: its log could not be read" in todo.notes
 
 
-def test_what_a_run_has_made_is_used_since(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_data_of_an_interrupted_run_is_kept_once_a_leader_was_elected(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It was cut off, and its members elected a leader all the same: by their log, which a snapshot begins at term 1."""
     config = UnitConfig(str(tmp_path), "", "", "", "")
     now = ClusterState({"n1": HostState("n1", installed=config, data=Data.MEMBER), "n2": HostState("n2")})
@@ -490,7 +498,9 @@ def test_what_a_run_has_made_is_used_since(tmp_path: Path, monkeypatch: pytest.M
     assert resume.data_to_recover(opened, now) == (None, now)
 
 
-def test_two_recoveries_are_cut_off(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_third_recover_keeps_writes_made_between_two_interrupted_runs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The first came up, took a write and lost its quorum; the second is cut after the swap. The third keeps the write."""
     found = moved_deployment(tmp_path, monkeypatch)
     world = found.world

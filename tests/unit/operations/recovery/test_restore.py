@@ -62,7 +62,7 @@ either = pytest.mark.parametrize("live", [True, False], ids=["the same hosts", "
 
 
 @either
-def test_a_restore_and_back(tmp_path: Path, live: bool) -> None:
+def test_restore_serves_the_backup_and_undo_brings_the_old_data_back(tmp_path: Path, live: bool) -> None:
     """All serve what the backup has, as another cluster; back again, all is there. Nobody goes back to nothing."""
     want = desired_cluster(tmp_path)
     world = world_with_backup(want, live=live)
@@ -85,7 +85,7 @@ def test_a_restore_and_back(tmp_path: Path, live: bool) -> None:
 
 
 @either
-def test_killed_after_any_step(tmp_path: Path, live: bool) -> None:
+def test_restore_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path, live: bool) -> None:
     """The next run ends it, on whatever was left, and what was there first is put back by an undo."""
     want = desired_cluster(tmp_path)
     for cut in range(restoring(want, world_with_backup(want, live=live)).changes):
@@ -125,7 +125,7 @@ def cut(todo: Callable[[SnapshotWorld], Plan], make: Callable[[], SnapshotWorld]
 LATER, LAST = (AT + timedelta(hours=hours) for hours in (2, 3))
 
 
-def test_an_undo_that_was_killed(tmp_path: Path) -> None:
+def test_undo_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> None:
     """After any step: the next undo ends it; and a restore that comes instead keeps what was there first."""
     want = desired_cluster(tmp_path)
 
@@ -145,7 +145,7 @@ def test_an_undo_that_was_killed(tmp_path: Path) -> None:
         assert world.holds() == [["first", "second"]] * 3
 
 
-def test_a_second_restore_that_was_killed(tmp_path: Path) -> None:
+def test_undo_of_a_killed_second_restore_returns_the_data_last_in_use(tmp_path: Path) -> None:
     """From the moment anybody stops, an undo goes back to what was in use then, not to what was there before the first."""
     want = desired_cluster(tmp_path)
     for world in cut(lambda world: restoring(want, world, LATER), lambda: restored(want)):
@@ -156,7 +156,7 @@ def test_a_second_restore_that_was_killed(tmp_path: Path) -> None:
         assert world.has_quorum()
 
 
-def test_a_restore_that_was_cut_off_and_serves(tmp_path: Path) -> None:
+def test_writes_after_an_interrupted_restore_survive_restore_and_undo(tmp_path: Path) -> None:
     """Applications use it, and nobody noted that it was done: the next restore keeps what they wrote."""
     want = desired_cluster(tmp_path)
     world = world_with_backup(want)
@@ -181,7 +181,7 @@ def test_an_undo_raises_revisions(tmp_path: Path) -> None:
     assert world.raised[world.machines["n1"].token] >= before + JUMP
 
 
-def test_an_undo_where_revisions_cannot_be_raised(tmp_path: Path) -> None:
+def test_undo_renames_directories_if_the_release_cannot_raise_revisions(tmp_path: Path) -> None:
     """The directories themselves are put back, and the plan says who has to be restarted."""
     want = desired_cluster(tmp_path)
     old = replace(want, cluster=replace(want.cluster, version=Version.parse("3.4.26")))
@@ -195,7 +195,7 @@ def test_an_undo_where_revisions_cannot_be_raised(tmp_path: Path) -> None:
     assert any("cannot raise revisions: restart every client that watches keys" in note for note in notes)
 
 
-def test_an_undo_that_serves_already(tmp_path: Path) -> None:
+def test_rerun_of_an_almost_finished_undo_keeps_new_writes(tmp_path: Path) -> None:
     """It was cut off before it forgot the restore, and applications have written since: the next one loses nothing."""
     want = desired_cluster(tmp_path)
     world = restored(want)
@@ -211,7 +211,7 @@ def test_an_undo_that_serves_already(tmp_path: Path) -> None:
         plan_undo(want, world, LAST)
 
 
-def test_half_an_undo_is_told(tmp_path: Path) -> None:
+def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) -> None:
     """As what it is, and the way on is to run it again."""
     want, count = desired_cluster(tmp_path), 0
     for world in cut(lambda world: plan_undo(want, world, LATER), lambda: restored(want)):
@@ -225,7 +225,7 @@ def test_half_an_undo_is_told(tmp_path: Path) -> None:
     assert count
 
 
-def test_an_undo_onto_a_host_that_came_since(tmp_path: Path) -> None:
+def test_undo_gives_the_old_data_to_a_host_added_after_the_restore(tmp_path: Path) -> None:
     """It keeps nothing from before, and gets what the others had, also where that is cut off after any step."""
     want = desired_cluster(tmp_path)
 
@@ -237,7 +237,7 @@ def test_an_undo_onto_a_host_that_came_since(tmp_path: Path) -> None:
         assert world.holds() == [["first", "second"]] * 3
 
 
-def test_half_a_restore_is_not_started(tmp_path: Path) -> None:
+def test_half_finished_restore_is_refused_until_every_host_is_switched(tmp_path: Path) -> None:
     """Some hosts have the backup, others what is newer: whichever are more would go on, and nobody had asked for it."""
     want = desired_cluster(tmp_path)
     refused = 0
@@ -263,7 +263,7 @@ def without(world: SnapshotWorld, *names: str) -> SnapshotWorld:
 
 
 @pytest.mark.parametrize("noted", [True, False], ids=["done", "cut off before that was noted"])
-def test_who_cannot_go_back(tmp_path: Path, noted: bool) -> None:
+def test_undo_by_renames_is_refused_if_a_host_has_no_earlier_data(tmp_path: Path, noted: bool) -> None:
     """Put back by renames, a host would stay behind alone, in the cluster that was restored: refused, with the way round."""
     want = desired_cluster(tmp_path)
 
@@ -289,7 +289,7 @@ def test_who_cannot_go_back(tmp_path: Path, noted: bool) -> None:
         plan_undo(want, world_with_backup(want), LATER)
 
 
-def test_who_serves_stops_last(tmp_path: Path) -> None:
+def test_new_data_is_prepared_before_any_member_stops(tmp_path: Path) -> None:
     """All that takes its time is done while the members serve."""
     want = desired_cluster(tmp_path)
     stages = [stage.title for stage in restoring(want, world_with_backup(want)).stages]
@@ -303,7 +303,7 @@ def test_who_serves_stops_last(tmp_path: Path) -> None:
     ]
 
 
-def test_hosts_of_others_are_left_alone(tmp_path: Path) -> None:
+def test_restore_refuses_hosts_of_another_cluster_or_with_unknown_data(tmp_path: Path) -> None:
     """By their mark, or by data that nobody knows; own data that is torn, or gone, is no reason."""
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, world_with_backup(want))
@@ -347,7 +347,7 @@ def test_revisions_only_go_up(tmp_path: Path) -> None:
     assert raised(want, now, None, AT + timedelta(seconds=10)) >= raised(want, now, None, AT) + JUMP
 
 
-def test_one_claim_that_nobody_believes(tmp_path: Path) -> None:
+def test_implausible_revision_reported_by_one_member_is_ignored(tmp_path: Path) -> None:
     """etcd panics at the largest number: a member that names one near it moves nothing, and the plan says so."""
     want = desired_cluster(tmp_path)
     now = world_with_backup(want).observe()
@@ -372,7 +372,7 @@ def test_one_claim_that_nobody_believes(tmp_path: Path) -> None:
         ("3.6.0", "etcdutl", True),
     ],
 )
-def test_where_a_release_cannot_raise_them_it_is_said(
+def test_plan_warns_when_the_release_cannot_raise_revisions(
     tmp_path: Path, version: str, tool: str, can: bool
 ) -> None:
     """Then whatever watches has to be restarted."""
@@ -388,7 +388,7 @@ def test_where_a_release_cannot_raise_them_it_is_said(
     )
 
 
-def test_auth_that_came_along_denies_the_comparison(tmp_path: Path) -> None:
+def test_data_comparison_is_skipped_with_a_note_when_auth_denies_it(tmp_path: Path) -> None:
     """All serve, and none tells us what it holds: that is said, and is no failure."""
     want = desired_cluster(tmp_path)
     now = restored(want).observe()
@@ -403,7 +403,7 @@ def test_auth_that_came_along_denies_the_comparison(tmp_path: Path) -> None:
     assert said == ["the members' data was not compared: etcd auth denies access to it"]
 
 
-def test_what_a_later_etcd_has_saved(tmp_path: Path) -> None:
+def test_backup_from_a_newer_minor_version_is_refused(tmp_path: Path) -> None:
     """Is not given to an older line, which may take it without a word (3.5 does)."""
     cluster = desired_cluster(tmp_path).cluster
     for version in ("3.5.33", "3.6.0", "3.6.15"):
@@ -413,7 +413,9 @@ def test_what_a_later_etcd_has_saved(tmp_path: Path) -> None:
         refuse_newer(cluster, replace(BACKUP, manifest=replace(manifest(), version="3.7.0")))
 
 
-def test_a_file_that_lists_strangers_only(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_snapshot_that_lists_only_unknown_members_is_refused(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It is another cluster's, and no manifest has to say so; one member that is known is enough to take it."""
     town_ = new_deployment(tmp_path)
     strangers = {"a": "https://10.9.0.1:2380", "b": "https://10.9.0.2:2380"}
@@ -432,7 +434,7 @@ def test_a_file_that_lists_strangers_only(tmp_path: Path, monkeypatch: pytest.Mo
         refuse_other_cluster(desired_cluster(tmp_path).cluster, replace(BACKUP, members=known))
 
 
-def test_the_plan_says_whose_backup_it_is(tmp_path: Path) -> None:
+def test_plan_says_when_the_backup_is_of_another_cluster(tmp_path: Path) -> None:
     """Where it is another cluster's: by its manifest, or by the members that it lists."""
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, world_with_backup(want))
@@ -453,7 +455,7 @@ def test_the_plan_says_whose_backup_it_is(tmp_path: Path) -> None:
     )
 
 
-def test_one_host_that_has_no_room(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_prepared_data_is_removed_everywhere_if_one_host_has_no_room(monkeypatch: pytest.MonkeyPatch) -> None:
     """The others are ready, and nothing comes of it: what they prepared would fill the disks of members that serve."""
     done: list[Plan] = []
     monkeypatch.setattr(Session, "execute", lambda self, todo: done.append(todo))
@@ -469,7 +471,7 @@ def test_one_host_that_has_no_room(monkeypatch: pytest.MonkeyPatch) -> None:
     assert len(done) == 1
 
 
-def test_clients_that_compact_at_once(tmp_path: Path) -> None:
+def test_data_comparison_is_skipped_if_the_revision_was_compacted(tmp_path: Path) -> None:
     """By then nobody has the revision that was restored: said, and no failure of a restore that is good."""
     now = restored(desired_cluster(tmp_path)).observe()
     gone = command_result(stderr="Error: etcdserver: mvcc: required revision has been compacted", exit=1)
@@ -483,7 +485,7 @@ def test_clients_that_compact_at_once(tmp_path: Path) -> None:
         verify_members(fake_session(*hosts), now, None, ())
 
 
-def test_a_restore_that_was_cut_off_and_a_node_that_came_since(tmp_path: Path) -> None:
+def test_writes_survive_restore_and_undo_if_a_new_node_lacks_the_note(tmp_path: Path) -> None:
     """It has no note of that restore, and the cluster was in use all the same: the next one keeps what was written."""
     want = desired_cluster(tmp_path)
     world = world_with_backup(want)
@@ -498,7 +500,7 @@ def test_a_restore_that_was_cut_off_and_a_node_that_came_since(tmp_path: Path) -
     assert world.holds() == [["first", "third"]] * 3
 
 
-def test_whoever_made_it(tmp_path: Path) -> None:
+def test_plan_warns_when_the_backups_origin_is_not_verified(tmp_path: Path) -> None:
     """Where nothing proves that, the plan says so, and what is agreed to; a member that nobody can be is nobody of ours."""
     want = desired_cluster(tmp_path)
     now = world_with_backup(want).observe()

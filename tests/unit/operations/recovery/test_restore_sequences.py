@@ -143,7 +143,9 @@ def want(tmp_path_factory: pytest.TempPathFactory) -> DesiredState:
     deeds=[("restore", 1, 21), ("restore", 1, 7), ("boot", 1, None), ("restore", 1, 7), ("start", 1, None)]
 )
 @given(deeds=st.lists(st.tuples(DEEDS, MINUTES, st.none() | st.integers(0, 24)), min_size=3, max_size=10))
-def test_any_order(want: DesiredState, deeds: list[tuple[str, int, int | None]]) -> None:
+def test_no_write_is_lost_in_any_sequence_of_restores_undos_and_kills(
+    want: DesiredState, deeds: list[tuple[str, int, int | None]]
+) -> None:
     """Every write lies somewhere; one cluster runs; an undo gives back what served when it was promised."""
     story = Story(want, Ageing(**vars(world_with_backup(want))))
     written = {"first", "second"}

@@ -50,7 +50,7 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Try:
     return run
 
 
-def test_what_its_manifest_says(trial: Try) -> None:
+def test_backup_that_does_not_match_its_manifest_is_refused(trial: Try) -> None:
     """Or without one; a lie is refused."""
     known = manifest()
     assert known.content
@@ -68,7 +68,7 @@ def test_what_its_manifest_says(trial: Try) -> None:
             trial(known, replace(known, content=lie))
 
 
-def test_another_release_may_hash_otherwise(trial: Try) -> None:
+def test_hash_mismatch_is_tolerated_for_a_backup_of_another_release(trial: Try) -> None:
     """The sum of the file has proven its bytes: an upgrade since is no reason to refuse the last backup."""
     known = manifest()
     assert known.content
@@ -79,7 +79,7 @@ def test_another_release_may_hash_otherwise(trial: Try) -> None:
 
 
 @pytest.mark.parametrize("none", [Refused("there is no etcd 3.6.14 to restore it with"), NoRoom("no room")])
-def test_where_it_cannot_be_tried(trial: Try, none: Problem) -> None:
+def test_impossible_trial_is_an_error_only_if_running_members_would_stop(trial: Try, none: Problem) -> None:
     """Members that run are not stopped for what nobody has tried; a dry run shows the plan all the same."""
     with pytest.raises(type(none)):
         trial(none)

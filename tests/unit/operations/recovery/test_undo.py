@@ -68,7 +68,9 @@ def restored(
     return found, world
 
 
-def test_data_that_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_undo_uses_another_members_data_if_one_copy_is_damaged(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It may be why somebody restored: that of the others is taken, as long as they are a majority."""
     found, world = restored(tmp_path, monkeypatch, "n3")
     module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
@@ -76,7 +78,9 @@ def test_data_that_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
     assert any("n3: its data is damaged; using the data of n2 instead" in line for line in found.messages)
 
 
-def test_too_much_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_undo_changes_nothing_if_a_majority_of_copies_is_damaged(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Nobody is stopped: what was restored serves on."""
     found, world = restored(tmp_path, monkeypatch, "n2", "n3")
     with pytest.raises(Unreadable) as caught:
@@ -86,7 +90,7 @@ def test_too_much_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     assert world.has_quorum()
 
 
-def test_twice(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_second_undo_is_refused_and_changes_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The second does not take away what the first has brought; it says where the rest lies."""
     found, world = restored(tmp_path, monkeypatch)
     module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
@@ -96,7 +100,7 @@ def test_twice(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert world.holds() == [["first"]] * 3
 
 
-def test_a_bare_majority_with_a_log_that_cannot_be_read(
+def test_undo_is_refused_unless_a_majority_of_logs_is_readable(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Two of five may both lack what was acknowledged: the third of those that were left has it."""
@@ -121,7 +125,9 @@ def torn(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Deployment, Dam
     return found, world
 
 
-def test_killed_in_a_swap(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_undo_killed_during_the_swap_is_finished_by_a_rerun(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """All are marked by then, and one has no data: the next run does not take that for the end."""
     found, world = torn(tmp_path, monkeypatch)
     module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
@@ -130,7 +136,7 @@ def test_killed_in_a_swap(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> No
 
 
 @pytest.mark.parametrize("serves", [True, False])
-def test_killed_in_a_swap_and_used_since(
+def test_rerun_of_an_undo_killed_during_the_swap_keeps_new_writes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, serves: bool
 ) -> None:
     """The others came up and were written to: none of that is taken away, also where they are stopped again."""
@@ -146,7 +152,9 @@ def test_killed_in_a_swap_and_used_since(
     assert world.has_quorum()
 
 
-def test_killed_before_anything_was_swapped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """What was restored is in place still: that is said, and a start ends the restore, not its undo."""
     found, world = restored(tmp_path, monkeypatch)
     world.budget = 1 + 3 * 3  # take out; prepare, note and stop on each host
@@ -178,7 +186,7 @@ def test_killed_before_anything_was_swapped(tmp_path: Path, monkeypatch: pytest.
     ],
     ids=["no room", "no root of etcd's auth"],
 )
-def test_what_cannot_be_made_anew(
+def test_undo_falls_back_to_renames_if_the_data_cannot_be_rebuilt(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: type[Step], problem: Problem
 ) -> None:
     """It is put back as it is; before that starts, the plan says why, and who has to restart."""

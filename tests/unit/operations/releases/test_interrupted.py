@@ -47,7 +47,7 @@ def dies_after(deployment: Deployment, node: str, other: str) -> None:
 
 
 @pytest.mark.parametrize("node", ["n2", "n3"])
-def test_a_member_that_a_killed_run_left_down_is_to_be_replaced(
+def test_member_left_down_by_a_killed_run_blocks_reruns_until_fixed(
     deploy_release: DeploymentFactory, node: str
 ) -> None:
     """Later runs touch nothing and name the task; a member that is mended on its host needs none."""
@@ -67,7 +67,7 @@ def test_a_member_that_a_killed_run_left_down_is_to_be_replaced(
     assert_runs_release(deployment, NEW)
 
 
-def test_the_last_member_is_put_back_and_not_replaced(deploy_release: DeploymentFactory) -> None:
+def test_last_member_is_rolled_back_instead_of_replaced(deploy_release: DeploymentFactory) -> None:
     """Its removal would raise the cluster version for good, and its host would get the failing release again."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)
@@ -94,7 +94,7 @@ def test_the_last_member_is_replaced_if_the_old_release_cannot_help(
     assert "`replace-node --name n1`" in error.value.hint
 
 
-def test_a_release_that_has_cost_the_quorum_is_taken_back(deploy_release: DeploymentFactory) -> None:
+def test_release_that_cost_the_quorum_is_rolled_back(deploy_release: DeploymentFactory) -> None:
     """It fails on two of three members after their turns: `replace-node` could only refuse."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)
@@ -111,7 +111,7 @@ def test_a_release_that_has_cost_the_quorum_is_taken_back(deploy_release: Deploy
 
 
 @pytest.mark.parametrize(("size", "node"), [(2, "n2"), (2, "n1"), (1, "n1")])
-def test_without_a_quorum_to_replace_it_a_later_run_puts_it_back(
+def test_rerun_rolls_back_a_failed_member_if_there_is_no_quorum(
     deploy_release: DeploymentFactory, size: int, node: str
 ) -> None:
     """By the same command; `n1` leads, and so is the last."""
@@ -132,7 +132,9 @@ def test_without_a_quorum_to_replace_it_a_later_run_puts_it_back(
 
 
 @pytest.mark.parametrize("size", [1, 3])
-def test_who_was_only_stopped_is_not_put_back(deploy_release: DeploymentFactory, size: int) -> None:
+def test_member_that_was_only_stopped_is_not_rolled_back(
+    deploy_release: DeploymentFactory, size: int
+) -> None:
     """The cluster may have agreed on the new line since, and nobody is there to tell."""
     deployment = deploy_release("3.5.37", size=size)
     there = release_world(deployment)
@@ -149,7 +151,9 @@ def test_who_was_only_stopped_is_not_put_back(deploy_release: DeploymentFactory,
     assert set(there.runs.values()) == {NEW}
 
 
-def test_who_comes_up_with_neither_release_keeps_the_new_one(deploy_release: DeploymentFactory) -> None:
+def test_member_that_fails_with_both_releases_keeps_the_new_release(
+    deploy_release: DeploymentFactory,
+) -> None:
     """A member alone whose disk is full, say: etcd of the old line would refuse its data for ever."""
     deployment = deploy_release("3.5.37", size=1)
     there = release_world(deployment)
@@ -168,7 +172,7 @@ def test_who_comes_up_with_neither_release_keeps_the_new_one(deploy_release: Dep
 
 @pytest.mark.parametrize(("size", "node"), [(2, "n2"), (3, "n2"), (3, "n1")])
 @pytest.mark.parametrize(("start", "older"), [("3.7.5", NEW), ("3.6.18", OLD)])
-def test_after_a_killed_downgrade_a_later_run_puts_it_back(
+def test_rerun_of_a_killed_downgrade_rolls_back_the_failed_member(
     deploy_release: DeploymentFactory, size: int, node: str, start: str, older: Version
 ) -> None:
     """etcd takes no new member then, so none can be replaced; `n1` is the last, and members of 3.5 tell nothing."""
@@ -186,7 +190,7 @@ def test_after_a_killed_downgrade_a_later_run_puts_it_back(
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
-def test_who_dies_between_two_turns_is_told_with_who_runs_what(
+def test_member_dying_between_restarts_fails_with_each_nodes_version(
     deploy_release: DeploymentFactory, task: str
 ) -> None:
     """It gets no other release out of its turn; something was changed, so exit 1; `start` leads on."""
@@ -209,7 +213,7 @@ def test_who_dies_between_two_turns_is_told_with_who_runs_what(
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
-def test_what_does_not_last_ends_the_run(deploy_release: DeploymentFactory, task: str) -> None:
+def test_run_fails_if_its_changes_keep_being_reverted(deploy_release: DeploymentFactory, task: str) -> None:
     """Somebody changes a directory back each time: no run goes on for ever, holding the lock."""
     deployment = deploy_release("3.5.37" if task == "upgrade" else "3.7.5")
     there = release_world(deployment)
@@ -229,7 +233,7 @@ def test_what_does_not_last_ends_the_run(deploy_release: DeploymentFactory, task
 
 
 @pytest.mark.parametrize(("start", "target"), [("3.7.5", "3.7.5"), ("3.6.18", "3.6.18")])
-def test_a_downgrade_that_restarted_nobody_is_given_up(
+def test_downgrade_that_restarted_no_member_can_be_cancelled(
     deploy_release: DeploymentFactory, start: str, target: str
 ) -> None:
     """One that was announced, or the checkpoint before 3.7: all run what is asked for, and yet something is to be done."""
@@ -249,7 +253,7 @@ def test_a_downgrade_that_restarted_nobody_is_given_up(
 @pytest.mark.parametrize(
     ("start", "target"), [("3.5.37", NEW), ("3.4.45", OLD), ("3.6.12", NEWEST), ("3.6.20", NEWEST)]
 )
-def test_an_upgrade_is_given_up_while_the_cluster_is_of_the_old_line(
+def test_paused_upgrade_is_reverted_by_downgrade(
     deploy_release: DeploymentFactory, start: str, target: Version
 ) -> None:
     """By what `deploy` names: nothing has to be announced, and who was not touched stays as it is."""
@@ -265,7 +269,9 @@ def test_an_upgrade_is_given_up_while_the_cluster_is_of_the_old_line(
     assert_runs_release(deployment, Version.parse(start))
 
 
-def test_a_deploy_amid_a_checkpoint_does_its_work_and_tells_of_it(deploy_release: DeploymentFactory) -> None:
+def test_deploy_works_during_a_checkpoint_and_reports_the_downgrade(
+    deploy_release: DeploymentFactory,
+) -> None:
     """All run one release: it may have to mend the very member for which `upgrade` would not go on."""
     deployment = deploy_release("3.6.18")
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, EARLY), EnableDowngrade)
@@ -292,7 +298,7 @@ def test_no_member_is_replaced_during_a_downgrade(deploy_release: DeploymentFact
     refuse_unfit_hosts(want, deployment.world.observe(), ["n2"])
 
 
-def test_a_bad_patch_is_taken_back(deploy_release: DeploymentFactory) -> None:
+def test_downgrade_reverts_a_bad_patch_release(deploy_release: DeploymentFactory) -> None:
     """By what `deploy`, `versions` and `upgrade` name."""
     deployment, good = deploy_release("3.6.18"), Version(3, 6, 13)
     source = deployment.cluster.source
@@ -325,7 +331,7 @@ def fails_at(deployment: Deployment, node: str, kind: type, problem: Problem) ->
     there._do = do  # type: ignore[method-assign]
 
 
-def test_a_command_that_fails_in_the_middle_says_who_runs_what_and_how_to_go_on(
+def test_failed_command_reports_each_nodes_version_and_how_to_continue(
     deploy_release: DeploymentFactory,
 ) -> None:
     """systemd refuses a restart: the host is about to reboot."""
@@ -341,7 +347,9 @@ def test_a_command_that_fails_in_the_middle_says_who_runs_what_and_how_to_go_on(
     )
 
 
-def test_a_host_lost_between_two_restarts_is_not_told_as_no_change(deploy_release: DeploymentFactory) -> None:
+def test_host_lost_between_restarts_is_reported_with_the_current_state(
+    deploy_release: DeploymentFactory,
+) -> None:
     """One member runs the new release by then."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)
@@ -360,7 +368,7 @@ def test_a_host_lost_between_two_restarts_is_not_told_as_no_change(deploy_releas
     )
 
 
-def test_a_downgrade_that_was_announced_is_named_though_all_run_what_they_ran(
+def test_error_mentions_an_enabled_downgrade_even_before_any_restart(
     deploy_release: DeploymentFactory,
 ) -> None:
     """The members take no newer release until it is over, or given up."""
@@ -372,7 +380,7 @@ def test_a_downgrade_that_was_announced_is_named_though_all_run_what_they_ran(
         downgrade(deployment, "3.6")
 
 
-def test_what_ends_before_anything_was_changed_is_told_as_it_is(deploy_release: DeploymentFactory) -> None:
+def test_refusal_before_any_change_keeps_its_original_message(deploy_release: DeploymentFactory) -> None:
     """A gate that closes at the first stage: exit 4, nothing to go on from."""
     deployment = deploy_release("3.5.37")
     refused = Refused("n1: no", "mend it")
@@ -382,7 +390,7 @@ def test_what_ends_before_anything_was_changed_is_told_as_it_is(deploy_release: 
     assert caught.value.message == "n1: no"
 
 
-def test_taking_a_downgrade_back_restarts_nobody(
+def test_cancelling_a_downgrade_needs_no_peer_link_check(
     deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """So nobody is refused for links that a restart would cut."""

@@ -46,7 +46,9 @@ def heavy(deployment: Deployment, node: str) -> None:
 
 
 @pytest.mark.parametrize("node", ["n2", "n3", "n1"])
-def test_what_was_never_deployed_is_not_put_back(deploy_release: DeploymentFactory, node: str) -> None:
+def test_rollback_restores_the_old_files_not_undeployed_settings(
+    deploy_release: DeploymentFactory, node: str
+) -> None:
     """The member serves again with the files it had; the mended inventory comes with its next turn."""
     deployment = deploy_release("3.5.37")
     heavy(deployment, node)
@@ -61,7 +63,9 @@ def test_what_was_never_deployed_is_not_put_back(deploy_release: DeploymentFacto
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
-def test_a_mended_inventory_reaches_a_member_of_two(deploy_release: DeploymentFactory, task: str) -> None:
+def test_corrected_inventory_revives_the_failed_member_of_two(
+    deploy_release: DeploymentFactory, task: str
+) -> None:
     """A killed run has overwritten its files: it stays down until the inventory is mended."""
     deployment = deploy_release("3.5.37", size=2)
     heavy(deployment, "n2")
@@ -78,7 +82,7 @@ def test_a_mended_inventory_reaches_a_member_of_two(deploy_release: DeploymentFa
 
 
 @pytest.mark.parametrize("target", [OLD, NEW], ids=str)
-def test_a_release_written_in_advance_is_not_gone_to_by_putting_back(
+def test_rollback_does_not_install_a_newer_version_from_the_inventory(
     deploy_release: DeploymentFactory, target: Version
 ) -> None:
     """It would start without the stop-over, the checks and the snapshot that come before it."""
@@ -94,7 +98,9 @@ def test_a_release_written_in_advance_is_not_gone_to_by_putting_back(
     assert there.done == []
 
 
-def test_who_was_stopped_gets_nothing_new(deploy_release: DeploymentFactory) -> None:
+def test_upgrade_is_refused_and_writes_nothing_if_a_member_is_stopped(
+    deploy_release: DeploymentFactory,
+) -> None:
     """`start` starts it with what it served with; what was edited since comes with its turn."""
     deployment = deploy_release("3.5.37")
     edit(deployment, "settings: {}", "settings: {max-concurrent-streams: 900}")
@@ -124,7 +130,7 @@ def raised(deployment: Deployment) -> None:
     there.start = start  # type: ignore[method-assign]
 
 
-def test_a_member_alone_keeps_a_line_it_has_agreed_on(deploy_release: DeploymentFactory) -> None:
+def test_single_member_keeps_the_new_release_once_its_version_rose(deploy_release: DeploymentFactory) -> None:
     """With the old one it never comes up again: it gets the new one back, and says who serves truthfully."""
     deployment = deploy_release("3.5.37", size=1)
     raised(deployment)
@@ -152,7 +158,7 @@ def patch(deployment: Deployment, version: Version) -> None:
 
 @pytest.mark.parametrize("size", [1, 2])
 @pytest.mark.parametrize("ahead", [False, True])
-def test_a_killed_step_to_an_older_patch_is_taken_back(
+def test_killed_patch_downgrade_is_rolled_back_to_the_inventory_version(
     deploy_release: DeploymentFactory, size: int, ahead: bool
 ) -> None:
     """To the inventory's release; if that was changed meanwhile, the refusal says what belongs there."""
@@ -176,7 +182,9 @@ def test_a_killed_step_to_an_older_patch_is_taken_back(
     assert set(there.runs.values()) == {older}
 
 
-def test_who_falls_after_an_upgrade_has_ended_keeps_its_release(deploy_release: DeploymentFactory) -> None:
+def test_member_failing_after_a_finished_upgrade_is_not_rolled_back(
+    deploy_release: DeploymentFactory,
+) -> None:
     """What was before is no way on: members are not mixed again, and the next upgrade has a snapshot of its own."""
     deployment = deploy_release("3.5.32")
     upgrade(deployment, OLD)
@@ -195,7 +203,7 @@ def test_who_falls_after_an_upgrade_has_ended_keeps_its_release(deploy_release: 
     assert_runs_release(deployment, NEW)
 
 
-def test_a_unit_that_no_etcd_was_started_with_is_not_put_back(deploy_release: DeploymentFactory) -> None:
+def test_rollback_does_not_restore_a_hand_edited_untried_unit(deploy_release: DeploymentFactory) -> None:
     """Somebody edited it and restarted nobody: it has our digest, and a flag that was never tried."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)
@@ -212,7 +220,9 @@ def test_a_unit_that_no_etcd_was_started_with_is_not_put_back(deploy_release: De
 
 
 @pytest.mark.parametrize("halting", ["reboot", ""], ids=["announced", "unannounced"])
-def test_a_host_that_goes_down_in_its_restart(deploy_release: DeploymentFactory, halting: str) -> None:
+def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
+    deploy_release: DeploymentFactory, halting: str
+) -> None:
     """It is seen once more, without its etcd, and then no more: the run ends with a message, and the next goes on."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)

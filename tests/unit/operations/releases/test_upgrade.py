@@ -39,7 +39,9 @@ EARLY = Version(3, 7, 3)
     ("start", "stops"),
     [("3.4.23", 3), ("3.5.16", 3), ("3.5.37", 2), ("3.6.10", 2), ("3.6.18", 1), ("3.7.0", 1)],
 )
-def test_any_distance_in_one_run(deploy_release: DeploymentFactory, start: str, stops: int) -> None:
+def test_one_run_upgrades_through_all_intermediate_versions(
+    deploy_release: DeploymentFactory, start: str, stops: int
+) -> None:
     """Every release of the way is run by all members, one restart each; what is shown is what is done."""
     deployment = deploy_release(start)
     todo = upgrade(deployment)
@@ -53,7 +55,9 @@ def test_any_distance_in_one_run(deploy_release: DeploymentFactory, start: str, 
     assert_runs_release(deployment, NEWEST)
 
 
-def test_nothing_stops_before_all_is_ready(deploy_release: DeploymentFactory) -> None:
+def test_installs_checks_and_snapshot_come_before_the_first_restart(
+    deploy_release: DeploymentFactory,
+) -> None:
     """Releases everywhere, each asked on each host, and a snapshot: before the first restart."""
     deployment = deploy_release("3.4.23")
     upgrade(deployment)
@@ -77,7 +81,7 @@ def test_a_dry_run_changes_nothing(deploy_release: DeploymentFactory) -> None:
 
 
 @pytest.mark.parametrize(("start", "target"), [("3.4.23", NEWEST), ("3.6.18", EARLY)], ids=str)
-def test_killed_after_any_step_and_run_again(
+def test_upgrade_killed_after_any_step_is_finished_by_a_rerun(
     deploy_release: DeploymentFactory, start: str, target: Version
 ) -> None:
     """The same command reaches the same end; the inventory never says what was not so."""
@@ -99,7 +103,7 @@ def test_killed_after_any_step_and_run_again(
 
 
 @pytest.mark.parametrize(("start", "agreed"), [("3.5.37", "3.4"), ("3.6.18", "3.5")])
-def test_killed_before_the_members_agreed(
+def test_rerun_waits_for_members_to_agree_on_the_cluster_version(
     deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch, start: str, agreed: str
 ) -> None:
     """All run a line, or have just given a downgrade up: the next run waits until they say so before it goes on."""
@@ -112,7 +116,7 @@ def test_killed_before_the_members_agreed(
     assert_runs_release(deployment, NEWEST)
 
 
-def test_members_go_one_a_run_with_a_pause(deploy_release: DeploymentFactory) -> None:
+def test_pause_restarts_one_member_per_run(deploy_release: DeploymentFactory) -> None:
     """Each run ends well after one restart; the last one ends the upgrade."""
     deployment = deploy_release("3.5.37")
     for number in range(1, 7):
@@ -122,7 +126,7 @@ def test_members_go_one_a_run_with_a_pause(deploy_release: DeploymentFactory) ->
 
 
 @pytest.mark.parametrize("node", ["n1", "n2", "n3"])
-def test_a_release_that_fails_on_a_node_is_taken_back_there(
+def test_member_that_fails_on_the_new_release_is_rolled_back(
     deploy_release: DeploymentFactory, node: str
 ) -> None:
     """It serves as before; the run says so, and the next one goes on."""
@@ -141,7 +145,7 @@ def test_a_release_that_fails_on_a_node_is_taken_back_there(
     assert_runs_release(deployment, NEWEST)
 
 
-def test_a_member_alone_is_put_back_too(deploy_release: DeploymentFactory) -> None:
+def test_single_member_is_rolled_back_too(deploy_release: DeploymentFactory) -> None:
     """Nobody else could tell, and nobody else could have agreed."""
     deployment = deploy_release("3.5.37", size=1)
     release_world(deployment).broken = {("n1", "3.6.18")}
@@ -170,7 +174,9 @@ def test_a_checkpoint_that_fails_leaves_no_downgrade(deploy_release: DeploymentF
         (CommandFailed("n1", "wait", 1, "no snapshot"), 2, Failed),
     ],
 )
-def test_who_cannot_take_a_downgrade_back_says_so(problem: Problem, tries: int, kind: type[Problem]) -> None:
+def test_failure_to_cancel_the_checkpoint_downgrade_is_reported(
+    problem: Problem, tries: int, kind: type[Problem]
+) -> None:
     """By the exit code of what went wrong; nothing is tried where another run has the lock."""
     ran: list[str] = []
 
@@ -248,7 +254,7 @@ def test_a_half_done_upgrade_is_finished_before_going_back_to_an_early_3_7(
     assert_runs_release(deployment, EARLY)
 
 
-def test_members_are_listed_anew_before_3_6_reads_them(
+def test_member_list_is_rewritten_once_before_the_upgrade_to_3_6(
     deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Once, when all run the newest 3.5; without it the first member would not come back."""
@@ -267,7 +273,7 @@ def test_members_are_listed_anew_before_3_6_reads_them(
     ]
 
 
-def test_v2_data_is_refused_before_anybody_stops(deploy_release: DeploymentFactory) -> None:
+def test_v2_data_is_refused_before_any_restart(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.4.23")
     release_world(deployment).v2 = {"n3"}
     with pytest.raises(Refused, match="n3: detected custom v2 content"):
@@ -275,7 +281,7 @@ def test_v2_data_is_refused_before_anybody_stops(deploy_release: DeploymentFacto
     assert not hosts_with_step(deployment, "restart etcd")
 
 
-def test_settings_are_refused_before_anything(deploy_release: DeploymentFactory) -> None:
+def test_unsupported_settings_are_refused_before_any_change(deploy_release: DeploymentFactory) -> None:
     """All of them, with their lines."""
     deployment = deploy_release("3.4.23", settings="enable-v2: false, debug: true")
     with pytest.raises(UsageError) as error:
@@ -284,7 +290,7 @@ def test_settings_are_refused_before_anything(deploy_release: DeploymentFactory)
     assert deployment.world.done == []
 
 
-def test_settings_change_their_names_on_the_way(deploy_release: DeploymentFactory) -> None:
+def test_renamed_settings_get_the_name_each_release_knows(deploy_release: DeploymentFactory) -> None:
     """Each release gets the name it knows, and only `version` changes in the inventory."""
     deployment = deploy_release(
         "3.5.37", settings="experimental-corrupt-check-time: 5m, experimental-enable-lease-checkpoint: true"
@@ -298,14 +304,14 @@ def test_settings_change_their_names_on_the_way(deploy_release: DeploymentFactor
     assert_runs_release(deployment, NEWEST)
 
 
-def test_going_back_is_not_an_upgrade(deploy_release: DeploymentFactory) -> None:
+def test_upgrade_to_an_older_version_is_refused(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.6.18")
     with pytest.raises(Refused, match="is older"):
         upgrade(deployment, Version(3, 5, 37))
     assert deployment.world.done == []
 
 
-def test_a_member_that_does_not_serve_is_mended_first(deploy_release: DeploymentFactory) -> None:
+def test_upgrade_is_refused_while_a_member_is_unhealthy(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.5.37")
     deployment.world.stop("n2")
     with pytest.raises(Refused, match="not every member"):
@@ -313,7 +319,7 @@ def test_a_member_that_does_not_serve_is_mended_first(deploy_release: Deployment
     assert deployment.world.done == []
 
 
-def test_line_by_line_back(deploy_release: DeploymentFactory) -> None:
+def test_downgrade_goes_one_minor_version_at_a_time_down_to_3_5(deploy_release: DeploymentFactory) -> None:
     """3.7 to 3.6 to 3.5, and no further."""
     deployment = deploy_release("3.7.5")
     for line, version in (("3.6", Version(3, 6, 18)), ("3.5", Version(3, 5, 37))):
@@ -326,7 +332,7 @@ def test_line_by_line_back(deploy_release: DeploymentFactory) -> None:
     assert_runs_release(deployment, NEWEST)
 
 
-def test_a_downgrade_that_was_killed_goes_on(deploy_release: DeploymentFactory) -> None:
+def test_downgrade_killed_after_any_step_is_finished_by_a_rerun(deploy_release: DeploymentFactory) -> None:
     """After any step."""
     for budget in range(0, 60, 3):
         deployment = deploy_release("3.7.5")
@@ -342,7 +348,7 @@ def test_a_downgrade_that_was_killed_goes_on(deploy_release: DeploymentFactory) 
         assert_runs_release(deployment, Version(3, 6, 18))
 
 
-def test_an_upgrade_takes_a_downgrade_back(deploy_release: DeploymentFactory) -> None:
+def test_upgrade_reverts_a_half_finished_downgrade(deploy_release: DeploymentFactory) -> None:
     """Also one that is half done."""
     deployment = deploy_release("3.7.5")
     deployment.world.forget(14)
@@ -355,7 +361,7 @@ def test_an_upgrade_takes_a_downgrade_back(deploy_release: DeploymentFactory) ->
 
 
 @pytest.mark.parametrize("size", [1, 2, 5])
-def test_any_size(deploy_release: DeploymentFactory, size: int) -> None:
+def test_upgrade_works_for_any_cluster_size(deploy_release: DeploymentFactory, size: int) -> None:
     """One or two members stop answering for a moment, and it was agreed to by name."""
     deployment = deploy_release("3.5.37", size=size)
     upgrade(deployment)
@@ -363,7 +369,7 @@ def test_any_size(deploy_release: DeploymentFactory, size: int) -> None:
     assert deployment.world.machines["n1"].log == deployment.world.acknowledged
 
 
-def test_too_late_to_put_back(deploy_release: DeploymentFactory) -> None:
+def test_no_rollback_once_the_cluster_version_has_risen(deploy_release: DeploymentFactory) -> None:
     """Once the cluster has agreed on the new line the old release is not tried: the way out is said."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)

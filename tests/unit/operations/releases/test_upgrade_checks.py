@@ -29,7 +29,7 @@ from tests.unit.operations.releases.upgrades import (
 
 
 @pytest.mark.parametrize("target", ["3.5.0", "3.5.2", "3.6.0"])
-def test_a_release_to_be_avoided_takes_the_name_of_the_cluster(
+def test_upgrade_to_a_release_to_avoid_requires_the_cluster_name(
     deploy_release: DeploymentFactory, target: str
 ) -> None:
     """And the plan says what breaks; nothing is done for a `--yes`."""
@@ -45,7 +45,7 @@ def test_a_release_to_be_avoided_takes_the_name_of_the_cluster(
     assert set(release_world(deployment).runs.values()) == {Version.parse(target)}
 
 
-def test_what_is_known_of_the_target_is_told(deploy_release: DeploymentFactory) -> None:
+def test_plan_lists_known_issues_of_the_target_release(deploy_release: DeploymentFactory) -> None:
     """Where there is nothing to avoid, too; going back brings back what was mended."""
     notes = upgrade(deploy_release("3.5.37"), Version(3, 6, 13), dry_run=True).notes
     assert any("known issue in etcd 3.6.13: " in note and "CVE-2026-73500" in note for note in notes)
@@ -54,7 +54,7 @@ def test_what_is_known_of_the_target_is_told(deploy_release: DeploymentFactory) 
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
-def test_an_inventory_that_could_not_follow_is_refused_before_anything(
+def test_inventory_whose_version_cannot_be_edited_is_refused_first(
     deploy_release: DeploymentFactory, task: str
 ) -> None:
     """With its line: the cluster is as it was, and the file."""
@@ -69,7 +69,7 @@ def test_an_inventory_that_could_not_follow_is_refused_before_anything(
     assert (deployment.world.done, source.read_bytes(), deployment.shown) == ([], before, [])
 
 
-def test_gates_go_down_and_up_again(deploy_release: DeploymentFactory) -> None:
+def test_feature_gates_are_translated_on_downgrade_and_upgrade(deploy_release: DeploymentFactory) -> None:
     """The units follow, and `deploy` has nothing to do."""
     deployment = deploy_release("3.6.18", settings="feature-gates: {LeaseCheckpoint: true}")
     downgrade(deployment, "3.5")
@@ -80,7 +80,7 @@ def test_gates_go_down_and_up_again(deploy_release: DeploymentFactory) -> None:
     assert_runs_release(deployment, NEWEST)
 
 
-def test_a_log_that_is_rotated_is_rehearsed_with_a_file(deploy_release: DeploymentFactory) -> None:
+def test_upgrade_succeeds_with_log_rotation_enabled(deploy_release: DeploymentFactory) -> None:
     """etcd rotates nothing else; its own log is not written to."""
     log = "log-outputs: /var/log/etcd/etcd.log, enable-log-rotation: true"
     assert_runs_release(deployment := deploy_release("3.6.18", settings=log), Version(3, 6, 18))
@@ -99,7 +99,7 @@ def by_hand(deployment: Deployment, node: str, version: str) -> None:
     )
 
 
-def test_members_on_two_patches_are_saved_too(deploy_release: DeploymentFactory) -> None:
+def test_snapshot_is_saved_when_members_run_different_patches(deploy_release: DeploymentFactory) -> None:
     """Somebody patched one of them by hand: no snapshot was ever made."""
     deployment = deploy_release("3.5.16")
     by_hand(deployment, "n2", "3.5.17")
@@ -111,7 +111,7 @@ def test_members_on_two_patches_are_saved_too(deploy_release: DeploymentFactory)
     )
 
 
-def test_a_course_that_goes_on_keeps_its_snapshot_and_says_so(deploy_release: DeploymentFactory) -> None:
+def test_resumed_upgrade_keeps_its_snapshot_unless_that_is_old(deploy_release: DeploymentFactory) -> None:
     """One a release of the way and no more, however often it pauses; a day later it is an old one."""
     deployment = deploy_release("3.5.37")
     upgrade(deployment, Version(3, 6, 18), pause=True)
@@ -125,7 +125,7 @@ def test_a_course_that_goes_on_keeps_its_snapshot_and_says_so(deploy_release: De
     assert not any("snapshot taken at its start" in note for note in todo.notes)
 
 
-def test_a_downgrade_that_goes_on_keeps_its_snapshot_without_the_journal(
+def test_resumed_downgrade_keeps_its_snapshot_without_the_journal(
     deploy_release: DeploymentFactory,
 ) -> None:
     """The members and the folder of snapshots say all that is needed."""
@@ -136,7 +136,7 @@ def test_a_downgrade_that_goes_on_keeps_its_snapshot_without_the_journal(
     assert len(release_world(deployment).snapshots) == 1
 
 
-def test_members_that_disagree_on_who_is_one_end_an_upgrade(deploy_release: DeploymentFactory) -> None:
+def test_upgrade_is_refused_if_members_have_different_member_lists(deploy_release: DeploymentFactory) -> None:
     """Whom an older patch removed is back, or a learner again: named before the next one restarts, with the way out."""
     deployment = deploy_release("3.6.13")
     now = deployment.world.observe()
@@ -154,7 +154,9 @@ def test_members_that_disagree_on_who_is_one_end_an_upgrade(deploy_release: Depl
     assert {name for name, why in caught.value.hosts.items() if "(learner)" in why} == {"n1"}
 
 
-def test_without_a_leader_in_sight_somebody_else_is_asked(deploy_release: DeploymentFactory) -> None:
+def test_without_a_known_leader_the_snapshot_comes_from_another_member(
+    deploy_release: DeploymentFactory,
+) -> None:
     """Whoever has applied most; where nobody can be asked it is refused."""
     deployment = deploy_release("3.5.37")
     now = deployment.world.observe()
@@ -172,7 +174,7 @@ def _seen(host: HostState, **what: Any) -> HostState:
     return replace(host, endpoint=replace(host.endpoint, **what))
 
 
-def test_what_was_edited_and_never_deployed_is_told(deploy_release: DeploymentFactory) -> None:
+def test_plan_mentions_undeployed_inventory_changes(deploy_release: DeploymentFactory) -> None:
     """It comes with the restarts; where nothing was edited, nothing is said."""
     deployment = deploy_release("3.6.18")
     expected = "also apply the inventory changes made since the last `deploy` (n1, n2, n3)"
@@ -189,7 +191,7 @@ def seen_as(deployment: Deployment, change: Callable[[HostState], HostState]) ->
     there._host = lambda machine, dialled: change(original(machine, dialled))  # type: ignore[method-assign]
 
 
-def test_nothing_begins_while_an_alarm_is_raised(deploy_release: DeploymentFactory) -> None:
+def test_active_alarm_blocks_a_new_upgrade_but_not_a_resumed_one(deploy_release: DeploymentFactory) -> None:
     """But what has begun goes on."""
     deployment = deploy_release("3.5.37")
     upgrade(deployment, Version(3, 6, 18), pause=True)
@@ -202,7 +204,7 @@ def test_nothing_begins_while_an_alarm_is_raised(deploy_release: DeploymentFacto
     assert error.value.hosts == {"4d": "NOSPACE"}
 
 
-def test_members_that_have_parted_are_refused(deploy_release: DeploymentFactory) -> None:
+def test_upgrade_is_refused_if_members_hold_different_data(deploy_release: DeploymentFactory) -> None:
     """Before anything is stopped or told to etcd; what has begun goes on."""
     deployment = deploy_release("3.5.37")
     deployment.diverged["n3"] = "a stray key"
@@ -230,7 +232,7 @@ def test_the_data_of_a_big_database_is_not_compared(deploy_release: DeploymentFa
     )
 
 
-def test_a_release_that_would_hide_its_members_is_refused(deploy_release: DeploymentFactory) -> None:
+def test_release_that_denies_status_to_non_root_users_is_refused(deploy_release: DeploymentFactory) -> None:
     """With etcd's auth on, before anybody stops, a dry run too; who is to be made a root user is said."""
     deployment = deploy_release("3.5.37")
     deployment.rootless = {"n2", "n3"}

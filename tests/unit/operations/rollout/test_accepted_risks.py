@@ -42,11 +42,11 @@ def slower(deployment: Deployment) -> DesiredState:
     return DesiredState(replace(deployment.cluster, nodes=nodes), deployment.session().prepare(), {})
 
 
-def test_a_plan_keeps_what_was_agreed_to_and_nothing_else() -> None:
+def test_plan_allows_only_the_risks_that_were_confirmed() -> None:
     assert risks(within(Plan("a", (THIN,)), [Risk.SPARE, Risk.OUTAGE])) == (Risk.SPARE,)
 
 
-def test_what_is_left_after_a_run_costs_no_outage_unasked(two: Deployment) -> None:
+def test_follow_up_changes_are_refused_if_they_need_an_unconfirmed_outage(two: Deployment) -> None:
     """It says so, and restarts nobody; where that was agreed to, it is done."""
     before = two.starts()
     with pytest.raises(Refused, match="this risk was not in the confirmed plan"):
@@ -56,9 +56,7 @@ def test_what_is_left_after_a_run_costs_no_outage_unasked(two: Deployment) -> No
     assert two.starts()["n1"] == before["n1"] + 1
 
 
-def test_putting_back_costs_no_more_than_was_agreed_to(
-    two: Deployment, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_rollback_takes_only_the_confirmed_risks(two: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:
     """However much it would cost by then."""
     two.world.stop("n1")
     done: list[Plan] = []

@@ -31,7 +31,7 @@ def test_a_release_that_is_not_there_is_refused_in_a_dry_run(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("dry_run", [True, False])
-def test_all_that_the_way_needs_is_named_at_once(tmp_path: Path, dry_run: bool) -> None:
+def test_all_missing_archives_are_named_at_once(tmp_path: Path, dry_run: bool) -> None:
     """With the reason for what nobody asked for."""
     nowhere = ReleaseSpec(archive=f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz")
     running = dict.fromkeys(("n1", "n2"), Version(3, 5, 30))
@@ -50,7 +50,7 @@ def test_all_that_the_way_needs_is_named_at_once(tmp_path: Path, dry_run: bool) 
     assert caught.value.hint.count("put the archive there") == 1
 
 
-def test_a_mirror_that_does_not_answer_is_told_in_a_dry_run(
+def test_unreachable_mirror_is_only_reported_in_a_dry_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """What would be done is still worth knowing."""

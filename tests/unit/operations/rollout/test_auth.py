@@ -35,13 +35,13 @@ def denied(now: ClusterState, nodes: Collection[str] = ALL) -> ClusterState:
     return replace(now, hosts=hosts)
 
 
-def test_nothing_to_do_is_nothing_to_do(tmp_path: Path) -> None:
+def test_unchanged_cluster_has_an_empty_plan_when_status_is_denied(tmp_path: Path) -> None:
     """Every file is as wanted, and every member answers a read: the status adds nothing to that."""
     want = desired_cluster(tmp_path)
     assert not plan(want, denied(deployed_world(want).observe()))
 
 
-def test_the_ids_are_those_of_the_list(tmp_path: Path) -> None:
+def test_member_ids_come_from_the_member_list_when_status_is_denied(tmp_path: Path) -> None:
     """A member that was replaced by hand is recorded under its new id, though its status is denied."""
     want = desired_cluster(tmp_path)
     now = denied(deployed_world(want).observe())
@@ -57,7 +57,7 @@ def test_the_ids_are_those_of_the_list(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("nodes", [ALL, ("n2",)])
-def test_a_restart_is_refused(tmp_path: Path, nodes: tuple[str, ...]) -> None:
+def test_restart_is_refused_when_auth_denies_the_status(tmp_path: Path, nodes: tuple[str, ...]) -> None:
     """Nobody would see who has caught up; the users that help are named."""
     world = deployed_world(desired_cluster(tmp_path))
     want = desired_cluster(tmp_path, settings="snapshot-count: 5000")
@@ -71,7 +71,7 @@ def test_a_restart_is_refused(tmp_path: Path, nodes: tuple[str, ...]) -> None:
     assert plan(want, world.observe())
 
 
-def test_auth_that_comes_amid_a_deploy_closes_the_gates(tmp_path: Path) -> None:
+def test_auth_enabled_during_a_deploy_closes_the_gates(tmp_path: Path) -> None:
     """Neither does the next member stop, nor has the last one caught up."""
     want = desired_cluster(tmp_path)
     now = denied(deployed_world(want).observe(), ["n3"])
@@ -93,7 +93,7 @@ def test_a_start_is_done_when_reads_go_through(tmp_path: Path) -> None:
     assert stage.until(denied(world.observe())) is None
 
 
-def test_a_lost_quorum_that_nobody_can_tell(tmp_path: Path) -> None:
+def test_unknown_quorum_under_auth_is_refused_with_advice_to_start(tmp_path: Path) -> None:
     """One denied member left: `start` first, since no user can be made without a quorum."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)

@@ -154,7 +154,9 @@ def sung(canary: Canary, more: int = 5) -> None:
     until(lambda: canary.acknowledged >= wanted, "it does not write")
 
 
-def test_it_sings_while_a_plan_runs(store: Store, session: Callable[..., Session]) -> None:
+def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
+    store: Store, session: Callable[..., Session]
+) -> None:
     """Through one member as long as that answers; then all is gone, keys and lease, and it was told."""
     heard: list[Event] = []
     with with_canary(session(heard), RESTARTS) as canary:
@@ -175,7 +177,7 @@ def test_it_sings_while_a_plan_runs(store: Store, session: Callable[..., Session
         partial(with_canary, todo=RESTARTS, on=False),
     ],
 )
-def test_a_plan_that_nobody_notices_has_none(
+def test_no_canary_without_disruptive_steps_or_without_a_quorum(
     store: Store, session: Callable[..., Session], kept: Callable[..., Any]
 ) -> None:
     """Nor has a cluster without a quorum: no connection is made, nothing is told."""
@@ -185,7 +187,7 @@ def test_a_plan_that_nobody_notices_has_none(
     assert (canary.report, heard, store.dialled) == (None, [], [])
 
 
-def test_it_can_be_left_out(store: Store, session: Callable[..., Session]) -> None:
+def test_no_canary_option_disables_the_canary(store: Store, session: Callable[..., Session]) -> None:
     """`--no-canary`."""
     heard: list[Event] = []
     with with_canary(session(heard, canary=False), RESTARTS) as canary:
@@ -194,7 +196,7 @@ def test_it_can_be_left_out(store: Store, session: Callable[..., Session]) -> No
 
 
 @pytest.mark.parametrize("trouble", [TimeoutError("no answer"), EOFError(), ValueError("no JSON")])
-def test_the_next_member_takes_over(
+def test_canary_fails_over_to_the_next_member(
     store: Store, session: Callable[..., Session], trouble: Exception
 ) -> None:
     """Whatever became of the first; once it is back it is asked again when another goes."""
@@ -213,7 +215,7 @@ def test_the_next_member_takes_over(
     assert any(canary.report.stops.values())
 
 
-def test_a_link_that_is_lost_is_not_made_again(store: Store, session: Callable[..., Session]) -> None:
+def test_lost_ssh_connection_is_not_reopened(store: Store, session: Callable[..., Session]) -> None:
     """No connection is made twice in a run; of that member nothing is said."""
     with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
@@ -228,7 +230,9 @@ def test_a_link_that_is_lost_is_not_made_again(store: Store, session: Callable[.
     assert canary.report.lost == 0
 
 
-def test_what_a_member_carries_out_late_takes_no_write(store: Store, session: Callable[..., Session]) -> None:
+def test_request_applied_late_by_a_stalled_member_loses_no_write(
+    store: Store, session: Callable[..., Session]
+) -> None:
     """A member whose disk stalled does what it was asked after others have answered: no write goes by that."""
     store.stalled.add("n1")
     with with_canary(session([]), RESTARTS) as canary:
@@ -243,7 +247,7 @@ def test_what_a_member_carries_out_late_takes_no_write(store: Store, session: Ca
     assert not store.leases
 
 
-def test_a_lease_that_ran_out_is_no_loss(store: Store, session: Callable[..., Session]) -> None:
+def test_expired_lease_is_not_counted_as_lost_writes(store: Store, session: Callable[..., Session]) -> None:
     """A laptop that slept keeps no lease: what was written is gone by that, and nobody lost it."""
     with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
@@ -256,7 +260,7 @@ def test_a_lease_that_ran_out_is_no_loss(store: Store, session: Callable[..., Se
     assert (canary.report.lost, canary.report.stale, canary.report.why) == (None, 0, EXPIRED)
 
 
-def test_what_is_missing_is_lost(store: Store, session: Callable[..., Session]) -> None:
+def test_missing_key_is_counted_as_a_lost_write(store: Store, session: Callable[..., Session]) -> None:
     """Or stale, where the reader comes by; a key of somebody else below the prefix counts for nothing."""
     with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
@@ -282,7 +286,9 @@ def test_a_read_that_misses_a_write_is_stale(
 
 
 @pytest.mark.usefixtures("impatient")
-def test_an_sshd_that_forwards_nothing_is_asked_once(store: Store, session: Callable[..., Session]) -> None:
+def test_sshd_that_forbids_forwarding_is_tried_once_and_reported(
+    store: Store, session: Callable[..., Session]
+) -> None:
     """What it said is the reason that there was none."""
     said = "to 10.0.0.1 port 2379: sshd forbids forwarding"
     store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError(1, said))
@@ -293,7 +299,9 @@ def test_an_sshd_that_forwards_nothing_is_asked_once(store: Store, session: Call
     assert sorted(store.dialled) == ["n1", "n2", "n3"]
 
 
-def test_a_plan_that_fails_is_watched_to_its_end(store: Store, session: Callable[..., Session]) -> None:
+def test_canary_reports_and_cleans_up_when_the_plan_fails(
+    store: Store, session: Callable[..., Session]
+) -> None:
     """The failure is what comes out; the report was told, and nothing is left."""
     heard: list[Event] = []
 
@@ -330,7 +338,7 @@ def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..
     assert event.report.why
 
 
-def test_no_thread_outlives_it(store: Store, session: Callable[..., Session]) -> None:
+def test_no_canary_thread_outlives_the_run(store: Store, session: Callable[..., Session]) -> None:
     """Soon after the end there is none left, and none would have held the program."""
     others = threading.enumerate()  # what an interrupted one left a moment ago may not have ended
     with with_canary(session([]), RESTARTS) as canary:
@@ -346,7 +354,9 @@ def test_no_thread_outlives_it(store: Store, session: Callable[..., Session]) ->
 
 
 @pytest.mark.usefixtures("impatient")
-def test_nobody_answers(store: Store, session: Callable[..., Session]) -> None:
+def test_report_gives_the_reason_when_no_member_answers(
+    store: Store, session: Callable[..., Session]
+) -> None:
     """It is told why there was none."""
     store.away = dict.fromkeys(("n1", "n2", "n3"), ConnectionRefusedError("refused"))
     heard: list[Event] = []
@@ -357,7 +367,7 @@ def test_nobody_answers(store: Store, session: Callable[..., Session]) -> None:
 
 
 @pytest.mark.usefixtures("impatient")
-def test_denied_is_denied(store: Store, session: Callable[..., Session]) -> None:
+def test_report_says_when_auth_denies_the_canary(store: Store, session: Callable[..., Session]) -> None:
     """It does not ask for ever where the answer is no."""
     store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError("etcd's auth denies it"))
     with with_canary(session([]), RESTARTS) as canary:
@@ -366,13 +376,15 @@ def test_denied_is_denied(store: Store, session: Callable[..., Session]) -> None
     assert "auth denies" in canary.report.why
 
 
-def test_the_election_timeout_is_the_inventorys(session: Callable[..., Session]) -> None:
+def test_election_timeout_comes_from_the_inventory_or_the_default(session: Callable[..., Session]) -> None:
     """etcd's default where nothing is set."""
     assert election_timeout(session([]).cluster) == 1.0
     assert election_timeout(session([], settings="election-timeout: 2500").cluster) == 2.5
 
 
-def test_a_member_is_seen_wherever_it_moves(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_canary_connects_through_the_hosts_loopback_address(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     """By the loopback of its host: a plan may give it another address, which the inventory learns last."""
     dialled: list[tuple[str, int]] = []
 

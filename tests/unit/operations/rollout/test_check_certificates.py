@@ -48,14 +48,14 @@ def clocked(deployment: Deployment, node: str, ahead: timedelta) -> ClusterState
     return replace(now, hosts={**now.hosts, node: host})
 
 
-def test_what_was_issued_fits(make_deployment: DeploymentFactory) -> None:
+def test_freshly_issued_certificates_pass_the_check(make_deployment: DeploymentFactory) -> None:
     """On every node, by a clock that nobody asked for as well."""
     deployment = make_deployment()
     assert misfits(deployment, deployment.held) == {}
     assert misfits(deployment, deployment.held, clocked(deployment, "n2", timedelta(minutes=4))) == {}
 
 
-def test_another_nodes_certificate_is_found_out(make_deployment: DeploymentFactory) -> None:
+def test_another_nodes_certificate_is_detected(make_deployment: DeploymentFactory) -> None:
     """Names that are dialled and not covered are listed."""
     deployment = make_deployment()
     held = deployment.held
@@ -64,7 +64,7 @@ def test_another_nodes_certificate_is_found_out(make_deployment: DeploymentFacto
     assert misfits(deployment, wrong)["n1"].startswith("server: the certificate is not valid for 10.0.0.1")
 
 
-def test_names_that_the_inventory_gained_are_missed(make_deployment: DeploymentFactory) -> None:
+def test_names_added_to_the_inventory_are_reported_as_missing(make_deployment: DeploymentFactory) -> None:
     """On all nodes and in both leaves at once."""
     deployment = make_deployment()
     deployment.cluster = replace(deployment.cluster, pki=PkiSpec(names=("x.example",)))
@@ -76,7 +76,7 @@ def test_names_that_the_inventory_gained_are_missed(make_deployment: DeploymentF
     )
 
 
-def test_a_key_of_another_certificate_is_found_out(make_deployment: DeploymentFactory) -> None:
+def test_key_of_another_certificate_is_detected(make_deployment: DeploymentFactory) -> None:
     """Switched to, every new connection would fail."""
     deployment = make_deployment()
     held = deployment.held
@@ -91,7 +91,7 @@ def test_a_key_of_another_certificate_is_found_out(make_deployment: DeploymentFa
     ("ahead", "said"),
     [(timedelta(hours=-1), "not valid before "), (timedelta(days=366), "not valid after ")],
 )
-def test_the_clock_of_the_node_decides(
+def test_validity_is_checked_against_the_nodes_clock(
     make_deployment: DeploymentFactory, ahead: timedelta, said: str
 ) -> None:
     """An hour behind, a certificate of just now is not valid yet there; a year ahead it is over."""
@@ -104,7 +104,7 @@ def test_the_clock_of_the_node_decides(
     )
 
 
-def test_a_leaf_of_a_ca_that_is_not_in_the_bundle_is_found_out(make_deployment: DeploymentFactory) -> None:
+def test_leaf_of_a_ca_outside_the_bundle_is_detected(make_deployment: DeploymentFactory) -> None:
     """The peer CA signs no server certificate, nor does another cluster's."""
     other, deployment = make_deployment(), make_deployment()
     strange = swapped(deployment.held, "n3", Kind.CLIENT, other.held.client("n3"))
@@ -115,7 +115,7 @@ def test_a_leaf_of_a_ca_that_is_not_in_the_bundle_is_found_out(make_deployment: 
     assert "server: the certificate is not signed by a CA in the bundle" in misfits(deployment, peer)["n3"]
 
 
-def test_all_that_is_wrong_is_said_at_once(make_deployment: DeploymentFactory) -> None:
+def test_one_refusal_lists_the_invalid_certificates_of_all_nodes(make_deployment: DeploymentFactory) -> None:
     """Of every node, in one refusal, with the way out."""
     other, deployment = make_deployment(), make_deployment()
     wrong = swapped(deployment.held, "n1", Kind.CLIENT, other.held.client("n1"))

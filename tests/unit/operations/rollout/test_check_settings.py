@@ -12,7 +12,7 @@ from tests.simulation.deployment import Deployment
 from tests.simulation.fake_hosts import CannedHost, fake_session
 
 
-def test_a_host_without_the_user_is_asked_for_by_another(make_deployment: Callable[..., Deployment]) -> None:
+def test_trial_start_skips_a_host_without_the_etcd_user(make_deployment: Callable[..., Deployment]) -> None:
     """A package's purge deletes it: nothing could start as him there, and `replace-node` makes him anew."""
     deployment = make_deployment()
     now = deployment.world.observe({})
@@ -29,7 +29,7 @@ def test_a_host_without_the_user_is_asked_for_by_another(make_deployment: Callab
     assert {host.name: len(host.asked) for host in asked} == {"n1": 1, "n2": 1, "n3": 0}
 
 
-def test_what_a_blank_host_is_yet_to_get(make_deployment: Callable[..., Deployment]) -> None:
+def test_trial_unit_tolerates_directories_not_yet_created(make_deployment: Callable[..., Deployment]) -> None:
     """The unit is tried before its directories are there, as `restore` does; a mistyped one is found."""
     deployment = make_deployment()
     cluster = replace(deployment.cluster, service={"ReadOnlyPaths": ("/etc/etcd /srv/mistyped",)})
@@ -39,7 +39,9 @@ def test_what_a_blank_host_is_yet_to_get(make_deployment: Callable[..., Deployme
     assert "\nReadOnlyPaths=-/etc/etcd /srv/mistyped\n" in step.unit
 
 
-def test_a_new_disk_is_given_to_etcd_first(make_deployment: Callable[..., Deployment]) -> None:
+def test_trial_start_does_not_write_to_a_data_directory_owned_by_root(
+    make_deployment: Callable[..., Deployment],
+) -> None:
     """Its root directory is root's: a trial before that would find nothing to write to, and refuse."""
     deployment = make_deployment()
     want, now = (

@@ -12,7 +12,9 @@ from tests.simulation.builders import deployed_world, desired_cluster
 
 
 @pytest.mark.parametrize(("active", "blamed"), [("active", ["n1"]), ("activating", [])])
-def test_a_process_without_a_digest(tmp_path: Path, active: str, blamed: list[str]) -> None:
+def test_drop_in_is_blamed_for_a_missing_digest_only_on_a_live_process(
+    tmp_path: Path, active: str, blamed: list[str]
+) -> None:
     """One that ends at each start may be gone between systemd's answer and the look at its environment."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()

@@ -43,7 +43,7 @@ def steps(todo: Plan, kind: type) -> list[str]:
         (Data.MEMBER, LOOPING, [], []),
     ],
 )
-def test_no_record_and_no_marker_is_set_aside(
+def test_data_without_wal_records_or_marker_is_moved_aside(
     tmp_path: Path, data: Data, unit: UnitState | None, stopped: list[str], aside: list[str]
 ) -> None:
     """Stopped first where systemd tries again and again; then all three start together."""
@@ -68,7 +68,7 @@ def stage(todo: Plan, title: str) -> Stage:
     return next(stage for stage in todo.stages if stage.title == title)
 
 
-def test_a_founding_member_that_ends_at_each_start_is_cleared_beside_a_quorum(tmp_path: Path) -> None:
+def test_crash_looping_founding_member_is_reset_beside_a_quorum(tmp_path: Path) -> None:
     """Else every deploy would be refused with: the next run sets it aside."""
     want = desired_cluster(tmp_path)
     world = formed_without(want, "n1")
@@ -82,7 +82,7 @@ def test_a_founding_member_that_ends_at_each_start_is_cleared_beside_a_quorum(tm
     assert not plan(want, world.observe()).stages
 
 
-def test_what_a_quorum_brings_up_is_not_stopped(tmp_path: Path) -> None:
+def test_member_with_a_process_or_with_data_is_not_reset(tmp_path: Path) -> None:
     """Only who waits and has no process: not one that began, nor one that runs and waits to be led."""
     want = desired_cluster(tmp_path)
     world = formed_without(want, "n1")
@@ -111,7 +111,7 @@ def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Pa
     assert "n1: the other members no longer report" in (gate(world.observe()) or "")
 
 
-def test_nobody_is_stopped_once_there_is_a_leader(tmp_path: Path) -> None:
+def test_no_member_is_stopped_once_a_leader_is_elected(tmp_path: Path) -> None:
     """The others may have elected one since the plan was made."""
     want = desired_cluster(tmp_path)
     running = left(want, Data.NO_LOG, replace(LOOPING, pid=7))
@@ -135,7 +135,7 @@ def test_nobody_is_stopped_once_there_is_a_leader(tmp_path: Path) -> None:
         (Data.MEMBER, None, Data.EMPTY, False),
     ],
 )
-def test_a_start_waits_for_nothing_strange(
+def test_start_gate_accepts_only_expected_data_directory_changes(
     tmp_path: Path, before: Data, unit: UnitState | None, after: Data, fine: bool
 ) -> None:
     """What its own etcd did until it was stopped is expected; what etcd does not come up from is not."""

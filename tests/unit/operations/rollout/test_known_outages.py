@@ -263,7 +263,9 @@ def without_gates(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @EVERY
-def test_it_is_stopped_before_harm_is_done(tmp_path: Path, story: Callable[[Path], Story]) -> None:
+def test_known_incident_is_stopped_before_harm_is_done(
+    tmp_path: Path, story: Callable[[Path], Story]
+) -> None:
     """With the reason; somebody led all the time, nobody's data is gone, and clients write on."""
     found = story(tmp_path)
     with pytest.raises(Problem, match=found.said):
@@ -273,7 +275,7 @@ def test_it_is_stopped_before_harm_is_done(tmp_path: Path, story: Callable[[Path
 
 
 @EVERY
-def test_without_the_gate_it_happens(
+def test_known_incident_happens_when_gates_are_disabled(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, story: Callable[[Path], Story]
 ) -> None:
     """The same harm as in the incident."""
@@ -283,7 +285,9 @@ def test_without_the_gate_it_happens(
     assert found.harm(found.world)
 
 
-def test_two_hosts_cleared_first_are_past_mending(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_wiping_two_hosts_before_removal_loses_the_quorum_without_gates(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Row 9: nobody can be removed any more, and what was acknowledged is on one of three."""
     found = the_host_first(tmp_path)
     without_gates(monkeypatch)
@@ -293,7 +297,7 @@ def test_two_hosts_cleared_first_are_past_mending(tmp_path: Path, monkeypatch: p
         found.world.apply(RemoveMember("n1", "n3", found.world.who["n3"], ()))
 
 
-def test_another_way_to_a_restart_is_no_way(tmp_path: Path) -> None:
+def test_restart_step_without_a_matching_gate_is_refused(tmp_path: Path) -> None:
     """Row 4: nor by a gate that was asked something else."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
@@ -304,7 +308,7 @@ def test_another_way_to_a_restart_is_no_way(tmp_path: Path) -> None:
     assert {name: machine.starts for name, machine in world.machines.items()} == before
 
 
-def test_who_never_started_is_told_apart_from_who_lags(
+def test_promote_refuses_a_learner_that_never_started(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Row 7: etcd says "in sync with leader" of both; the operator is to know which it is, and what to do."""
@@ -324,7 +328,7 @@ def test_who_never_started_is_told_apart_from_who_lags(
         run(todo, world)
 
 
-def test_a_leader_goes_after_a_hand_over(tmp_path: Path) -> None:
+def test_leader_hands_over_before_being_removed(tmp_path: Path) -> None:
     """Row 8: so the removal is lost in no election; without it, it is."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
@@ -359,7 +363,7 @@ class Etcdctl:
 
 
 @pytest.mark.parametrize("deaf", [False, True])
-def test_one_added_to_a_cluster_of_one_and_never_started(tmp_path: Path, deaf: bool) -> None:
+def test_unstarted_second_member_is_harmless_only_as_a_learner(tmp_path: Path, deaf: bool) -> None:
     """Row 6: as a voter it stops the cluster, and cannot even be removed; as what we add it costs nothing.
 
     No gate could help here: of one member, one is there. What we send to etcd has to be right.

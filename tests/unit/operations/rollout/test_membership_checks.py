@@ -32,7 +32,7 @@ def test_refuses_membership_differences(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("running", [True, False])
-def test_a_member_at_another_address_is_no_stranger(tmp_path: Path, running: bool) -> None:
+def test_member_with_a_changed_address_is_not_advised_for_removal(tmp_path: Path, running: bool) -> None:
     """The inventory moved, the member did not: nobody is told to remove a healthy member."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -50,7 +50,7 @@ def test_a_member_at_another_address_is_no_stranger(tmp_path: Path, running: boo
 
 
 @pytest.mark.parametrize("size", [3, 4])
-def test_a_first_start_comes_too_late_once_the_list_has_changed(tmp_path: Path, size: int) -> None:
+def test_first_start_is_refused_once_the_member_list_has_changed(tmp_path: Path, size: int) -> None:
     """As long as the list is the first one, a deploy starts who never was; later it would found another cluster."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -93,7 +93,7 @@ def test_refuses_a_member_that_was_added_by_hand(tmp_path: Path) -> None:
     assert "add-node" in caught.value.hosts["n3"]
 
 
-def test_a_member_that_was_removed_and_added_again_by_hand(tmp_path: Path) -> None:
+def test_member_readded_by_hand_with_its_old_data_is_refused(tmp_path: Path) -> None:
     """Its host has the data of the one that went: started with that, etcd ends at once, for good."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -115,7 +115,9 @@ def test_a_member_that_was_removed_and_added_again_by_hand(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("down", [("n3",), ("n2", "n3"), ("n1", "n2", "n3")])
-def test_a_copy_of_another_members_data(tmp_path: Path, down: tuple[str, ...]) -> None:
+def test_member_with_a_copy_of_another_members_data_is_not_started(
+    tmp_path: Path, down: tuple[str, ...]
+) -> None:
     """Started with it, one member would run twice, and acknowledge for two; whoever has its own data is started."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)

@@ -27,7 +27,7 @@ def begun(tmp_path: Path, size: int, **ports: int) -> tuple[DesiredState, Member
 
 
 @pytest.mark.parametrize("size", [1, 3, 5])
-def test_each_is_told_then_restarts(tmp_path: Path, size: int) -> None:
+def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, size: int) -> None:
     """The leader last; each keeps its id and its data, and there is a quorum all the time."""
     want, world = begun(tmp_path, size, peer=12380)
     todo = plan(want, world.observe())
@@ -58,7 +58,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
         assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
-def test_one_that_is_down_is_told_of_before_it_starts_there(tmp_path: Path) -> None:
+def test_stopped_member_gets_its_new_peer_url_before_starting(tmp_path: Path) -> None:
     """Nobody would look for it there; then it is well, and the others have their turns."""
     want, world = begun(tmp_path, 3, peer=12380)
     world.stop("n3")
@@ -70,7 +70,7 @@ def test_one_that_is_down_is_told_of_before_it_starts_there(tmp_path: Path) -> N
     assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}
 
 
-def test_one_that_has_started_there_meanwhile_is_told_of_first(tmp_path: Path) -> None:
+def test_rerun_converges_if_a_member_reboots_during_the_port_change(tmp_path: Path) -> None:
     """The run was cut off before each step in turn, and the host of the first one boots: its unit may have the new port."""
     for cut in range(1, 5):
         want, world = begun(tmp_path, 3, peer=12380)
@@ -86,7 +86,7 @@ def test_one_that_has_started_there_meanwhile_is_told_of_first(tmp_path: Path) -
         assert not plan(want, world.observe()), f"not converged after a kill at step {cut}"
 
 
-def test_the_last_is_told_of_by_one_that_has_moved(tmp_path: Path) -> None:
+def test_last_peer_url_update_goes_through_a_member_on_the_new_port(tmp_path: Path) -> None:
     """With another client port besides, that one listens there by then; before, by the leader, as it is."""
     want, world = begun(tmp_path, 3, peer=12380, client=12379)
     todo = plan(want, world.observe())
@@ -95,7 +95,7 @@ def test_the_last_is_told_of_by_one_that_has_moved(tmp_path: Path) -> None:
     assert [":12379" in " ".join(step.etcdctl) for step in moves] == [False, False, True]
 
 
-def test_a_learner_is_no_voter_by_that(tmp_path: Path) -> None:
+def test_peer_port_change_is_refused_while_a_learner_exists(tmp_path: Path) -> None:
     """etcd once made one of a learner that was moved: it is promoted first."""
     want, world = begun(tmp_path, 3, peer=12380)
     world.roster[world.who["n2"]].learner = True

@@ -87,7 +87,9 @@ def test_members_and_deploy_advise_to_finish_a_removal(want: DesiredState) -> No
     assert caught.value.hosts["n3"] == REMOVAL
 
 
-def test_status_says_the_same_and_no_more(want: DesiredState, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_status_advises_only_to_finish_the_removal(
+    want: DesiredState, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Neither to add the node again, nor another one for an odd number of voters."""
     world = half_removed(want)
     monkeypatch.setattr(Session, "observe", lambda self, *asked: world.observe(*asked))
@@ -114,7 +116,7 @@ def test_the_note_goes_when_the_removal_is_done(want: DesiredState) -> None:
         replace_node(opened(want, world), unattended_consent([]), "n9", "n2")
 
 
-def test_a_former_node_is_not_replaced_by_one_that_is_no_member(want: DesiredState) -> None:
+def test_replacing_an_already_removed_node_is_refused(want: DesiredState) -> None:
     """The task would only add a member, and the one that was meant would stay."""
     world = membership_world(want)
     remove(want, world, "n3")
@@ -126,7 +128,7 @@ def test_a_former_node_is_not_replaced_by_one_that_is_no_member(want: DesiredSta
     assert "`add-node --name n4`" in caught.value.hint
 
 
-def test_a_former_node_does_not_end_another_replacement(want: DesiredState) -> None:
+def test_replacing_a_removed_node_keeps_another_replacements_note(want: DesiredState) -> None:
     """Without its note, the next run would replace the new member once more."""
     world = membership_world(want)
     run(plan_replacement(want, world.observe(), "n2", ""), world)
@@ -177,7 +179,7 @@ def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(want: D
     assert pending_change.advice(want.cluster, world.observe())["n2"].startswith("`replace-node --name n2`")
 
 
-def test_a_node_that_is_only_off_the_list_is_not_called_removed(want: DesiredState) -> None:
+def test_unfinished_removal_of_a_node_not_in_the_inventory_is_refused(want: DesiredState) -> None:
     """It was taken out of the inventory by hand: its etcd may still run."""
     world = half_removed(want)
     want.cluster.source.write_text(THREE_NODES.replace("  n3: 10.0.0.3 # third\n", ""))
@@ -228,7 +230,7 @@ def test_a_note_that_is_stale_or_damaged_gives_no_advice(want: DesiredState, tex
     assert pending_change.advice(want.cluster, world.observe()) == {}
 
 
-def test_destroy_takes_the_note_along(want: DesiredState) -> None:
+def test_destroy_deletes_the_pending_change_note(want: DesiredState) -> None:
     """The next cluster on these hosts does not inherit it."""
     world = half_removed(want)
     now = world.observe(destroy.installed(want.cluster))

@@ -77,7 +77,7 @@ def test_only_a_customised_unit_is_linted_and_tried(
     assert [step.host for step in steps if isinstance(step, TrialStart)] == tried
 
 
-def test_a_unit_that_says_existing_stays_so(tmp_path: Path) -> None:
+def test_unit_with_cluster_state_existing_is_not_rewritten(tmp_path: Path) -> None:
     """Earlier releases rewrote the unit after the first start: nothing is left to do there."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -88,7 +88,7 @@ def test_a_unit_that_says_existing_stays_so(tmp_path: Path) -> None:
     assert not plan(want, world.observe())
 
 
-def test_the_unit_of_a_first_start_stays_only_with_a_marker(tmp_path: Path) -> None:
+def test_lost_marker_is_restored_with_cluster_state_existing(tmp_path: Path) -> None:
     """A member that has lost its marker gets it back, and a unit that cannot found a cluster."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
@@ -100,7 +100,7 @@ def test_the_unit_of_a_first_start_stays_only_with_a_marker(tmp_path: Path) -> N
     )
 
 
-def test_a_unit_that_says_new_in_so_many_words_is_rewritten(tmp_path: Path) -> None:
+def test_unit_with_a_literal_cluster_state_new_is_rewritten(tmp_path: Path) -> None:
     """The released commit leaves one where it is killed right after the first start."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -124,7 +124,7 @@ def test_members_that_wait_for_their_first_quorum_are_not_done(tmp_path: Path) -
     assert todo.stages[0].until(world.observe())
 
 
-def test_first_start_is_together(tmp_path: Path) -> None:
+def test_first_start_starts_all_members_in_one_stage(tmp_path: Path) -> None:
     """All members are started in one stage: a serial start would hang without a quorum."""
     todo = plan(desired_cluster(tmp_path), blank_world(desired_cluster(tmp_path)).observe())
     starting = [stage for stage in todo.stages if any(isinstance(step, StartEtcd) for step in stage.steps)]
@@ -153,7 +153,9 @@ def test_interrupted_after_every_step_the_rest_is_planned(tmp_path: Path, size: 
 
 
 @pytest.mark.parametrize("begun", [("n1",), ("n3", "n2"), ("n1", "n2", "n3")])
-def test_members_that_begin_by_themselves_are_no_obstacle(tmp_path: Path, begun: tuple[str, ...]) -> None:
+def test_deploy_finishes_if_members_start_by_themselves_after_planning(
+    tmp_path: Path, begun: tuple[str, ...]
+) -> None:
     """systemd tries again, or a killed run's start arrives late: before the gate, even up to an election."""
     want = desired_cluster(tmp_path)
     world, left = first_stage_done(want)
@@ -164,7 +166,7 @@ def test_members_that_begin_by_themselves_are_no_obstacle(tmp_path: Path, begun:
     assert world.has_quorum()
 
 
-def test_data_that_comes_meanwhile_is_refused(tmp_path: Path) -> None:
+def test_data_that_appears_after_planning_is_refused(tmp_path: Path) -> None:
     """Files that no etcd of ours made were put there while the question stood."""
     want = desired_cluster(tmp_path)
     world, left = first_stage_done(want)
@@ -176,7 +178,7 @@ def test_data_that_comes_meanwhile_is_refused(tmp_path: Path) -> None:
     assert not any(machine.running for machine in world.machines.values())
 
 
-def test_nobody_begins_anew_beside_members_that_know_him(tmp_path: Path) -> None:
+def test_first_start_is_refused_if_running_peers_already_know_the_member(tmp_path: Path) -> None:
     """The others have elected a leader meanwhile, and n1 was one of them once."""
     want = desired_cluster(tmp_path)
     world, left = first_stage_done(want)
@@ -190,7 +192,7 @@ def test_nobody_begins_anew_beside_members_that_know_him(tmp_path: Path) -> None
     assert world.machines["n1"].starts == 0
 
 
-def test_nobody_is_restarted_once_there_is_a_leader(tmp_path: Path) -> None:
+def test_bootstrap_restart_is_refused_once_a_leader_is_elected(tmp_path: Path) -> None:
     """n1 ran with an old setting, alone, when the plan was made; the start of the others came late."""
     want = desired_cluster(tmp_path)
     world, _ = first_stage_done(want)
@@ -205,7 +207,7 @@ def test_nobody_is_restarted_once_there_is_a_leader(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_interrupted_twice(tmp_path: Path, seed: int) -> None:
+def test_deploy_interrupted_twice_still_converges(tmp_path: Path, seed: int) -> None:
     """Two kills at any two places still converge."""
     want = desired_cluster(tmp_path)
     order = shuffled(seed)
@@ -235,7 +237,7 @@ def test_a_changed_setting_restarts_one_at_a_time_leader_last(tmp_path: Path) ->
     assert not plan(want, world.observe())
 
 
-def test_the_directory_of_a_log_is_there_before_anybody_restarts(tmp_path: Path) -> None:
+def test_log_directory_is_created_before_any_restart(tmp_path: Path) -> None:
     """Made where it is missing; one that others may read in stays as it is, without a further step."""
     world = deployed_world(desired_cluster(tmp_path))
     want = desired_cluster(tmp_path, settings="log-outputs: [stderr, /var/log/etcd/etcd.log]")
@@ -266,7 +268,7 @@ def test_a_member_that_runs_and_does_not_serve_is_restarted_first(tmp_path: Path
     )
 
 
-def test_a_member_that_runs_as_wanted_and_does_not_serve_is_no_success(tmp_path: Path) -> None:
+def test_unhealthy_member_with_correct_files_marks_the_plan_incomplete(tmp_path: Path) -> None:
     """No step would help it: the plan says what does, and that all is not well."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -308,7 +310,7 @@ def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -
     assert "`replace-node --name n3`" in caught.value.hosts["n3"]
 
 
-def test_interrupted_rolling_restart_goes_on_where_it_was(tmp_path: Path) -> None:
+def test_interrupted_rolling_restart_restarts_each_member_only_once(tmp_path: Path) -> None:
     """After a kill at any step of a rolling change, only what is left is restarted."""
     changed = "heartbeat-interval: 200, election-timeout: 2000"
     first = deployed_world(desired_cluster(tmp_path))
@@ -372,7 +374,7 @@ def test_reordering_the_inventory_is_no_change(tmp_path: Path) -> None:
     assert not plan(replace(want, cluster=turned), world.observe())
 
 
-def test_a_changed_dropin_is_taken_into_account(tmp_path: Path) -> None:
+def test_changed_drop_in_restarts_the_member(tmp_path: Path) -> None:
     """The operator's own drop-in changes what etcd starts with: a rolling restart."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
@@ -387,7 +389,7 @@ def test_a_changed_dropin_is_taken_into_account(tmp_path: Path) -> None:
     assert plan(changed, now).notes == todo.notes, "n2 and n3 restart too, and have no drop-ins"
 
 
-def test_a_closed_gate_refuses(tmp_path: Path) -> None:
+def test_restart_is_refused_if_another_member_goes_down_after_planning(tmp_path: Path) -> None:
     """With one of three members down, nobody else is restarted."""
     world = deployed_world(desired_cluster(tmp_path))
     want = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
@@ -454,7 +456,7 @@ def test_another_client_port_is_a_rolling_restart(tmp_path: Path) -> None:
     assert not plan(moved, world.observe())
 
 
-def test_mends_a_bad_setting_that_cost_the_quorum(tmp_path: Path) -> None:
+def test_deploy_fixes_a_bad_setting_that_cost_the_quorum(tmp_path: Path) -> None:
     """When the files themselves are to be mended, deploy does it: data stays where it is."""
     world = deployed_world(desired_cluster(tmp_path))
     world.stop("n2")
@@ -488,7 +490,7 @@ def retrying(want: DesiredState, wrong_dir: bool = False, **unit: object) -> Clu
         pytest.param({"pid": 77, "flags": ("--data-dir=/srv/etcd",)}, id="a try from before the reload"),
     ],
 )
-def test_members_sent_elsewhere_are_stopped_before_any_starts(tmp_path: Path, seen: dict) -> None:
+def test_members_using_a_wrong_data_path_are_stopped_before_any_start(tmp_path: Path, seen: dict) -> None:
     """A try that is under way when the others come back would join with an empty log."""
     want = desired_cluster(tmp_path)
     first, *_, last = plan(want, retrying(want, **seen)).stages
@@ -496,7 +498,7 @@ def test_members_sent_elsewhere_are_stopped_before_any_starts(tmp_path: Path, se
     assert last.steps == tuple(StartEtcd(name, wait=True) for name in ("n1", "n2", "n3"))
 
 
-def test_beside_a_silent_member_the_operator_stops_them(tmp_path: Path) -> None:
+def test_operator_must_stop_a_retrying_member_if_another_is_silent(tmp_path: Path) -> None:
     """Done as told, the deploy goes ahead."""
     want = desired_cluster(tmp_path)
     now = retrying(want, needs_reload=True)

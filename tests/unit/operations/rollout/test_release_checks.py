@@ -87,7 +87,9 @@ def test_refuses_a_program_of_unknown_release(tmp_path: Path, running: bool, pla
 
 
 @pytest.mark.parametrize("version", ["3.6.14", None])
-def test_an_emulated_program_is_no_other_release(tmp_path: Path, version: str | None) -> None:
+def test_etcd_running_under_qemu_is_not_taken_for_another_release(
+    tmp_path: Path, version: str | None
+) -> None:
     """/proc names the emulator; the answer, or else our link, says which release it runs."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
@@ -95,7 +97,7 @@ def test_an_emulated_program_is_no_other_release(tmp_path: Path, version: str | 
     assert not plan(want, replace(now, hosts={**now.hosts, "n1": emulated}))
 
 
-def test_another_link_is_mended_where_the_answer_is_as_wanted(tmp_path: Path) -> None:
+def test_replaced_binary_link_is_restored_without_a_restart(tmp_path: Path) -> None:
     """Somebody put a file there and restarted nobody: the link comes back before it is ever started."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
@@ -109,7 +111,9 @@ def test_another_link_is_mended_where_the_answer_is_as_wanted(tmp_path: Path) ->
     [("3.7.0-rc.1", "etcd 3.7.5"), ("4.0.0-pre", "a released version of the same minor version")],
 )
 @pytest.mark.parametrize("any_release", [True, False])
-def test_what_is_no_release_is_named(tmp_path: Path, odd: str, best: str, any_release: bool) -> None:
+def test_member_running_an_unofficial_version_is_refused(
+    tmp_path: Path, odd: str, best: str, any_release: bool
+) -> None:
     """By whatever changes members, with what to do; one in the place of another, too."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
@@ -127,7 +131,7 @@ def test_what_is_no_release_is_named(tmp_path: Path, odd: str, best: str, any_re
 @pytest.mark.parametrize(
     ("running", "named"), [("3.6.14 3.7.1", "3.6.14"), ("3.7.1 3.7.1", "3.7.1"), ("3.6.13 3.6.14", "3.6.14")]
 )
-def test_a_lost_member_is_replaced_while_the_others_are_on_their_way(
+def test_lost_member_can_be_replaced_during_an_unfinished_upgrade(
     tmp_path: Path, running: str, named: str
 ) -> None:
     """By one of the oldest line that the others run; with another release in the inventory that one is named."""

@@ -33,7 +33,7 @@ def renamed(tmp_path: Path, **names: str) -> tuple[DesiredState, ClusterState]:
     return replace(want, cluster=reader.load(path)), replace(now, hosts=hosts)
 
 
-def test_a_renamed_node_is_named_with_the_line_that_puts_it_right(tmp_path: Path) -> None:
+def test_renamed_node_is_reported_with_the_inventory_line_to_fix(tmp_path: Path) -> None:
     """By `plan` and `deploy`, by `members`, and by the tasks about members: all others are as they should be."""
     want, now = renamed(tmp_path, n2="db2")
     back = "if the node was renamed in the inventory, put the old name back (inventory.yaml:5, `n2` instead of `db2`)"
@@ -51,7 +51,7 @@ def test_a_renamed_node_is_named_with_the_line_that_puts_it_right(tmp_path: Path
     assert back in doubted.value.hosts["db2"]
 
 
-def test_swapped_names_are_no_copy_alone(tmp_path: Path) -> None:
+def test_swapped_node_names_are_reported_for_both_nodes(tmp_path: Path) -> None:
     """Both are named; either way out is said."""
     want, now = renamed(tmp_path, n2="n3", n3="n2")
     rows = {row.node or "": row.fix for row in _rows(want.cluster, now)}
@@ -70,7 +70,7 @@ def test_swapped_names_are_no_copy_alone(tmp_path: Path) -> None:
     assert "remove-node" not in doubted.value.hosts["n2"], "that one serves"
 
 
-def test_status_names_them_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_status_reports_swapped_node_names(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its table shows each member under another one's name."""
     want, now = renamed(tmp_path, n2="n3", n3="n2")
     monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
@@ -82,7 +82,7 @@ def test_status_names_them_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     ]
 
 
-def test_a_renamed_node_out_of_reach_is_named(tmp_path: Path) -> None:
+def test_renamed_node_is_reported_even_if_unreachable(tmp_path: Path) -> None:
     """By what its member calls itself in the list."""
     want, now = renamed(tmp_path, n2="db2")
     hosts = {name: host for name, host in now.hosts.items() if name != "db2"}

@@ -48,7 +48,7 @@ def seen(deployment: Deployment) -> ClusterState:
     )
 
 
-def test_notes(deployment: Deployment) -> None:
+def test_restore_notes_are_parsed_and_invalid_notes_ignored(deployment: Deployment) -> None:
     """An earlier release named no task; whoever says that it is done knows it; what is no note is none."""
     path, machines = deployment.cluster.paths.restore_note, deployment.world.machines
     assert read_note(deployment.cluster, seen(deployment)) == PAST
@@ -62,7 +62,7 @@ def test_notes(deployment: Deployment) -> None:
         assert read_note(deployment.cluster, seen(deployment)) is None
 
 
-def test_who_was_used_for_weeks_was_not_cut_off(deployment: Deployment) -> None:
+def test_restore_whose_data_was_used_for_long_counts_as_finished(deployment: Deployment) -> None:
     """All members were stopped since, so nobody serves: the logs tell. Else an undo would go back weeks."""
     deployment.world.stop_all()
     now = seen(deployment)
@@ -94,7 +94,7 @@ def noting(*texts: str | Exception) -> Session:
 
 
 @pytest.mark.parametrize("task", ["deploy", "replace-node", "upgrade", "defrag", "rotate-certs", "readdress"])
-def test_other_tasks_are_refused(task: str) -> None:
+def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None:
     """One host's note is enough, also beside an older one that is done and a host that does not answer."""
     opened = noting(f"{PAST.stamp} restore\n", "20250101T000000 restore done\n", Unreachable("n3: timed out"))
     with pytest.raises(
@@ -105,7 +105,7 @@ def test_other_tasks_are_refused(task: str) -> None:
     assert "`restore --undo --confirm demo`" in caught.value.hint
 
 
-def test_tasks_that_end_it_run() -> None:
+def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
     """So does the task that wrote the note; once one host says done, every task runs."""
     note = f"{PAST.stamp} readdress\n"
     for task in ("restore", "recover", "start", "stop", "destroy", "readdress"):
@@ -124,7 +124,7 @@ def swapped(deployment: Deployment, *names: str) -> None:
         )
 
 
-def test_start_ends_it_and_stops_no_member(deployment: Deployment) -> None:
+def test_start_ends_an_unfinished_restore_without_stopping_members(deployment: Deployment) -> None:
     """A cluster may have served for weeks with such a note: `plan` refuses, and after `start` has nothing to do."""
     swapped(deployment, "n1", "n2", "n3")
     starts = deployment.starts()
@@ -136,7 +136,9 @@ def test_start_ends_it_and_stops_no_member(deployment: Deployment) -> None:
     assert deployment.starts() == starts
 
 
-def test_half_of_it_beside_a_quorum(deployment: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
+    deployment: Deployment, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """After a reboot the majority serves. `status` names `start` alone, which ends it first and names the other host."""
     swapped(deployment, "n1", "n2")
     now = seen(deployment)
@@ -162,7 +164,7 @@ def test_half_of_it_beside_a_quorum(deployment: Deployment, monkeypatch: pytest.
     assert not any("replace-node" in line for line in advice)
 
 
-def test_a_start_says_what_it_brings_up(deployment: Deployment) -> None:
+def test_start_says_whether_the_data_is_from_the_backup_or_from_before(deployment: Deployment) -> None:
     """The backup, or what was there before: that is never left to be guessed."""
     todo = Plan("start demo", ())
     nothing = ended_by(deployment.session(), seen(deployment), todo)

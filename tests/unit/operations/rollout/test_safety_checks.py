@@ -27,7 +27,7 @@ from tests.unit.operations.rollout.refusals import deploy_refusal, with_release
 
 
 @pytest.mark.parametrize("fresh", [True, False])
-def test_a_host_lost_since_we_connected(tmp_path: Path, fresh: bool) -> None:
+def test_host_lost_after_connecting_ends_planning_as_unreachable(tmp_path: Path, fresh: bool) -> None:
     """Exit 3 with its reason, once; nothing is planned around it."""
     want = desired_cluster(tmp_path)
     now = (blank_world(want) if fresh else deployed_world(want)).observe()
@@ -37,7 +37,7 @@ def test_a_host_lost_since_we_connected(tmp_path: Path, fresh: bool) -> None:
     assert caught.value.hosts == {"n2": "the link broke"}
 
 
-def test_only_who_is_missing_is_a_refusal() -> None:
+def test_unreachable_hosts_are_refused_with_their_reasons() -> None:
     """With everybody seen there is nothing to say; one host less, and it is named."""
     refuse_unreachable(ClusterState({}))
     with pytest.raises(Unreachable) as caught:
@@ -50,7 +50,7 @@ def test_only_who_is_missing_is_a_refusal() -> None:
 
 
 @pytest.mark.parametrize("fresh", [True, False])
-def test_a_directory_nobody_looked_into_is_not_empty(tmp_path: Path, fresh: bool) -> None:
+def test_data_directory_of_unknown_state_is_refused(tmp_path: Path, fresh: bool) -> None:
     """A host that did not tell what it holds bootstraps nothing."""
     want = desired_cluster(tmp_path)
     now = (blank_world(want) if fresh else deployed_world(want)).observe()
@@ -61,7 +61,7 @@ def test_a_directory_nobody_looked_into_is_not_empty(tmp_path: Path, fresh: bool
     assert "/var/lib/etcd" in caught.value.hosts["n2"]
 
 
-def test_every_reason_of_every_host_at_once(tmp_path: Path) -> None:
+def test_one_refusal_lists_the_problems_of_all_hosts(tmp_path: Path) -> None:
     """One run shows all there is to mend."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
@@ -92,7 +92,9 @@ def test_every_reason_of_every_host_at_once(tmp_path: Path) -> None:
         (PathState("file", 0o644, "etcd", "etcd"), False),
     ],
 )
-def test_a_directory_of_others_is_no_place_for_the_log(tmp_path: Path, there: PathState, fits: bool) -> None:
+def test_log_directory_that_etcd_cannot_write_to_is_refused(
+    tmp_path: Path, there: PathState, fits: bool
+) -> None:
     """etcd would not start; and it is not ours to change whose it is."""
     world = deployed_world(desired_cluster(tmp_path))
     world.machines["n2"].paths["/var/log/kv"] = there
@@ -119,7 +121,7 @@ def test_a_directory_of_others_is_no_place_for_the_log(tmp_path: Path, there: Pa
         ("/opt/etcd", (0o777, "root", "root"), False),
     ],
 )
-def test_a_directory_with_files_of_others_has_to_do_for_ours(
+def test_shared_directory_with_unsuitable_permissions_is_refused(
     tmp_path: Path, path: str, rights: tuple[int, str, str], fits: bool
 ) -> None:
     """It stays as it is: root's files would not be safe in some, and etcd does not get at them in others.
@@ -137,7 +139,7 @@ def test_a_directory_with_files_of_others_has_to_do_for_ours(
     assert f"{path} holds other files (theirs)" in deploy_refusal(want, blank).hosts["n2"]
 
 
-def test_a_host_installed_anew_with_its_log_elsewhere(tmp_path: Path) -> None:
+def test_advice_for_a_reinstalled_host_moves_both_data_and_wal_aside(tmp_path: Path) -> None:
     """Both directories are put aside; without a quorum of the others the data may be all there is, and stays."""
     want = desired_cluster(tmp_path)
     want = replace(want, cluster=replace(want.cluster, paths=Layout(wal="/srv/wal")))
@@ -166,7 +168,9 @@ def test_a_host_installed_anew_with_its_log_elsewhere(tmp_path: Path) -> None:
         ("-1", "0", False),
     ],
 )
-def test_a_quota_below_what_is_there(tmp_path: Path, runs: str, wanted: str, refused: bool) -> None:
+def test_lowering_the_quota_below_the_database_size_is_refused(
+    tmp_path: Path, runs: str, wanted: str, refused: bool
+) -> None:
     """The member would take no write after its restart; one that is over its quota already can be deployed to."""
     now = deployed_world(desired_cluster(tmp_path)).observe()
     host = now.hosts["n2"]
@@ -202,7 +206,7 @@ def test_two_clusters_are_refused(tmp_path: Path) -> None:
         assert ("then `replace-node --name n3`" in caught.value.hosts["n3"]) is (id is not None)
 
 
-def test_a_restored_cluster_has_a_way_back(tmp_path: Path) -> None:
+def test_changed_cluster_id_is_refused_with_the_command_to_accept_it(tmp_path: Path) -> None:
     """A restore gives new ids: refused, with the one command that says they are wanted; then its ids are recorded."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
@@ -235,7 +239,7 @@ def served(want: DesiredState) -> DesiredState:
     return replace(want, generation=replace(want.generation, formed=SERVED))
 
 
-def test_a_cluster_that_served_never_begins_anew(tmp_path: Path) -> None:
+def test_cluster_that_once_ran_is_not_bootstrapped_again_on_blank_hosts(tmp_path: Path) -> None:
     """All hosts blank: reinstalled, or not mounted. The ways out are named; before it ever served, nothing is."""
     want = desired_cluster(tmp_path)
     world = blank_world(want)
@@ -249,7 +253,7 @@ def test_a_cluster_that_served_never_begins_anew(tmp_path: Path) -> None:
         assert way in caught.value.hint
 
 
-def test_nor_beside_data_that_nobody_vouches_for(tmp_path: Path) -> None:
+def test_blank_hosts_do_not_bootstrap_beside_unidentified_data(tmp_path: Path) -> None:
     """One disk is left, its host's marker is gone: the two blank ones would outvote it with an empty log."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -264,7 +268,7 @@ def test_nor_beside_data_that_nobody_vouches_for(tmp_path: Path) -> None:
     assert caught.value.hosts["n1"] == "/var/lib/etcd holds the data of an unknown cluster"
 
 
-def test_what_is_remembered_hinders_nothing_else(tmp_path: Path) -> None:
+def test_recorded_cluster_id_does_not_block_ordinary_plans(tmp_path: Path) -> None:
     """A standing cluster, a stopped one, and one without a quorum are planned for as ever."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -295,7 +299,9 @@ def test_refuses_a_wiped_member(tmp_path: Path) -> None:
         (("n1", "n2", "n3"), "`restore --from"),
     ],
 )
-def test_without_a_quorum_nobody_is_replaced(tmp_path: Path, gone: tuple[str, ...], way: str) -> None:
+def test_without_a_quorum_the_advice_is_to_regain_the_quorum_first(
+    tmp_path: Path, gone: tuple[str, ...], way: str
+) -> None:
     """`replace-node` would refuse: what brings the quorum back is named instead."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -359,7 +365,7 @@ def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, fresh: bool) -
 
 
 @pytest.mark.parametrize("key", ["ExecStartPre", "EnvironmentFile"])
-def test_refuses_a_first_start_that_etcd_would_not_be_told_of(tmp_path: Path, key: str) -> None:
+def test_refuses_a_drop_in_that_clears_a_key_needed_for_the_first_start(tmp_path: Path, key: str) -> None:
     want = desired_cluster(tmp_path)
     now = blank_world(want).observe()
     hosts = {**now.hosts, "n2": replace(now.hosts["n2"], emptied=(ClearedKey("/mine.conf", key),))}
@@ -373,7 +379,7 @@ def test_refuses_a_first_start_that_etcd_would_not_be_told_of(tmp_path: Path, ke
     ("key", "systemd", "guards"),
     [("ExecStartPre", 252, False), ("ExecStartPre", 257, True), ("EnvironmentFile", 257, False)],
 )
-def test_a_member_needs_those_keys_only_where_they_guard(
+def test_cleared_unit_key_is_refused_only_if_it_guards_the_members_data(
     tmp_path: Path, key: str, systemd: int, guards: bool
 ) -> None:
     """Newer systemd would restart a wiped member by itself without `ExecStartPre`."""
@@ -410,7 +416,7 @@ def test_refuses_foreign_data(tmp_path: Path) -> None:
     assert set(deploy_refusal(want, world).hosts) == {"n1", "n3"}
 
 
-def test_refuses_what_is_left_of_another_etcd(tmp_path: Path) -> None:
+def test_refuses_leftover_files_of_another_etcd(tmp_path: Path) -> None:
     """A database without a log is an unfinished first start only under a unit of ours."""
     data, expected = (
         Data.NO_LOG,
@@ -426,7 +432,7 @@ def test_refuses_what_is_left_of_another_etcd(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("data", [Data.NO_LOG, Data.EMPTY])
-def test_who_was_a_member_never_begins_anew(tmp_path: Path, data: Data) -> None:
+def test_former_member_without_usable_data_is_not_bootstrapped_again(tmp_path: Path, data: Data) -> None:
     """Its marker says so, whatever its directory looks like."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
@@ -454,7 +460,7 @@ def test_refuses_another_version(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("change", ["data", "wal", "config", "user"])
-def test_refuses_to_move_what_a_member_keeps(tmp_path: Path, change: str) -> None:
+def test_refuses_to_change_a_members_paths_or_user(tmp_path: Path, change: str) -> None:
     """At a new place a member would be one without its data, and never start again."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -489,7 +495,7 @@ def test_refuses_when_the_certificates_are_gone_from_the_laptop(tmp_path: Path) 
     assert not any("cluster token" in seen for seen in problem.hosts.values())
 
 
-def test_a_renamed_cluster_is_told_by_its_old_name_alone(tmp_path: Path) -> None:
+def test_renamed_cluster_is_refused_with_its_old_name(tmp_path: Path) -> None:
     """No folder of the new name was ever there: nobody is sent to look for it."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
@@ -500,7 +506,7 @@ def test_a_renamed_cluster_is_told_by_its_old_name_alone(tmp_path: Path) -> None
     assert not any("no CA on this computer" in seen for seen in problem.hosts.values())
 
 
-def test_a_note_with_a_wrong_cluster_id_is_put_right(tmp_path: Path) -> None:
+def test_wrong_cluster_id_in_one_marker_is_tolerated_but_not_in_all(tmp_path: Path) -> None:
     """All answer as the cluster that the others' notes name: nobody's data is moved for that, `deploy` writes it anew."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()

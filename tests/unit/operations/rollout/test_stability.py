@@ -60,7 +60,7 @@ def test_a_first_start_that_systemd_repeats_is_awaited(now: ClusterState) -> Non
     assert looks(failed, now) == (failed, 1)
 
 
-def test_one_late_answer_is_no_member_that_hangs(now: ClusterState, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_status_ignores_a_single_late_answer(now: ClusterState, monkeypatch: pytest.MonkeyPatch) -> None:
     """`status` does not advise to restart a member for one answer that a busy host gave too late."""
     left = [silent(now, "n1"), now]
     monkeypatch.setattr(Session, "observe", lambda self, *words: left.pop(0))
@@ -68,7 +68,7 @@ def test_one_late_answer_is_no_member_that_hangs(now: ClusterState, monkeypatch:
     assert (found.tolerates, found.advice, left) == (1, (), [])
 
 
-def test_a_process_that_is_about_to_end_is_no_sign_of_what_comes(now: ClusterState) -> None:
+def test_pending_restart_is_awaited(now: ClusterState) -> None:
     """A run that was killed right after it asked for a restart: the next one does not ask for another."""
     queued = changed(now, "n3", unit=replace(now.hosts["n3"].unit, job=77))
     ending = changed(silent(now, "n3"), "n3", unit=UnitState(active="deactivating", pid=5, job=77))
@@ -76,7 +76,7 @@ def test_a_process_that_is_about_to_end_is_no_sign_of_what_comes(now: ClusterSta
         assert looks(moving, now, now) == (now, 1)
 
 
-def test_what_stands_still_is_taken_at_once(now: ClusterState) -> None:
+def test_stable_state_is_accepted_without_waiting(now: ClusterState) -> None:
     """All serve, or too few run to elect anybody, and who does says so."""
     endpoint = now.hosts["n1"].endpoint
     assert endpoint is not None
@@ -88,7 +88,7 @@ def test_what_stands_still_is_taken_at_once(now: ClusterState) -> None:
         assert looks(moving, alone, now) == (alone, 1)
 
 
-def test_who_lacks_the_means_to_answer_is_not_waited_for(now: ClusterState) -> None:
+def test_member_without_etcdctl_is_not_waited_for(now: ClusterState) -> None:
     """A member whose programs were removed tells nothing until they are put back, alone or among others."""
     gone = changed(silent(now, "n3"), "n3", missing=("/usr/local/bin/etcdctl",))
     assert looks(gone, gone) == (gone, 1)
@@ -96,9 +96,7 @@ def test_who_lacks_the_means_to_answer_is_not_waited_for(now: ClusterState) -> N
     assert looks(all_gone, all_gone) == (all_gone, 1)
 
 
-def test_who_stays_silent_is_not_waited_for_for_ever(
-    now: ClusterState, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_wait_for_a_silent_member_times_out(now: ClusterState, monkeypatch: pytest.MonkeyPatch) -> None:
     """After a while it is what it looks like."""
     monkeypatch.setattr(stability, "SETTLE", -1.0)
     hung = silent(now, "n3")

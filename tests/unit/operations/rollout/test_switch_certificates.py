@@ -33,7 +33,9 @@ def renewed(deployment: Deployment) -> Generation:
     return deployment.session().prepare(FORCED)
 
 
-def test_certificates_and_all_the_rest_are_the_whole(make_deployment: DeploymentFactory) -> None:
+def test_spec_is_split_into_certificates_and_the_rest_without_loss(
+    make_deployment: DeploymentFactory,
+) -> None:
     """Nothing is lost and nothing is in both; the binaries' links are not certificates."""
     want, spec, _ = looked(make_deployment())
     certificates, rest = switch_certificates.split_off_pki(want, spec)
@@ -47,7 +49,7 @@ def test_certificates_and_all_the_rest_are_the_whole(make_deployment: Deployment
     assert len(certificates.files) == 8
 
 
-def test_as_wanted_there_is_nothing_to_write(make_deployment: DeploymentFactory) -> None:
+def test_correct_certificates_need_no_step(make_deployment: DeploymentFactory) -> None:
     """No step, and nothing damaged."""
     want, spec, host = looked(make_deployment())
     assert switch_certificates.write_steps(want, spec, host) == ()
@@ -71,7 +73,7 @@ def test_a_switch_is_one_step_that_shows_no_key(make_deployment: DeploymentFacto
     )
 
 
-def test_only_what_is_damaged_is_written_again(make_deployment: DeploymentFactory) -> None:
+def test_only_damaged_files_are_rewritten(make_deployment: DeploymentFactory) -> None:
     """Each file with what is wrong with it, in one line."""
     deployment = make_deployment()
     remove_pki_file(deployment.world, "n1", "peer.key")
@@ -87,7 +89,7 @@ def test_only_what_is_damaged_is_written_again(make_deployment: DeploymentFactor
     assert switch_certificates.linked_to(want, spec, host)
 
 
-def test_files_of_which_nothing_is_known_are_not_called_missing(make_deployment: DeploymentFactory) -> None:
+def test_unobserved_files_are_not_reported_as_missing(make_deployment: DeploymentFactory) -> None:
     """The link names them: they may well be there, and nobody has looked."""
     deployment = make_deployment()
     want, spec, host = looked(deployment)
@@ -99,7 +101,7 @@ def test_files_of_which_nothing_is_known_are_not_called_missing(make_deployment:
 
 
 @pytest.mark.parametrize("bundle", ["ca_bundle", "peer_ca_bundle"])
-def test_another_bundle_is_known_by_its_sum(make_deployment: DeploymentFactory, bundle: str) -> None:
+def test_different_ca_bundle_is_detected_by_checksum(make_deployment: DeploymentFactory, bundle: str) -> None:
     """Either of the two; a file that was not observed, or is gone, says nothing."""
     deployment = make_deployment()
     want, _, host = looked(deployment)
@@ -113,7 +115,9 @@ def test_another_bundle_is_known_by_its_sum(make_deployment: DeploymentFactory, 
     assert set(switch_certificates.bundle_paths(want)) <= set(host.paths)
 
 
-def test_the_stages_that_switch_are_known_again(make_deployment: DeploymentFactory) -> None:
+def test_switching_lists_the_running_nodes_whose_certificates_change(
+    make_deployment: DeploymentFactory,
+) -> None:
     """By them it is decided whose leaves are tried first."""
     deployment = make_deployment()
     todo = deployment.rotate(FORCED, dry_run=True)

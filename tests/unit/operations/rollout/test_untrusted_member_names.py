@@ -67,7 +67,7 @@ def state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterSt
 
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT, URLS)
-def test_units_of_others_have_the_lines_that_they_should_have(name: str, urls: list[str]) -> None:
+def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: list[str]) -> None:
     """The list of members is one argument, of a name and an address each; nothing else changes."""
     members = listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls})
     wanted = initial_cluster.value(CLUSTER, members)
@@ -92,7 +92,7 @@ def test_units_of_others_have_the_lines_that_they_should_have(name: str, urls: l
 
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT, URLS)
-def test_it_can_be_taken_out(name: str, urls: list[str]) -> None:
+def test_member_with_a_hostile_name_can_be_selected_for_removal(name: str, urls: list[str]) -> None:
     """By what the gate, and so `members`, calls it; and nobody else goes in its place."""
     now = state(listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls}))
     (ghost,) = (member for member in now.members if member.id == 0xBAD)
@@ -107,13 +107,13 @@ def test_it_can_be_taken_out(name: str, urls: list[str]) -> None:
             assert target.member.id == IDS[node.name]
 
 
-def test_two_of_one_name_are_two() -> None:
+def test_duplicate_member_name_is_replaced_by_the_id_in_initial_cluster() -> None:
     """etcd makes one member of two entries with one name, and whoever joins would not start."""
     members = listed({"ID": 0xBAD, "name": "n3", "peerURLs": ["https://10.9.9.9:2380"]})
     assert "bad=https://10.9.9.9:2380" in initial_cluster.value(CLUSTER, members).split(",")
 
 
-def test_who_calls_itself_by_the_id_of_another() -> None:
+def test_member_id_wins_over_another_members_identical_name() -> None:
     """Each goes by its own id."""
     now = state(listed({"ID": 0xBAD, "name": "bae"}, {"ID": 0xBAE, "name": "bad"}))
     for id in (0xBAD, 0xBAE):
@@ -132,7 +132,7 @@ def test_who_calls_itself_by_the_id_of_another() -> None:
     )
     | untrusted_input.TEXT
 )
-def test_hashes(text: str) -> None:
+def test_any_hashkv_output_gives_valid_numbers_or_an_error(text: str) -> None:
     """Numbers, or Failed."""
     host = cast(
         Host, CannedHost("n1", {"compute the hash": command_result(text.encode("utf-8", "replace").decode())})
@@ -148,7 +148,7 @@ def test_hashes(text: str) -> None:
 
 
 @pytest.mark.parametrize("before", ["", '{"level":"warn","msg":"unrecognized environment variable"}\n'])
-def test_the_hash_of_a_member_that_was_never_compacted(before: str) -> None:
+def test_hash_of_a_never_compacted_member_is_parsed(before: str) -> None:
     """What etcd 3.6.14 answers; 3.4.23, 3.5.33 and 3.7.1 say -1, too."""
     text = (
         '[{"Endpoint":"unix://localhost:0","HashKV":{"header":{"cluster_id":8986172062007614940,"member_id":'
@@ -164,7 +164,7 @@ def test_the_hash_of_a_member_that_was_never_compacted(before: str) -> None:
     untrusted_input.damaged_json('{"header":{"revision":5},"kvs":[{"key":"eA==","value":"NDI="}]}')
     | untrusted_input.TEXT
 )
-def test_a_key_that_every_client_may_write(text: str) -> None:
+def test_value_of_compact_rev_key_never_appears_in_messages(text: str) -> None:
     """In it kube-apiservers agree on who compacts: nothing of its value is in what is said."""
     answer = command_result(text.encode("utf-8", "replace").decode())
     opened = fake_session(
@@ -181,7 +181,7 @@ def test_a_key_that_every_client_may_write(text: str) -> None:
     )
 
 
-def test_one_member_does_not_say_how_far_the_cluster_is() -> None:
+def test_one_members_implausible_revision_is_ignored_for_compaction() -> None:
     """What is discarded, and noted for later runs, goes by the others."""
     now = state(listed())
     endpoint = now.hosts["n3"].endpoint
@@ -195,7 +195,7 @@ def test_one_member_does_not_say_how_far_the_cluster_is() -> None:
     untrusted_input.damaged_json('{"__REALTIME_TIMESTAMP":"1795242735594963","MESSAGE":"started"}')
     | untrusted_input.LINE
 )
-def test_journals(text: str) -> None:
+def test_any_journal_line_gives_a_valid_timestamp_or_is_skipped(text: str) -> None:
     """Each line an entry with a time that a date can hold, or none."""
     host = cast(Host, CannedHost("n1", journal=(text, *untrusted_input.DEEP)))
     for at, node, _ in logs.entries(host, 1, follow=False):
@@ -205,7 +205,7 @@ def test_journals(text: str) -> None:
 
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT | st.from_regex(r"\d{4,5}\d{4}T\d{6}( \w+)*", fullmatch=True))
-def test_the_note_before_a_restore(text: str) -> None:
+def test_any_restore_note_is_well_formed_or_ignored(text: str) -> None:
     """Its stamp becomes part of a path: it is one as we write it, or there is no note."""
     now = state(listed())
     host = now.hosts["n2"]
@@ -225,7 +225,7 @@ def test_the_note_before_a_restore(text: str) -> None:
     untrusted_input.TEXT,
     untrusted_input.TEXT,
 )
-def test_who_has_the_lock(holder: str, process: str, number: str) -> None:
+def test_any_lock_holder_text_gives_a_safe_one_line_message(holder: str, process: str, number: str) -> None:
     """Told in one line; a command is only given for a process that is a number."""
     for problem in (
         fence.taken("n1", f"{holder}\n{process}\n{number}\n"),
@@ -244,13 +244,13 @@ def test_who_has_the_lock(holder: str, process: str, number: str) -> None:
         "2: eth0    inet 10.8.0.11/24 brd 10.8.0.255 scope global eth0\\       valid_lft forever\n3: eth0 inet6 fd00::1/64\n"
     )
 )
-def test_addresses_of_an_interface(text: str) -> None:
+def test_any_interface_output_gives_only_valid_addresses(text: str) -> None:
     """They come to stand in certificates and in units of others: each is one that a member can have."""
     for found in candidates(text):
         assert untrusted.url(f"https://[{found}]:1" if ":" in found else f"https://{found}:1")
 
 
-def test_whose_member_moves() -> None:
+def test_host_claiming_another_members_id_cannot_move_that_member() -> None:
     """A host that says it is another's member does not have that one moved to its own address."""
     now = state(listed())
     endpoint = now.hosts["n2"].endpoint

@@ -28,7 +28,7 @@ class Changing(SimulatedSession):
 
 
 @pytest.mark.parametrize("agreed", [(), (Risk.THIN,)])
-def test_what_is_left_takes_no_risk_of_its_own(
+def test_follow_up_restart_is_refused_if_its_risk_was_not_confirmed(
     make_deployment: Callable[..., Deployment], agreed: tuple[Risk, ...]
 ) -> None:
     """A restart that would leave just a quorum needs the cluster's name, also where it is found at the end."""

@@ -57,7 +57,7 @@ def test_json_gives_codes_for_refusals_risks_and_members_that_do_not_count(tmp_p
 
 
 @pytest.mark.parametrize("act", ["stop", "restart"])
-def test_of_nobody_nothing_is_said(tmp_path: Path, act: str) -> None:
+def test_unknown_node_name_is_a_usage_error(tmp_path: Path, act: str) -> None:
     """A slip of the pen is no yes: who stops n1 after asking for n11 has asked nobody."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()

@@ -18,7 +18,7 @@ def line(at: int, message: object) -> str:
     return json.dumps({"__REALTIME_TIMESTAMP": str(at), "MESSAGE": message})
 
 
-def test_entries_of_all_nodes() -> None:
+def test_each_node_has_its_own_stream_of_decoded_entries() -> None:
     """One stream a node; bytes that are no text come as a list of numbers, and are read."""
     first = CannedHost("n1", journal=(line(1, "a"), line(2, [0xC3, 0xA9, 0xFF])))
     found = streams(fake_session(first, CannedHost("n2", journal=(line(3, None),))))
@@ -37,7 +37,7 @@ def test_broken_lines_are_left_out(broken: str) -> None:
     assert list(found["n1"]) == [(1, "n1", "a")]
 
 
-def test_how_much_and_how_long() -> None:
+def test_lines_and_follow_are_passed_to_journalctl() -> None:
     """--lines and --follow are journalctl's; following has no deadline of a minute."""
     host = CannedHost("n1")
     for follow in (False, True):
@@ -51,7 +51,7 @@ def test_how_much_and_how_long() -> None:
     assert not followed.writes
 
 
-def test_a_log_that_is_no_journal() -> None:
+def test_node_that_logs_only_to_a_file_is_reported_with_the_path() -> None:
     """Who logs to a file alone is named with it; who logs to both is not."""
     file = "/var/log/etcd/etcd.log"
     one, two, three = cluster_spec().nodes
@@ -64,7 +64,7 @@ def test_a_log_that_is_no_journal() -> None:
     assert message.startswith(f"n1: etcd logs to {file} on that host")
 
 
-def test_the_node_of_logs() -> None:
+def test_node_option_selects_one_node_and_rejects_unknown_or_unreachable() -> None:
     """Only that node; a wrong or unreachable one is said."""
     opened = fake_session(CannedHost("n1"), CannedHost("n2"), unreachable={"n3": GONE})
     assert list(streams(opened, node="n2")) == ["n2"]

@@ -83,7 +83,7 @@ def test_every_endpoint_has_a_line() -> None:
         (ConnectionLost("n1: the link broke"), "the link broke"),
     ],
 )
-def test_what_is_no_answer_is_unhealthy(answer: Result | Problem, error: str) -> None:
+def test_invalid_health_answer_counts_as_unhealthy(answer: Result | Problem, error: str) -> None:
     """One member's nonsense is its own: the other endpoint's health is told all the same."""
     found = health(
         fake_session(
@@ -95,7 +95,7 @@ def test_what_is_no_answer_is_unhealthy(answer: Result | Problem, error: str) ->
     assert second.healthy
 
 
-def test_hosts_that_let_nobody_ask() -> None:
+def test_health_exits_as_unreachable_if_no_host_allows_the_check() -> None:
     """Where it is all of them, nothing is known of etcd: exit 3, and the way out; else only their own line tells."""
     barred = {"health": LoginFailed("n1: sudo asks for a password", "allow NOPASSWD")}
     with pytest.raises(Unreachable, match="the health check could not run on any host") as caught:
@@ -126,14 +126,14 @@ def answering(cluster_id: int, *errors: str) -> CannedHost:
     )
 
 
-def test_an_alarm_is_no_health() -> None:
+def test_member_with_an_active_alarm_is_unhealthy() -> None:
     """A read goes through while nothing can be written: etcdctl 3.4 calls that healthy."""
     found = health(fake_session(answering(7, "memberID:7  alarm:NOSPACE "), spec=cluster_spec(1)))
     assert not found.healthy
     assert found.endpoints[0].error == "active alarm: NOSPACE; see `status`"
 
 
-def test_members_of_different_clusters_are_no_health() -> None:
+def test_members_of_different_clusters_are_unhealthy() -> None:
     """Each answers for its own; the message says who is where."""
     second = replace(answering(0xB), name="n2")
     found = health(fake_session(answering(0xA), second, spec=cluster_spec(2)))
@@ -145,7 +145,7 @@ def test_members_of_different_clusters_are_no_health() -> None:
 
 
 @runs("etcdctl/health")
-def test_health_asks_for_both(tmp_path: Path) -> None:
+def test_health_script_passes_with_a_good_read_and_an_empty_status(tmp_path: Path) -> None:
     """In one round trip; the status only where the read went through."""
     program = tmp_path / "etcdctl"
     program.write_text(
@@ -156,7 +156,7 @@ def test_health_asks_for_both(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("operation", [health, status])
-def test_nobody_in_reach(operation: Callable[[Session], object]) -> None:
+def test_all_hosts_unreachable_is_an_error_with_each_reason(operation: Callable[[Session], object]) -> None:
     """Every host's reason, and the exit code of unreachable hosts."""
     with pytest.raises(Unreachable) as caught:
         operation(fake_session(unreachable={"n1": GONE, "n2": Unreachable("refused")}))
@@ -167,7 +167,7 @@ def test_nobody_in_reach(operation: Callable[[Session], object]) -> None:
 # -- status ----------------------------------------------------------------------------------
 
 
-def test_status_of_hosts_that_say_nothing() -> None:
+def test_status_has_a_row_for_silent_and_unreachable_hosts() -> None:
     """Garbage and errors are unknown; an unreachable node has its row."""
     found = status(
         fake_session(
@@ -197,7 +197,7 @@ def test_a_broken_certificate_does_not_spoil_the_status() -> None:
     assert found.members[0].cert_days is None
 
 
-def test_days_to_the_first_expiry() -> None:
+def test_status_shows_days_until_the_first_certificate_expires() -> None:
     """Of the node's own leaves the one that ends first."""
     answers = {
         "observe": command_result("\n@@end\n"),
@@ -313,7 +313,7 @@ def test_flags_that_are_given_win(arguments: str, dropped: str) -> None:
 @pytest.mark.parametrize(
     ("arguments", "why"), [("", "no etcdctl arguments"), ("  ", "no etcdctl"), ("get 'k", "cannot be split")]
 )
-def test_arguments_that_are_none(arguments: str, why: str) -> None:
+def test_invalid_etcdctl_arguments_are_a_usage_error(arguments: str, why: str) -> None:
     """Wrong usage, before anything is run."""
     host = CannedHost("n1")
     with pytest.raises(UsageError, match=why):
@@ -338,7 +338,9 @@ def test_arguments_that_are_none(arguments: str, why: str) -> None:
         ("--command-timeout=60s defrag --cluster", "defrag", "defrag"),
     ],
 )
-def test_what_has_a_gate_does_not_go_past_it(arguments: str, asked: str, task: str) -> None:
+def test_etcdctl_commands_that_bypass_the_safety_check_are_refused(
+    arguments: str, asked: str, task: str
+) -> None:
     """However it is spelled; the way out is the task, and the node itself in an emergency."""
     host = CannedHost("n1")
     with pytest.raises(UsageError, match=f"`{asked}` would bypass the safety check and the lock") as caught:
@@ -364,7 +366,7 @@ def test_what_has_a_gate_does_not_go_past_it(arguments: str, asked: str, task: s
         "-w",
     ],
 )
-def test_everything_else_is_passed_on(arguments: str) -> None:
+def test_other_etcdctl_commands_are_passed_on(arguments: str) -> None:
     """Keys and values may be called as they like."""
     host = CannedHost("n1")
     etcdctl(fake_session(host), arguments)
@@ -401,7 +403,7 @@ def test_the_journal_gets_the_first_word_only(arguments: str, noted: str) -> Non
         ("endpoint health --cluster", b""),
     ],
 )
-def test_a_node_whose_etcd_is_down_names_another(arguments: str, hint: bytes) -> None:
+def test_refused_connection_suggests_another_node_without_retrying(arguments: str, hint: bytes) -> None:
     """Nothing is run a second time elsewhere; where others were asked, nothing is guessed."""
     seen = b"dial tcp 10.0.0.1:2379: connect: connection refused\n"
     down, other = CannedHost("n1", {"etcdctl": command_result("", seen.decode(), 1)}), CannedHost("n2")
@@ -410,13 +412,13 @@ def test_a_node_whose_etcd_is_down_names_another(arguments: str, hint: bytes) ->
     assert not other.asked
 
 
-def test_where_no_etcdctl_is(tmp_path: Path) -> None:
+def test_missing_etcdctl_exits_127_with_advice_to_deploy(tmp_path: Path) -> None:
     """As `health` says it, not as a shell does."""
     found = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, Layout(bin=str(tmp_path)))), "get k")
     assert (found.exit, found.stderr) == (127, b"etcdctl is not installed on this host: run `deploy`\n")
 
 
-def test_which_node(tmp_path: Path) -> None:
+def test_etcdctl_runs_on_the_named_or_first_reachable_node(tmp_path: Path) -> None:
     """The one asked for, or the inventory's first that can be reached; never another one silently."""
     opened = fake_session(CannedHost("n3"), CannedHost("n2"), unreachable={"n1": GONE})
     assert choose(opened, "") == "n2"
@@ -430,13 +432,13 @@ def test_which_node(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("node", ["", "n1"])
-def test_no_node_at_all(node: str) -> None:
+def test_etcdctl_fails_as_unreachable_without_a_reachable_node(node: str) -> None:
     """Exit code 3, not a traceback."""
     with pytest.raises(Unreachable):
         etcdctl(fake_session(unreachable={"n1": GONE}), "member list", node)
 
 
-def test_a_whole_command_line_of_etcdctl() -> None:
+def test_leading_word_etcdctl_is_accepted_in_the_arguments() -> None:
     """Pasted as it is typed on a node; what goes past the gate is refused in it, too."""
     assert split("etcdctl member list -w table") == ("member", "list", "-w", "table")
     assert verb("etcdctl member list") == "member"

@@ -26,7 +26,7 @@ CLEAN = "to fix all advisories in the built-in list: "
 SITE = Published("https://mirror.example")
 
 
-def test_the_way_out(deploy_release: DeploymentFactory) -> None:
+def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: DeploymentFactory) -> None:
     """What runs, what concerns it, and which command goes over which releases."""
     deployment = deploy_release("3.4.23")
     found = looked_up(deployment.session())
@@ -53,7 +53,7 @@ def test_the_way_out(deploy_release: DeploymentFactory) -> None:
         (("3.5.37", "3.5.37", "3.5.37"), f"{CLEAN}`upgrade --to 3.7.5`, which goes through 3.6.18"),
     ],
 )
-def test_an_advisory_of_the_newest_of_a_line_has_a_way_out(
+def test_advisory_fixed_only_in_the_next_minor_version_gets_advice(
     deploy_release: DeploymentFactory, running: tuple[str, ...], way: str
 ) -> None:
     """Also where only the next line has the fix."""
@@ -75,7 +75,7 @@ def test_an_advisory_of_the_newest_of_a_line_has_a_way_out(
         ("3.6.12", "3.6.13", "`upgrade --to 3.6.13` (or `downgrade --to 3.6.12`)"),
     ],
 )
-def test_a_paused_upgrade_is_gone_on_with(
+def test_paused_upgrade_is_reported_with_advice_to_continue(
     deploy_release: DeploymentFactory, start: str, target: str, said: str
 ) -> None:
     """Or given up, as `deploy` says; no other line advises to take it back."""
@@ -91,7 +91,7 @@ def test_a_paused_upgrade_is_gone_on_with(
         deployment.deploy()
 
 
-def test_a_line_that_is_younger_than_the_program(deploy_release: DeploymentFactory) -> None:
+def test_unknown_minor_version_is_reported_as_unknown(deploy_release: DeploymentFactory) -> None:
     """Nothing is known of its releases, and that is said."""
     deployment = deploy_release("3.7.5")
     assert isinstance(deployment.world, ReleaseWorld)
@@ -102,7 +102,9 @@ def test_a_line_that_is_younger_than_the_program(deploy_release: DeploymentFacto
 
 
 @pytest.mark.parametrize("all_of_them", [False, True])
-def test_what_is_no_release_is_shown_as_it_is(deploy_release: DeploymentFactory, all_of_them: bool) -> None:
+def test_release_candidate_is_shown_with_its_raw_version(
+    deploy_release: DeploymentFactory, all_of_them: bool
+) -> None:
     """A release candidate that somebody put there: nothing is known of it, and what to do comes first."""
     deployment, odd = deploy_release("3.6.18"), "3.7.0-rc.1"
     names = ("n1", "n2", "n3") if all_of_them else ("n2",)
@@ -129,7 +131,7 @@ def test_what_is_no_release_is_shown_as_it_is(deploy_release: DeploymentFactory,
 
 
 @pytest.mark.parametrize("lost", [False, True])
-def test_where_nobody_is_seen_nothing_is_claimed(lost: bool) -> None:
+def test_versions_fails_as_unreachable_if_no_host_is_seen(lost: bool) -> None:
     """Exit 3: neither table nor document says of a node that was never seen what it runs."""
     hosts = [CannedHost(f"n{i}", {"": ConnectionLost(f"n{i}: the link broke")}) for i in (1, 2, 3)]
     gone = {f"n{i}": Unreachable(f"n{i}: no route to host", "is it up?") for i in (1, 2, 3)}
@@ -143,7 +145,7 @@ def test_where_nobody_is_seen_nothing_is_claimed(lost: bool) -> None:
     assert sorted(caught.value.hosts) == ["n1", "n2", "n3"]
 
 
-def test_who_is_not_seen_is_in_no_advisory() -> None:
+def test_unreachable_node_is_listed_in_no_advisory() -> None:
     """Nothing runs on those that are: the wanted release is judged, of them alone."""
     deployment = Deployment(
         cluster_spec(3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})

@@ -36,7 +36,7 @@ def run(deployment: Deployment, wanted: CompactRequest, *, owner: str = "", conf
     )
 
 
-def test_to_a_revision(make_deployment: DeploymentFactory) -> None:
+def test_compact_to_a_revision_drops_history_on_every_member(make_deployment: DeploymentFactory) -> None:
     """Every member has removed it by then; a second run does nothing; keys and files stay as they are."""
     deployment = make_deployment()
     world = grown(deployment)
@@ -50,7 +50,7 @@ def test_to_a_revision(make_deployment: DeploymentFactory) -> None:
     assert not run(deployment, CompactRequest(1))
 
 
-def test_not_beyond_where_the_cluster_is(make_deployment: DeploymentFactory) -> None:
+def test_revision_beyond_the_current_revision_is_refused(make_deployment: DeploymentFactory) -> None:
     """A mistyped number, or an index of raft's, is no revision."""
     deployment = make_deployment()
     world = grown(deployment)
@@ -59,7 +59,9 @@ def test_not_beyond_where_the_cluster_is(make_deployment: DeploymentFactory) -> 
     assert world.compacted == 0
 
 
-def test_whose_owner_compacts_is_asked_for(make_deployment: DeploymentFactory) -> None:
+def test_cluster_compacted_by_kube_apiserver_requires_the_cluster_name(
+    make_deployment: DeploymentFactory,
+) -> None:
     """A kube-apiserver does; --yes is not enough to go ahead of it."""
     deployment = make_deployment()
     world = grown(deployment)
@@ -71,7 +73,7 @@ def test_whose_owner_compacts_is_asked_for(make_deployment: DeploymentFactory) -
     assert world.compacted == 900
 
 
-def test_a_kube_apiserver_that_has_not_compacted_yet_is_seen(make_deployment: DeploymentFactory) -> None:
+def test_kube_apiserver_is_detected_by_its_registry_keys(make_deployment: DeploymentFactory) -> None:
     """By its objects: in the first minutes there is nothing else."""
     deployment = make_deployment()
     world = grown(deployment)
@@ -83,7 +85,7 @@ def test_a_kube_apiserver_that_has_not_compacted_yet_is_seen(make_deployment: De
     assert "a kube-apiserver uses this cluster (/registry/ exists)" in notes[0]
 
 
-def test_an_age_has_to_have_been_seen(make_deployment: DeploymentFactory) -> None:
+def test_compact_by_age_needs_a_recorded_revision_of_that_age(make_deployment: DeploymentFactory) -> None:
     """Nobody noted it: it is refused, and noted now, so that a later run knows."""
     deployment = make_deployment()
     world = grown(deployment)
@@ -101,7 +103,9 @@ def test_an_age_has_to_have_been_seen(make_deployment: DeploymentFactory) -> Non
     assert world.compacted == 700
 
 
-def test_an_age_by_a_wrong_clock(make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_compact_by_age_is_refused_under_a_wrong_clock(
+    make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Years ahead all is old enough: refused. To a revision it goes, and notes no time for later runs."""
     deployment = make_deployment()
     world = grown(deployment)
@@ -130,7 +134,7 @@ def manifest(folder: Path, taken: datetime, revision: int | None, cluster_id: in
     (folder / f"{name}.json").write_bytes(found.encode())
 
 
-def test_backups_tell_what_an_age_means(make_deployment: DeploymentFactory) -> None:
+def test_drilled_backups_map_ages_to_revisions(make_deployment: DeploymentFactory) -> None:
     """Those of this very cluster that were opened once; a revision is as old as the end of its snapshot."""
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
@@ -148,7 +152,7 @@ def test_backups_tell_what_an_age_means(make_deployment: DeploymentFactory) -> N
     assert "the backup demo-" in revision_times.before(marks, DAY, NOW).by
 
 
-def test_what_others_lay_into_a_folder_discards_nothing(make_deployment: DeploymentFactory) -> None:
+def test_unsigned_backups_do_not_date_revisions_once_a_key_exists(make_deployment: DeploymentFactory) -> None:
     """Once there is a key that signs backups: another one's may claim any revision for any day."""
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
@@ -164,7 +168,7 @@ def test_what_others_lay_into_a_folder_discards_nothing(make_deployment: Deploym
     assert revision_times.known(cluster, 0xC1) == (mark,)
 
 
-def test_no_revision_is_older_than_a_lower_one(make_deployment: DeploymentFactory) -> None:
+def test_backdated_backup_does_not_make_a_higher_revision_older(make_deployment: DeploymentFactory) -> None:
     """A clock was three years behind when the newest backup was taken: it is as old as the one before, at most."""
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
@@ -175,7 +179,9 @@ def test_no_revision_is_older_than_a_lower_one(make_deployment: DeploymentFactor
     assert revision_times.before(revision_times.known(cluster, 0xC1), DAY, NOW).revision == 200
 
 
-def test_a_cluster_that_was_restored_by_hand(make_deployment: DeploymentFactory) -> None:
+def test_revision_records_from_before_a_manual_restore_are_ignored(
+    make_deployment: DeploymentFactory,
+) -> None:
     """It may keep its id, and begins again at a lower revision: what was noted before that says nothing."""
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
@@ -186,7 +192,7 @@ def test_a_cluster_that_was_restored_by_hand(make_deployment: DeploymentFactory)
     assert [mark.revision for mark in marks] == [120, 150]
 
 
-def test_when_it_will_be_known() -> None:
+def test_refusal_says_when_a_revision_of_that_age_will_be_known() -> None:
     """The oldest that is known has to reach that age first."""
     marks = [Mark(NOW - timedelta(hours=5), 10, "x"), Mark(NOW, 20, "y")]
     with pytest.raises(Refused) as caught:

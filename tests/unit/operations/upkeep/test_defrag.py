@@ -39,7 +39,9 @@ def files(world: DatabaseWorld) -> dict[str, int]:
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
-def test_everybody_shrinks_the_leader_last(make_deployment: DeploymentFactory, size: int) -> None:
+def test_every_member_is_defragmented_and_the_leader_last(
+    make_deployment: DeploymentFactory, size: int
+) -> None:
     """Never more than one is away, nobody leads meanwhile who need not, and a second run does nothing."""
     deployment = make_deployment(size)
     world = add_databases(deployment, **{f"n{n}": ragged() for n in range(1, size + 1)})
@@ -65,7 +67,7 @@ def test_the_directory_is_synced_where_etcd_does_not(
     assert [step.sync for step in steps(run(deployment, dry_run=True))] == [sync] * 3
 
 
-def test_only_who_is_worth_it(make_deployment: DeploymentFactory) -> None:
+def test_only_members_with_enough_free_pages_are_defragmented(make_deployment: DeploymentFactory) -> None:
     """By share and size, or because free pages alone fill the quota; the plan says why the others are not."""
     deployment = make_deployment(5)
     world = add_databases(
@@ -86,14 +88,14 @@ def test_only_who_is_worth_it(make_deployment: DeploymentFactory) -> None:
     assert files(world) == {"n1": 90, "n2": 1000, "n3": 100, "n4": 1500, "n5": 2000}
 
 
-def test_only_those_that_are_named(make_deployment: DeploymentFactory) -> None:
+def test_only_the_named_members_are_defragmented(make_deployment: DeploymentFactory) -> None:
     """And of those only who is worth it."""
     deployment = make_deployment()
     add_databases(deployment, n1=ragged(), n2=ragged())
     assert turns(run(deployment, "n2", "n3")) == ["n2"]
 
 
-def test_data_that_was_removed_under_a_member(make_deployment: DeploymentFactory) -> None:
+def test_member_whose_data_was_removed_is_refused(make_deployment: DeploymentFactory) -> None:
     """It serves on from what it holds open, and has no place for a copy: it is to be replaced, not defragmented."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged(), n2=ragged())
@@ -109,7 +111,7 @@ def test_data_that_was_removed_under_a_member(make_deployment: DeploymentFactory
     assert list(observe_databases(opened, now, ["n1"], DefragLimits(())).beside) == ["n1"]
 
 
-def test_above_the_budget_nobody_is_touched(make_deployment: DeploymentFactory) -> None:
+def test_estimate_above_the_budget_is_refused_before_any_change(make_deployment: DeploymentFactory) -> None:
     """The message has the estimate, how it was got, and what to do."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged(), n2=ragged(file=2000, keys=900))
@@ -121,7 +123,7 @@ def test_above_the_budget_nobody_is_touched(make_deployment: DeploymentFactory) 
     assert files(world) == {"n1": 400, "n2": 2000, "n3": 1}
 
 
-def test_the_first_one_tells_how_long_the_others_take(make_deployment: DeploymentFactory) -> None:
+def test_slow_first_member_stops_the_run_before_the_next(make_deployment: DeploymentFactory) -> None:
     """It was much longer than thought: the next is not begun. The journal tells the next run, too."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged(), n2=ragged(), n3=ragged())
@@ -151,7 +153,7 @@ def test_killed_after_each_step_the_rest_is_done(make_deployment: DeploymentFact
         assert set(files(world).values()) == {100}
 
 
-def test_the_gate_closes_when_another_goes(make_deployment: DeploymentFactory) -> None:
+def test_defrag_is_refused_if_it_would_cost_the_quorum(make_deployment: DeploymentFactory) -> None:
     """Two of three are needed, and one is away already: nobody is touched."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged(), n2=ragged(), n3=ragged())
@@ -163,7 +165,7 @@ def test_the_gate_closes_when_another_goes(make_deployment: DeploymentFactory) -
     assert files(world) == {"n1": 400, "n2": 400, "n3": 400}
 
 
-def test_there_has_to_be_room_for_the_copy(make_deployment: DeploymentFactory) -> None:
+def test_defrag_is_refused_without_disk_space_for_the_copy(make_deployment: DeploymentFactory) -> None:
     """Looked for on all before the first; what a cut-off run left counts, as it goes first."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged(room=100), n2=ragged(room=120, left=300))
@@ -177,7 +179,7 @@ def test_there_has_to_be_room_for_the_copy(make_deployment: DeploymentFactory) -
     assert world.databases["n2"].left == 0
 
 
-def test_copies_that_were_left_go_also_where_nothing_else_is_to_do(
+def test_leftover_copies_are_removed_even_without_a_defrag(
     make_deployment: DeploymentFactory,
 ) -> None:
     """etcd 3.7 never removes them."""
@@ -191,7 +193,7 @@ def test_copies_that_were_left_go_also_where_nothing_else_is_to_do(
     assert not run(deployment)
 
 
-def test_releases_that_may_part_are_refused(make_deployment: DeploymentFactory) -> None:
+def test_releases_with_the_defrag_inconsistency_bug_are_refused(make_deployment: DeploymentFactory) -> None:
     """Killed in it, a member of 3.5.0 to 3.5.5 may lose its place in the log."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged())
@@ -203,7 +205,9 @@ def test_releases_that_may_part_are_refused(make_deployment: DeploymentFactory) 
 
 
 @pytest.mark.parametrize("added", ["+dfsg", "-rc.1", "-1+deb12u1"])
-def test_what_a_distributor_adds_to_a_release(make_deployment: DeploymentFactory, added: str) -> None:
+def test_vendor_suffix_in_the_version_is_ignored_for_the_release_check(
+    make_deployment: DeploymentFactory, added: str
+) -> None:
     """It is that release all the same; and a member that names none is no reason against others."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged())
@@ -224,7 +228,7 @@ def test_a_dry_run_touches_nothing(make_deployment: DeploymentFactory) -> None:
     assert (turns(todo), files(world)["n1"], world.databases["n2"].left) == (["n2", "n1"], 400, 7)
 
 
-def test_who_does_not_serve_is_left_out(make_deployment: DeploymentFactory) -> None:
+def test_unhealthy_member_is_skipped_and_reported(make_deployment: DeploymentFactory) -> None:
     """With the reason; the others are none the worse where enough are left."""
     deployment = make_deployment(5)
     world = add_databases(deployment, n2=ragged(), n4=ragged())

@@ -29,14 +29,16 @@ MEASURED = (
 
 
 @pytest.mark.parametrize(("who", "used", "took"), MEASURED, ids=[who for who, *_ in MEASURED])
-def test_without_a_measure_it_is_careful(who: str, used: float, took: float) -> None:
+def test_estimate_without_measurements_uses_the_slowest_known_speed(
+    who: str, used: float, took: float
+) -> None:
     """None of what was ever seen took longer than is said."""
     found = estimate("n1", int(used), ())
     assert took <= found.seconds == START + used / SLOWEST
     assert "40 MB a second" in found.by
 
 
-def test_the_last_one_of_the_same_node_says_more() -> None:
+def test_estimate_prefers_the_same_nodes_last_measurement() -> None:
     """Else the slowest of the others; what copied next to nothing says nothing of the speed."""
     known = (
         Measurement("n1", ENOUGH * 10, 100.0),
@@ -51,7 +53,7 @@ def test_the_last_one_of_the_same_node_says_more() -> None:
     assert found.by == "the last run on n2 (4.0 s for 320 MiB), times 1.5"
 
 
-def test_it_is_read_from_the_journal() -> None:
+def test_measurements_are_read_from_the_journal() -> None:
     """Of all that stands there."""
     lines = [
         json.dumps({"run": "a", "event": "start", "task": "defrag"}),

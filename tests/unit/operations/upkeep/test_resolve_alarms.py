@@ -69,7 +69,7 @@ def test_killed_after_each_step_the_rest_is_done(make_deployment: DeploymentFact
         assert (world.alarms, {each.file for each in world.databases.values()}) == ([], {500})
 
 
-def test_where_a_kube_apiserver_compacts_it_is_asked_about(make_deployment: DeploymentFactory) -> None:
+def test_cluster_used_by_kube_apiserver_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
     """Its clients have to list anew: --yes is not enough for that."""
     deployment = make_deployment()
     world = full(deployment)
@@ -82,7 +82,7 @@ def test_where_a_kube_apiserver_compacts_it_is_asked_about(make_deployment: Depl
     assert world.alarms == []
 
 
-def test_too_many_keys_leave_the_alarm(make_deployment: DeploymentFactory) -> None:
+def test_alarm_stays_if_the_keys_alone_fill_the_quota(make_deployment: DeploymentFactory) -> None:
     """Nobody disarms what the next write would raise again; the others are spared a silence that helps nobody."""
     deployment = make_deployment()
     world = full(deployment, keys=2049)
@@ -98,7 +98,9 @@ def test_too_many_keys_leave_the_alarm(make_deployment: DeploymentFactory) -> No
     assert world.alarms == []
 
 
-def test_with_a_greater_quota_no_history_is_lost(make_deployment: DeploymentFactory) -> None:
+def test_alarm_is_disarmed_without_compaction_if_there_is_room_again(
+    make_deployment: DeploymentFactory,
+) -> None:
     """All are far below it: the alarm is all that is left."""
     deployment = make_deployment()
     world = full(deployment)
@@ -108,7 +110,9 @@ def test_with_a_greater_quota_no_history_is_lost(make_deployment: DeploymentFact
     assert world.databases["n1"].history
 
 
-def test_members_that_hold_the_same_are_let_write_again(make_deployment: DeploymentFactory) -> None:
+def test_corrupt_alarm_is_disarmed_if_all_members_hold_the_same_data(
+    make_deployment: DeploymentFactory,
+) -> None:
     """A false alarm, or one of a member that was replaced."""
     deployment = make_deployment()
     world = add_databases(deployment)
@@ -119,7 +123,7 @@ def test_members_that_hold_the_same_are_let_write_again(make_deployment: Deploym
     assert "n1, n2, n3 hold the same data: same HashKV at the same revision" in deployment.messages
 
 
-def test_whose_data_differs_is_named_and_nothing_disarmed(make_deployment: DeploymentFactory) -> None:
+def test_member_with_different_data_is_named_and_the_alarm_stays(make_deployment: DeploymentFactory) -> None:
     """With the task that replaces it."""
     deployment = make_deployment()
     world = add_databases(deployment)
@@ -132,7 +136,9 @@ def test_whose_data_differs_is_named_and_nothing_disarmed(make_deployment: Deplo
     assert (world.alarms, world.done) == ([(world.id("n3"), "CORRUPT")], [])
 
 
-def test_nobodys_alarm_is_given_to_who_differs(make_deployment: DeploymentFactory) -> None:
+def test_cluster_wide_corrupt_alarm_is_assigned_to_the_differing_member(
+    make_deployment: DeploymentFactory,
+) -> None:
     """While none names a member the gate lets nobody be replaced: of two that differ the first, then the other."""
     deployment = make_deployment(5)
     world = add_databases(deployment)
@@ -154,7 +160,9 @@ def test_nobodys_alarm_is_given_to_who_differs(make_deployment: DeploymentFactor
     assert quorum_view(world.observe({})).undecidable == ""
 
 
-def test_a_leader_whose_data_differs_goes_first(make_deployment: DeploymentFactory) -> None:
+def test_leader_with_different_data_is_advised_for_replacement_first(
+    make_deployment: DeploymentFactory,
+) -> None:
     """Whoever is replaced before it would copy what it holds."""
     deployment = make_deployment(5)
     world = add_databases(deployment)
@@ -166,7 +174,7 @@ def test_a_leader_whose_data_differs_goes_first(make_deployment: DeploymentFacto
     assert caught.value.hint.startswith("run `replace-node --name n4 --confirm demo`")
 
 
-def test_without_a_majority_nobody_is_accused(make_deployment: DeploymentFactory) -> None:
+def test_no_member_is_blamed_if_no_majority_agrees(make_deployment: DeploymentFactory) -> None:
     """Two that differ from each other: nobody knows who is right."""
     deployment = make_deployment(2)
     world = add_databases(deployment)
@@ -179,7 +187,7 @@ def test_without_a_majority_nobody_is_accused(make_deployment: DeploymentFactory
     assert world.alarms == [(0, "CORRUPT")]
 
 
-def test_who_is_silent_takes_the_name(make_deployment: DeploymentFactory) -> None:
+def test_disarming_with_a_silent_member_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
     """The one whose data differs was stopped: the others agree, and he must not run again as he is."""
     deployment = make_deployment()
     world = add_databases(deployment)
@@ -194,7 +202,7 @@ def test_who_is_silent_takes_the_name(make_deployment: DeploymentFactory) -> Non
     assert world.alarms == []
 
 
-def test_the_accused_has_to_be_seen(make_deployment: DeploymentFactory) -> None:
+def test_corrupt_alarm_of_a_silent_member_is_not_disarmed(make_deployment: DeploymentFactory) -> None:
     """An alarm of a member that does not answer is not disarmed: it is replaced first."""
     deployment = make_deployment()
     world = add_databases(deployment)
@@ -205,7 +213,7 @@ def test_the_accused_has_to_be_seen(make_deployment: DeploymentFactory) -> None:
     assert "`replace-node --name n3 --confirm demo`" in caught.value.hint
 
 
-def test_one_that_is_away_keeps_the_others_from_shrinking(make_deployment: DeploymentFactory) -> None:
+def test_nospace_is_not_resolved_while_a_member_does_not_respond(make_deployment: DeploymentFactory) -> None:
     """It is started, or taken off the list where its host is lost for good; then two can be defragmented."""
     deployment = make_deployment()
     world = full(deployment)
@@ -222,7 +230,7 @@ def test_one_that_is_away_keeps_the_others_from_shrinking(make_deployment: Deplo
     assert (world.alarms, world.done) == ([(world.id("n1"), "NOSPACE")], [])
 
 
-def test_both_at_once(make_deployment: DeploymentFactory) -> None:
+def test_corrupt_alarm_is_resolved_before_nospace(make_deployment: DeploymentFactory) -> None:
     """etcd compacts nothing while it takes data for corrupt: that alarm goes first, then there is room to make."""
     deployment = make_deployment()
     world = full(deployment)
@@ -232,7 +240,7 @@ def test_both_at_once(make_deployment: DeploymentFactory) -> None:
     assert (world.alarms, world.databases["n1"].file) == ([], 500)
 
 
-def test_they_are_listed_with_what_to_do(make_deployment: DeploymentFactory) -> None:
+def test_alarms_are_listed_by_member_with_advice(make_deployment: DeploymentFactory) -> None:
     """By member; one that is gone by its id."""
     deployment = make_deployment()
     world = add_databases(deployment)

@@ -96,7 +96,7 @@ def test_installs_a_release(tmp_path: Path) -> None:
     assert str(step) == "install etcd 3.6.14 into /opt/etcd/v3.6.14"
 
 
-def test_what_root_alone_could_still_write_is_not_taken(tmp_path: Path) -> None:
+def test_install_is_refused_if_only_reserved_disk_space_is_left(tmp_path: Path) -> None:
     """tar would fill what is kept for root, and etcd would find no room for its log: nothing is unpacked."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     output = (
@@ -110,7 +110,7 @@ def test_what_root_alone_could_still_write_is_not_taken(tmp_path: Path) -> None:
     assert list((tmp_path / "opt/etcd").iterdir()) == []
 
 
-def test_installing_twice_keeps_what_was_there(tmp_path: Path) -> None:
+def test_incomplete_release_directory_is_moved_aside(tmp_path: Path) -> None:
     """The directory that was not complete is moved aside: somebody may run from it."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     half = tmp_path / "opt/etcd/v3.6.14"
@@ -136,7 +136,7 @@ def test_a_binary_of_another_architecture_is_not_installed(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("missing", ["etcd", "etcdctl"])
-def test_an_archive_of_something_else_is_not_installed(tmp_path: Path, missing: str) -> None:
+def test_archive_without_etcd_binaries_is_not_installed(tmp_path: Path, missing: str) -> None:
     """Its sum was right, it was meant: the error names the file on the laptop, and the key that chose it."""
     step = archive(tmp_path / "prometheus.tar.gz", without=missing)
     with pytest.raises(CommandFailed, match=f"has no {missing} in its top folder") as caught:
@@ -146,7 +146,7 @@ def test_an_archive_of_something_else_is_not_installed(tmp_path: Path, missing: 
     assert list((tmp_path / "opt/etcd").iterdir()) == []
 
 
-def test_an_archive_that_changed_on_the_way(tmp_path: Path) -> None:
+def test_archive_with_a_wrong_checksum_is_not_unpacked(tmp_path: Path) -> None:
     """Verified on the host: nothing is unpacked, nothing is left."""
     step = replace(archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz"), sha256="0" * 64)
     with pytest.raises(CommandFailed, match="arrived with a wrong checksum"):
@@ -157,7 +157,7 @@ def test_an_archive_that_changed_on_the_way(tmp_path: Path) -> None:
 FULL = """echo Filesystem 1024-blocks Used Available Capacity Mounted on; echo /dev/vdb 90 89 1 99% /opt"""
 
 
-def test_a_disk_that_is_full_while_unpacking(tmp_path: Path) -> None:
+def test_full_disk_while_unpacking_is_reported_and_cleaned_up(tmp_path: Path) -> None:
     """What df says and the way out, as of any other write; what was unpacked so far is gone."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     with pytest.raises(CommandFailed, match=r"/opt has 1 KiB free, \d+ KiB are needed") as caught:
@@ -166,7 +166,7 @@ def test_a_disk_that_is_full_while_unpacking(tmp_path: Path) -> None:
     assert list((tmp_path / "opt/etcd").iterdir()) == []
 
 
-def test_what_tar_says_is_told_while_there_is_room(tmp_path: Path) -> None:
+def test_tar_error_is_passed_on_if_the_disk_is_not_full(tmp_path: Path) -> None:
     """A disk that fails, say: nothing of ours explains it."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     with pytest.raises(CommandFailed, match="Input/output error") as caught:
@@ -206,14 +206,14 @@ def test_only_a_leader_hands_over(tmp_path: Path, leader: str, member: str, move
     assert leading(tmp_path, answer) == expected
 
 
-def test_that_nobody_leads_is_no_hand_over(tmp_path: Path) -> None:
+def test_move_leader_fails_if_the_member_has_no_leader(tmp_path: Path) -> None:
     """A leader that lost its followers steps down, and knows none."""
     step = MoveLeader("n1", "n2", 0xA2, ("etcdctl",), stops=False)
     with pytest.raises(CommandFailed, match="the member has no leader"):
         step.run(host(tmp_path, etcdctl=STATUS % LEADERLESS, sleep=""), quiet)
 
 
-def test_a_member_that_is_cut_off_may_stop(tmp_path: Path) -> None:
+def test_move_leader_before_a_stop_is_skipped_on_a_leaderless_member(tmp_path: Path) -> None:
     """It leads nobody. That took longer than a gate's answer lasts: whether it may stop is asked anew."""
     step = MoveLeader("n1", "n2", 0xA2, ("etcdctl",))
     said = step.run(host(tmp_path, etcdctl=STATUS % LEADERLESS, sleep=""), quiet)
@@ -224,7 +224,7 @@ def test_a_member_that_is_cut_off_may_stop(tmp_path: Path) -> None:
 
 
 @runs("etcdctl/move_leader")
-def test_a_failed_question_fails_the_step(tmp_path: Path) -> None:
+def test_move_leader_fails_if_the_status_request_fails(tmp_path: Path) -> None:
     """Not knowing is not "does not lead"."""
     with pytest.raises(CommandFailed):
         MoveLeader("n1", "n2", 0xA2, ("etcdctl",)).run(
@@ -232,7 +232,7 @@ def test_a_failed_question_fails_the_step(tmp_path: Path) -> None:
         )
 
 
-def test_a_member_that_ended_leads_nobody(tmp_path: Path) -> None:
+def test_move_leader_is_skipped_if_etcd_has_exited(tmp_path: Path) -> None:
     """One whose data was removed under it ends by itself, at times between a plan and its first step."""
     ended = host(tmp_path, etcdctl="exit 1", systemctl="exit 3")
     assert MoveLeader("n1", "n2", 0xA2, ("etcdctl",)).run(ended, quiet) is None
@@ -264,7 +264,7 @@ def test_a_hand_over_that_etcd_refuses_fails_the_step(tmp_path: Path) -> None:
     assert [call for call in calls(tmp_path) if "move-leader" in call] == ["etcdctl move-leader a2"] * 2
 
 
-def test_leadership_that_went_elsewhere_by_itself_is_as_good(tmp_path: Path) -> None:
+def test_move_leader_succeeds_if_leadership_already_moved(tmp_path: Path) -> None:
     """The question came too late: etcdctl ends with an error, and there is nothing left to hand over."""
     then = f"echo '{FOLLOWS}' >{tmp_path / 'leader'};"
     assert refused(tmp_path, "no leader endpoint given at [https://10.0.0.1:2379]", then) is None
@@ -272,13 +272,13 @@ def test_leadership_that_went_elsewhere_by_itself_is_as_good(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("said", ["etcdserver: permission denied", "etcdserver: user name not found"])
-def test_a_hand_over_that_we_may_not_ask_for_is_told(tmp_path: Path, said: str) -> None:
+def test_move_leader_denied_by_auth_is_only_reported_before_a_stop(tmp_path: Path, said: str) -> None:
     """etcd's own auth denies it to us, not to the member: that hands over as it stops."""
     message = refused(tmp_path, said) or ""
     assert f"etcd's auth denies `move-leader` (Error: {said})" in message
 
 
-def test_where_nothing_stops_a_hand_over_we_may_not_ask_for_fails(tmp_path: Path) -> None:
+def test_move_leader_denied_by_auth_fails_if_no_stop_follows(tmp_path: Path) -> None:
     """At once: nobody hands over by himself, and to wait for it is in vain."""
     with pytest.raises(CommandFailed, match="etcd's auth denies `move-leader`") as caught:
         refused(tmp_path, "etcdserver: permission denied", stops=False)
@@ -300,7 +300,7 @@ def test_data_is_moved_aside_once(tmp_path: Path) -> None:
     assert (data.parent / "etcd.20261121T050000/member").is_dir()
 
 
-def test_whose_data_it_is_goes_along(tmp_path: Path) -> None:
+def test_identity_file_is_kept_with_the_data_moved_aside(tmp_path: Path) -> None:
     """A destroy can be undone only if the data still says whose it is."""
     data = tmp_path / "var/lib/etcd"
     (data / "member").mkdir(parents=True)
@@ -310,7 +310,7 @@ def test_whose_data_it_is_goes_along(tmp_path: Path) -> None:
     assert (data.parent / "etcd.S/etcdctl-remote.identity").read_text() == "{}"
 
 
-def test_data_never_goes_into_data_moved_before(tmp_path: Path) -> None:
+def test_move_aside_fails_if_the_target_already_exists(tmp_path: Path) -> None:
     """Where the name is taken the step fails, and nothing is lost."""
     data = tmp_path / "var/lib/etcd"
     for folder in (data, data.with_name("etcd.S")):
@@ -320,7 +320,7 @@ def test_data_never_goes_into_data_moved_before(tmp_path: Path) -> None:
     assert (data / "member").is_dir()
 
 
-def test_remove_removes_what_is_named(tmp_path: Path) -> None:
+def test_remove_deletes_only_the_named_paths(tmp_path: Path) -> None:
     """A link, not what it points to; what is gone already is no error."""
     etc = tmp_path / "etc"
     (etc / "pki/g1").mkdir(parents=True)
@@ -342,7 +342,7 @@ def test_remove_takes_empty_parents_along(tmp_path: Path) -> None:
 
 
 @runs("data/move_aside", "data/move_aside.owner")
-def test_data_of_a_mount_point_moves_inside_it(tmp_path: Path) -> None:
+def test_data_in_a_mount_point_is_moved_aside_within_the_mount(tmp_path: Path) -> None:
     """The mount point stays; done again nothing moves."""
     data = tmp_path / "var/lib/etcd"
     for name in ("member", "lost+found", ".hidden"):
@@ -380,7 +380,7 @@ def test_a_mount_point_is_emptied_not_removed(tmp_path: Path) -> None:
 
 
 @runs("systemd/stop")
-def test_stop(tmp_path: Path) -> None:
+def test_stop_calls_systemctl_stop_and_waits(tmp_path: Path) -> None:
     """A stop is waited for."""
     StopEtcd("n1").run(host(tmp_path, systemctl=""), quiet)
     assert calls(tmp_path) == ["systemctl stop etcd.service"]
@@ -388,7 +388,7 @@ def test_stop(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("ends", [True, False])
 @runs("systemd/kill")
-def test_one_whose_data_is_replaced_is_not_waited_for(tmp_path: Path, ends: bool) -> None:
+def test_stop_kills_a_slow_member_whose_data_will_be_replaced(tmp_path: Path, ends: bool) -> None:
     """etcd gives clients that watch seven seconds: it has one, and is killed. systemd does not call that a failure."""
     state = '[ "$1" != show ] || echo ' + ("inactive" if ends else "deactivating")
     StopEtcd("n1", replaced=True).run(host(tmp_path, systemctl=state, sleep=""), quiet)
@@ -398,7 +398,7 @@ def test_one_whose_data_is_replaced_is_not_waited_for(tmp_path: Path, ends: bool
 
 
 @pytest.mark.parametrize("none", ["", "0"])
-def test_restart(tmp_path: Path, none: str) -> None:
+def test_restart_waits_until_the_systemd_job_is_done(tmp_path: Path, none: str) -> None:
     """As long as systemd is at it nobody looks; how it ended is for the gate to see."""
     third = f'[ "$(grep -c show {tmp_path}/calls)" -gt 2 ]'
     busy = f'[ "$1" != show ] || {{ {third} && echo "{none}" || echo 4711; }}'
@@ -409,7 +409,7 @@ def test_restart(tmp_path: Path, none: str) -> None:
     ]
 
 
-def test_a_restart_that_lasts_is_not_waited_for(tmp_path: Path) -> None:
+def test_restart_stops_waiting_for_a_job_that_never_ends(tmp_path: Path) -> None:
     """A member that needs others to be ready may take for ever."""
     RestartEtcd("n1").run(host(tmp_path, systemctl='[ "$1" != show ] || echo 4711', sleep=""), quiet)
     assert calls(tmp_path)[0] == "systemctl restart --no-block etcd.service"
@@ -417,7 +417,7 @@ def test_a_restart_that_lasts_is_not_waited_for(tmp_path: Path) -> None:
 
 
 @runs("systemd/restart")
-def test_a_restart_that_systemd_refuses(tmp_path: Path) -> None:
+def test_restart_fails_if_systemd_refuses(tmp_path: Path) -> None:
     """Is told as what it is."""
     with pytest.raises(CommandFailed):
         RestartEtcd("n1").run(host(tmp_path, systemctl="exit 5"), quiet)
@@ -428,13 +428,15 @@ def test_a_restart_that_systemd_refuses(tmp_path: Path) -> None:
     ("state", "verb"), [("dead", "start"), ("running", "start"), ("auto-restart", "restart")]
 )
 @runs("systemd/start")
-def test_start(tmp_path: Path, state: str, verb: str) -> None:
+def test_start_uses_restart_if_systemd_is_waiting_to_retry(tmp_path: Path, state: str, verb: str) -> None:
     """A start would be queued while systemd waits to try a crashed unit again: that is restarted."""
     StartEtcd("n1").run(host(tmp_path, systemctl=f'[ "$1" != show ] || echo {state}'), quiet)
     assert calls(tmp_path)[1:] == [f"systemctl {verb} --no-block etcd.service"]
 
 
-def test_start_after_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_start_waits_a_limited_time_for_earlier_members(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Each of them is waited for until it speaks; one that never does keeps nobody from starting."""
     answers = {"10.0.0.1": iter([False, True]), "10.0.0.2": repeat(False)}
     asked: list[str] = []
@@ -455,13 +457,13 @@ def test_start_after_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     ("state", "then"), [("enabled", "daemon-reload"), ("disabled", "enable --quiet etcd.service")]
 )
 @runs("systemd/load")
-def test_load_unit(tmp_path: Path, state: str, then: str) -> None:
+def test_load_unit_reloads_systemd_exactly_once(tmp_path: Path, state: str, then: str) -> None:
     """Enabling reloads too, so there is one reload either way."""
     LoadUnit("n1").run(host(tmp_path, systemctl=f'[ "$1" != is-enabled ] || echo {state}'), quiet)
     assert calls(tmp_path) == ["systemctl is-enabled etcd.service", f"systemctl {then}"]
 
 
-def test_a_unit_that_systemd_complains_of_is_mended_in_the_inventory() -> None:
+def test_failed_unit_install_has_a_hint_that_fits_the_cause() -> None:
     """The way out is told; a full disk keeps its own."""
     unit = FileSpec("/etc/systemd/system/etcd.service", b"")
     for status, hint in ((units.BAD_UNIT, "fix it under `service`"), (28, "free some space")):
@@ -472,7 +474,7 @@ def test_a_unit_that_systemd_complains_of_is_mended_in_the_inventory() -> None:
 
 
 @runs("systemd/forget")
-def test_forget_unit(tmp_path: Path) -> None:
+def test_forget_unit_disables_and_removes_the_unit_but_keeps_drop_ins(tmp_path: Path) -> None:
     """Disabled while the file is there, then removed; drop-ins stay; done again it is no error."""
     unit = tmp_path / "etc/systemd/system/etcd.service"
     dropin = unit.with_name("etcd.service.d") / "mine.conf"
@@ -489,7 +491,7 @@ def test_forget_unit(tmp_path: Path) -> None:
 
 
 @runs("install/create_user")
-def test_create_user(tmp_path: Path) -> None:
+def test_create_user_adds_a_system_user_only_if_missing(tmp_path: Path) -> None:
     """A system user that cannot log in; one that exists is left as it is."""
     made = host(tmp_path, getent="exit 2", id="exit 1", groupadd="", useradd="")
     CreateUser("n1", "etcd", "/srv/etcd").run(made, quiet)

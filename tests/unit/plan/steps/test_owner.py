@@ -69,7 +69,7 @@ def mounted(place: Path) -> Any:
     return LocalHost("n1", path=f"{place}/bin:{LocalHost.path}")
 
 
-def test_a_mount_point_after_the_first_release(data: Path) -> None:
+def test_move_aside_works_in_a_mount_point_with_root_owned_leftovers(data: Path) -> None:
     """What that moved aside lies in a directory of root's; more moves beside it, and links stay links."""
     (data.parent / "identity").write_text("whose")
     (data / "etcdctl-remote.identity").symlink_to(data.parent / "secret")
@@ -88,7 +88,7 @@ def test_a_mount_point_after_the_first_release(data: Path) -> None:
     assert (data / "moved-aside.2/etcdctl-remote.identity").read_text() == "whose"
 
 
-def test_a_link_where_data_is_to_be_kept(data: Path) -> None:
+def test_move_aside_fails_if_the_target_is_a_link_to_a_root_directory(data: Path) -> None:
     """It leads to no place that he may not write to himself: that is told, and nothing is lost."""
     (data / "moved-aside.2").symlink_to(data.parent / "theirs")
     with pytest.raises(CommandFailed, match="Permission denied"):
@@ -96,7 +96,7 @@ def test_a_link_where_data_is_to_be_kept(data: Path) -> None:
     assert (data / "member/snap").is_dir()
 
 
-def test_what_was_prepared_is_removed(data: Path) -> None:
+def test_remove_deletes_links_but_not_their_targets(data: Path) -> None:
     """Inside as he, and the directory itself as what is root's; a link goes, not what it leads to."""
     host: Any = LocalHost("n1")
     (data / "restored").symlink_to(data.parent / "theirs")
@@ -107,7 +107,7 @@ def test_what_was_prepared_is_removed(data: Path) -> None:
     assert not data.exists()
 
 
-def test_certificates_in_a_directory_of_his(data: Path) -> None:
+def test_remove_in_a_users_directory_deletes_only_our_certificates(data: Path) -> None:
     """Ours go, root's own among them, and a link to files of root's goes without them."""
     for name in ("0123456789abcdef", "theirs"):
         (data / name).mkdir()
@@ -117,7 +117,7 @@ def test_certificates_in_a_directory_of_his(data: Path) -> None:
     assert sorted(path.name for path in data.iterdir()) == ["member", "theirs"]
 
 
-def test_copies_that_are_left_over(data: Path) -> None:
+def test_leftover_copies_are_removed_even_with_a_newline_in_the_name(data: Path) -> None:
     """A name with a line break in it names one file, and root works in no folder by a link."""
     snap, host = data / "member/snap", LocalHost("n1")
     for name in ("db.tmp.1\nsecret", "db.tmp.2"):
@@ -130,7 +130,7 @@ def test_copies_that_are_left_over(data: Path) -> None:
 
 
 @runs("files/write")
-def test_a_directory_in_one_of_his(data: Path) -> None:
+def test_directory_is_created_in_a_users_directory_but_not_via_a_link(data: Path) -> None:
     """One log's in another's, say, or a disk that was just mounted there; by a link he gets nobody else's."""
     host: Any = LocalHost("n1")
     (data / "link").symlink_to(data.parent / "theirs")
@@ -147,7 +147,7 @@ def test_a_directory_in_one_of_his(data: Path) -> None:
     assert [path.owner() for path in (data.parent / "own", data.parent / "own/logs")] == ["root", "daemon"]
 
 
-def test_folders_of_roots_among_his(data: Path) -> None:
+def test_root_owned_folders_in_the_data_directory_are_moved_and_removed(data: Path) -> None:
     """An operator has put one there, or the first release: it moves along, and goes with the rest."""
     (data / "backups").mkdir(mode=0o700)
     (data / "backups/a.db").touch()
@@ -162,7 +162,7 @@ def test_folders_of_roots_among_his(data: Path) -> None:
     assert [path.name for path in data.iterdir()] == ["moved-aside.2"]
 
 
-def test_the_latency_of_a_disk_that_is_his(data: Path) -> None:
+def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path) -> None:
     """Written as he: a link that takes the place of our file leads nowhere."""
     host = mounted(data.parent)
     (data.parent / "bin/dd").write_text("#!/bin/sh\nid -u\n")
@@ -176,7 +176,7 @@ def test_the_latency_of_a_disk_that_is_his(data: Path) -> None:
 
 
 @runs("data/move_aside", "files/remove", "files/write")
-def test_a_link_of_roots_keeps_leading_to_its_directory(data: Path) -> None:
+def test_root_owned_link_to_the_data_directory_is_followed_and_kept(data: Path) -> None:
     """Also a relative one that leads to another link. The work is done in the directory, as its owner."""
     host: Any = LocalHost("n1")
     link = data.parent / "link"
@@ -190,7 +190,7 @@ def test_a_link_of_roots_keeps_leading_to_its_directory(data: Path) -> None:
     assert (link.is_symlink(), list(data.iterdir()), data.stat().st_mode & 0o777) == (True, [], 0o750)
 
 
-def test_a_link_of_roots_to_a_link_of_another_user_is_not_followed(data: Path) -> None:
+def test_root_owned_link_to_another_users_link_is_not_followed(data: Path) -> None:
     """That user has replaced the link's target. Root's directory is not given away, emptied or moved."""
     host: Any = LocalHost("n1")
     link, identity = data.parent / "link", data.parent / "secret"

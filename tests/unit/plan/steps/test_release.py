@@ -82,7 +82,7 @@ def test_a_snapshot_is_verified_in_pieces_of_any_size(tmp_path: Path, size: int)
 
 
 @pytest.mark.parametrize("content", [SOUND[:-1], SOUND[1:], b"", BODY, SOUND[:-1] + b"\0", b"x" + SOUND])
-def test_a_damaged_snapshot_is_none(tmp_path: Path, content: bytes) -> None:
+def test_damaged_snapshot_fails_and_leaves_no_file(tmp_path: Path, content: bytes) -> None:
     """Nothing is left of it."""
     into = tmp_path / "a.db"
     with pytest.raises(Failed, match="bytes received"):
@@ -102,7 +102,9 @@ class Endless(Streaming):
             self.sent += 1 << 20
 
 
-def test_a_snapshot_without_an_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_endless_snapshot_download_stops_at_a_size_limit(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It ends at what the database can have become; and where nobody knows its size, before the disk is full."""
     monkeypatch.setattr(snapshot, "GROWTH", 5 << 20)
     host: Any = Endless([])
@@ -124,7 +126,7 @@ def test_a_snapshot_without_an_end(tmp_path: Path, monkeypatch: pytest.MonkeyPat
         assert host.sent == 19 << 20
 
 
-def test_one_that_cannot_be_saved_says_why(tmp_path: Path) -> None:
+def test_failed_snapshot_reports_etcds_error(tmp_path: Path) -> None:
     with pytest.raises(
         Failed, match=r"n1: save a snapshot to .*: context deadline exceeded .*; nothing was stopped"
     ):
@@ -132,7 +134,7 @@ def test_one_that_cannot_be_saved_says_why(tmp_path: Path) -> None:
 
 
 @runs("releases/save_checked")
-def test_a_host_without_room_for_it_is_left_alone(tmp_path: Path) -> None:
+def test_snapshot_fails_if_the_host_lacks_disk_space(tmp_path: Path) -> None:
     """The member's own data may lie on that file system; with room the snapshot comes."""
     etcdctl = tmp_path / "etcdctl"
     pages = tmp_path / "sound"
@@ -150,7 +152,7 @@ def test_a_host_without_room_for_it_is_left_alone(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("tool", ["etcdutl", "etcdctl"])
-def test_one_that_cannot_be_opened_is_not_sent(tmp_path: Path, tool: str) -> None:
+def test_unreadable_snapshot_is_not_downloaded(tmp_path: Path, tool: str) -> None:
     """With the words of the tool that looked: etcdutl where there is one, as before 3.5 etcdctl itself."""
     looks = 'case "$*" in "snapshot status "*) echo "Error: invalid database" >&2; exit 1 ;; esac\n'
     for name in {"etcdctl", tool}:
@@ -171,7 +173,7 @@ def test_one_that_cannot_be_opened_is_not_sent(tmp_path: Path, tool: str) -> Non
 @pytest.mark.parametrize(
     ("end", "expected"), [(KeyboardInterrupt(), KeyboardInterrupt), (OSError(28, "No space left"), Failed)]
 )
-def test_what_breaks_off_leaves_no_copy(
+def test_interrupted_download_leaves_no_partial_file(
     tmp_path: Path, end: BaseException, expected: type[BaseException]
 ) -> None:
     """It holds what the database holds; and that of a run that was killed goes before the next one begins."""
@@ -183,7 +185,7 @@ def test_what_breaks_off_leaves_no_copy(
     assert {path.name for path in tmp_path.iterdir()} == {".gitignore", "mine.part"}
 
 
-def test_the_newest_are_kept(tmp_path: Path) -> None:
+def test_only_the_newest_snapshots_of_each_release_are_kept(tmp_path: Path) -> None:
     """Of each release; and nothing else in that folder is touched."""
     (tmp_path / "mine.db").write_text("mine")
     for name in "abcd":
@@ -193,14 +195,14 @@ def test_the_newest_are_kept(tmp_path: Path) -> None:
     assert kept == {"c", "d", "e", "mine.db", ".gitignore"}
 
 
-def test_a_folder_that_takes_nothing_is_named(tmp_path: Path) -> None:
+def test_unwritable_snapshot_folder_is_reported_as_a_failure(tmp_path: Path) -> None:
     """Not a traceback."""
     (tmp_path / "snapshots").write_text("a file")
     with pytest.raises(Failed, match="nothing was stopped"):
         save(Streaming([SOUND]), tmp_path / "snapshots" / "a.db")
 
 
-def test_trailer() -> None:
+def test_trailer_check_of_empty_input_is_not_valid() -> None:
     assert not TrailerCheck().sound
 
 
@@ -266,7 +268,7 @@ def test_a_snapshot_beyond_an_index_is_awaited(tmp_path: Path) -> None:
     assert beyond.exists()
 
 
-def test_the_telling_line() -> None:
+def test_most_relevant_line_of_etcd_output_is_picked() -> None:
     """An error of the log, or the first plain line."""
     assert said('{"level":"info"}\n{"level":"warn","error":"unknown cipher"}\n') == "unknown cipher"
     no_route = '{"level":"info","msg":"failed to detect default host","error":"could not find default route"}'

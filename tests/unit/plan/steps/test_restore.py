@@ -204,7 +204,7 @@ def inodes(disks: Disks) -> dict[str, int]:
     return {path.name: path.stat().st_ino for path in disks.place.iterdir()}
 
 
-def test_a_restore_and_back(make: Make) -> None:
+def test_undo_after_a_restore_brings_back_the_original_files(make: Make) -> None:
     """All moves within the directories, which may be mount points; back again, it is what it was, and no more is lost."""
     disks = make()
     disks.live("before")
@@ -249,7 +249,7 @@ either = pytest.mark.parametrize("live", [True, False], ids=["a member", "blank"
 
 
 @either
-def test_a_restore_that_was_killed(make: Make, live: bool) -> None:
+def test_restore_killed_at_any_rename_is_finished_by_a_rerun(make: Make, live: bool) -> None:
     """At any rename: the next run ends it, and what was there first can still be put back."""
     for disks, _ in cuts(make, live, Disks.swap):
         disks.restore(f"{AGAIN}-unused")
@@ -258,14 +258,14 @@ def test_a_restore_that_was_killed(make: Make, live: bool) -> None:
 
 
 @either
-def test_a_restore_that_was_killed_and_is_not_wanted_any_more(make: Make, live: bool) -> None:
+def test_restore_killed_at_any_rename_can_be_undone(make: Make, live: bool) -> None:
     """All that had been moved by then goes back."""
     for disks, _ in cuts(make, live, Disks.swap):
         disks.undo()
 
 
 @either
-def test_an_undo_that_was_killed(make: Make, live: bool) -> None:
+def test_undo_killed_at_any_rename_is_finished_by_a_rerun(make: Make, live: bool) -> None:
     """At any rename: the next one goes on."""
     for disks, _ in cuts(make, live, Disks.undo, restored=True):
         disks.undo(f"{AGAIN}-undone-again")
@@ -273,7 +273,7 @@ def test_an_undo_that_was_killed(make: Make, live: bool) -> None:
 
 @pytest.mark.long
 @either
-def test_a_restore_after_an_undo_that_was_killed(make: Make, live: bool) -> None:
+def test_restore_after_a_killed_undo_keeps_the_original_data(make: Make, live: bool) -> None:
     """It keeps what was there at first, not what lies half-way."""
     for disks, _ in cuts(make, live, Disks.undo, restored=True):
         disks.restore(f"{AGAIN}-unused")
@@ -283,7 +283,7 @@ def test_a_restore_after_an_undo_that_was_killed(make: Make, live: bool) -> None
 
 @pytest.mark.parametrize("make", ["apart"], indirect=True)
 @pytest.mark.parametrize("lost", ["data/member", "log/wal"])
-def test_half_a_member(make: Make, lost: str) -> None:
+def test_restore_and_undo_work_if_the_data_or_wal_disk_was_lost(make: Make, lost: str) -> None:
     """Where one of two disks was lost: what the other has is kept, the restore can be done again, and undone."""
     disks = make()
     disks.live("before")
@@ -299,7 +299,7 @@ def test_half_a_member(make: Make, lost: str) -> None:
 
 
 @pytest.mark.parametrize("at", [1, 2])
-def test_preparing_that_was_killed(make: Make, at: int) -> None:
+def test_killed_preparation_leaves_the_data_and_is_redone_cleanly(make: Make, at: int) -> None:
     """The member goes on; the next run begins anew, and nothing is left of the first."""
     disks = make()
     disks.live("before")
@@ -311,7 +311,7 @@ def test_preparing_that_was_killed(make: Make, at: int) -> None:
     assert sorted(path.name for path in disks.data.iterdir()) == ["member", "restored"]
 
 
-def test_what_cannot_be_restored_leaves_nothing(make: Make) -> None:
+def test_bad_snapshot_or_full_disk_is_refused_and_changes_nothing(make: Make) -> None:
     """A snapshot that etcd does not take, or no room: refused while the member goes on, and how much is missing."""
     disks = make()
     disks.live("before")
@@ -333,7 +333,7 @@ def test_what_cannot_be_restored_leaves_nothing(make: Make) -> None:
 
 
 @runs()
-def test_killed_for_want_of_memory(make: Make) -> None:
+def test_killed_restore_tool_is_reported_by_its_signal(make: Make) -> None:
     """That blames no backup: nobody is sent to another one."""
     disks = make()
     disks.live("before")
@@ -343,7 +343,7 @@ def test_killed_for_want_of_memory(make: Make) -> None:
     assert [path.name for path in disks.data.iterdir()] == ["member"]
 
 
-def test_a_large_snapshot_over_a_slow_line(tmp_path: Path) -> None:
+def test_timeouts_allow_a_large_snapshot_over_a_slow_link(tmp_path: Path) -> None:
     """8 GiB to three hosts at once, from a home with 10 Mbit/s: it takes most of a day, and is let."""
     snapshot = tmp_path / "large"
     with snapshot.open("wb") as file:
@@ -360,7 +360,7 @@ def drill_there(host: Any, snapshot: Path) -> None:
         drill_on_node(host, "/opt/etcd", "/etc/etcd/pki", snapshot)
 
 
-def test_under_an_etcd_nothing_moves(make: Make) -> None:
+def test_data_is_not_swapped_while_etcd_runs_or_nothing_is_prepared(make: Make) -> None:
     """Whether systemd runs it, or somebody by hand; nor where nothing was prepared."""
     disks = make()
     disks.live("before")
@@ -382,7 +382,7 @@ def test_under_an_etcd_nothing_moves(make: Make) -> None:
 
 
 @root
-def test_data_that_an_etcd_of_roots_has_left(make: Make) -> None:
+def test_root_owned_data_can_be_swapped_and_put_back(make: Make) -> None:
     """Somebody once started it by hand: that is no reason to fail when all others are stopped."""
     disks = make()
     disks.live("before")
@@ -405,7 +405,7 @@ def test_data_that_an_etcd_of_roots_has_left(make: Make) -> None:
     "restore/swap_out.owner",
     "restore/swap_in.owner",
 )
-def test_a_host_that_has_lost_its_disk_since(make: Make) -> None:
+def test_undo_succeeds_on_a_host_that_lost_its_data_directory(make: Make) -> None:
     """There is nothing to put back, and no reason to keep the others from it."""
     disks = make()
     disks.live("before")
@@ -437,7 +437,7 @@ def released_swap_arguments(disks: Disks) -> tuple[str, ...]:
 
 @root
 @runs("restore/put_back", "restore/put_back_out.owner", "restore/put_back_in.owner")
-def test_what_the_first_release_restored_is_undone(make: Make) -> None:
+def test_restore_made_by_the_first_release_can_be_undone(make: Make) -> None:
     """It kept what was there in directories of root's, with files of root's in them."""
     disks = make()
     disks.live("before")
@@ -454,7 +454,7 @@ def test_what_the_first_release_restored_is_undone(make: Make) -> None:
 
 @root
 @pytest.mark.parametrize("at", [1, 2])
-def test_what_the_first_release_began_is_ended(make: Make, at: int) -> None:
+def test_interrupted_restore_of_the_first_release_is_finished(make: Make, at: int) -> None:
     """A restore of it that was killed at a rename, with half of another that was being prepared."""
     disks = make()
     disks.live("before")
@@ -481,7 +481,7 @@ def test_what_the_first_release_began_is_ended(make: Make, at: int) -> None:
 
 
 @root
-def test_only_what_a_release_made_is_handed_over(make: Make) -> None:
+def test_restore_does_not_chown_link_targets_or_unrelated_directories(make: Make) -> None:
     """A link in its place gives nothing away, and no more does a directory that is somebody's own."""
     disks = make()
     disks.live("before")

@@ -47,7 +47,9 @@ REFUSED = '{"level":"warn","msg":"rejected connection","error":"tls: no cipher s
         ),
     ],
 )
-def test_a_release_that_does_not_take_its_settings(code: int, text: str, expected: str, hint: str) -> None:
+def test_failed_trial_start_is_refused_with_etcds_message_and_a_hint(
+    code: int, text: str, expected: str, hint: str
+) -> None:
     """With what it said, and what helps."""
     with pytest.raises(Refused) as caught:
         STEP.run(

@@ -55,7 +55,7 @@ def run(step: Any) -> None:
 
 
 @runs("data/defrag_room", "data/defrag_room.owner", "etcdctl/change")
-def test_auth_that_denies_it(etcdctl: Program, tmp_path: Path) -> None:
+def test_defrag_denied_by_auth_names_the_missing_root_role(etcdctl: Program, tmp_path: Path) -> None:
     """In etcd's own words, without its log; and the role that is missing is named."""
     denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
     log = f"""echo '{{"level":"warn","error":"{denial}"}}' >&2"""
@@ -82,7 +82,7 @@ def copy(place: Path, name: str, size: int, age: float = 60) -> Path:
 
 
 @runs("data/remove_copies", "data/remove_copies.owner")
-def test_what_is_left_of_a_copy_is_told_from_one_that_is_written(tmp_path: Path) -> None:
+def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> None:
     """One that a process has open, or that was written a moment ago, is somebody's; an hour ahead is a moment ago."""
     place = data(tmp_path)
     old, older = copy(place, "1", 300), copy(place, "22", 40)
@@ -99,7 +99,7 @@ def test_what_is_left_of_a_copy_is_told_from_one_that_is_written(tmp_path: Path)
     assert (place / "member/snap/db").exists()
 
 
-def test_nothing_is_left_where_there_is_nothing(tmp_path: Path) -> None:
+def test_clean_directory_has_no_leftover_copies(tmp_path: Path) -> None:
     place = data(tmp_path)
     assert database_copies.look(HERE, str(place)).left == 0
     run(RemoveCopies("n1", str(place), 0))
@@ -130,7 +130,7 @@ def test_a_directory_that_cannot_be_synced_fails_the_defragmentation(
         run(Defragment("n1", takes_it_away, str(place), 100, 100, 1.0, sync=True))
 
 
-def test_how_much_room_is_enough() -> None:
+def test_defrag_needs_room_for_the_copy_and_one_wal_segment() -> None:
     """For the copy and the next piece of the log; what goes first counts as free."""
     step = Defragment("n1", (), "/data", 900, 500, 1.0)
     step.refuse_full(database_copies.DatabaseCopies(LOG + 100, 400))
@@ -149,7 +149,7 @@ def test_a_compaction_waits_for_this_member(tmp_path: Path, etcdctl: Program, do
     assert calls(tmp_path) == ["--command-timeout=3600s compaction --physical 42"]
 
 
-def test_other_trouble_is_told_without_a_log(etcdctl: Program) -> None:
+def test_etcdctl_error_is_reported_without_its_json_log(etcdctl: Program) -> None:
     does = (
         """echo '{"level":"warn","error":"x"}' >&2; echo 'Error: etcdserver: corrupt cluster' >&2; exit 1"""
     )
@@ -176,7 +176,7 @@ def test_alarms_are_disarmed(
 
 
 @runs("etcdctl/disarm")
-def test_an_alarm_that_came_meanwhile_stays(tmp_path: Path, etcdctl: Program) -> None:
+def test_disarm_is_refused_if_a_corrupt_alarm_was_raised_meanwhile(tmp_path: Path, etcdctl: Program) -> None:
     """About data that differs, while the space was made: nobody has compared."""
     result = etcdctl("printf 'memberID:7 alarm:NOSPACE\nmemberID:8  alarm:CORRUPT \n'")
     with pytest.raises(Refused, match="CORRUPT was raised in the meantime; no alarm was disarmed"):
@@ -185,7 +185,7 @@ def test_an_alarm_that_came_meanwhile_stays(tmp_path: Path, etcdctl: Program) ->
 
 
 @runs("etcdctl/try_write")
-def test_the_proof_asks_for_what_is_never_done(tmp_path: Path, etcdctl: Program) -> None:
+def test_write_check_uses_a_transaction_that_never_writes(tmp_path: Path, etcdctl: Program) -> None:
     """A transaction with a write in the branch that no key can take."""
     run(ProveWrites("n1", etcdctl(f"cat >{tmp_path}/txn")))
     assert (tmp_path / "txn").read_text() == 'mod("etcdctl-remote") < "0"\n\nput etcdctl-remote x\n\n\n'
@@ -218,7 +218,7 @@ class Member:
         self.closed = True
 
 
-def test_a_member_is_accused() -> None:
+def test_corrupt_alarm_is_raised_for_a_member_by_its_id() -> None:
     """By its id; where the member that is asked lets nobody speak so, there is a way by hand."""
     member: Any = Member()
     run(RaiseCorruptAlarm("n1", "n3", 7, lambda: member))
