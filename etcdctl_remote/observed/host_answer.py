@@ -36,38 +36,44 @@ def parse(node: str, output: str) -> HostState:
     Never raises: what is missing or cannot be read is unknown, which is not the same as absent.
     """
     said = sections(output)
-    state = basics(node, said)
-    marker = state.marker
-    by = next((line[3:] for line in said.get("installed", []) if line.startswith("by=")), "")
+    state = replace(basics(node, said), **vars(read_activity(said.get("around", []))))
+    for add in (_with_installation, _with_surroundings, _with_answers):
+        state = add(state, said)
+    return state
+
+
+def _with_installation(state: HostState, said: Mapping[str, list[str]]) -> HostState:
+    """Add what the unit says. If it points etcd away from its member's data, describe the real data."""
+    unit, marker, locations = said.get("installed", []), state.marker, places(said)
+    by = next((line[3:] for line in unit if line.startswith("by=")), "")
     marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
-    put, wrong_dir = found(places(said), marked, by)
-    if put:
-        state = replace(state, data=put.holds[0], wal=put.holds[1], written_by=put.ids)
-    near = read_activity(said.get("around", []))
-    state = replace(
+    real, wrong_dir = found(locations, marked, by)
+    if real:
+        state = replace(state, data=real.holds[0], wal=real.holds[1], written_by=real.ids)
+    return replace(
+        state,
+        installed=_unit_config(unit, real),
+        dropins_hash=_dropins(said.get("dropins", [])),
+        dropins=tuple(sorted({untrusted.clean(line.partition("  ")[2]) for line in said.get("dropins", [])})),
+        emptied=tuple(_emptied(line) for line in said.get("emptied", [])),
+        missing=(*map(untrusted.clean, said.get("missing", [])), *((str(wrong_dir),) if wrong_dir else ())),
+        wrong_dir=wrong_dir,
+        former=former(locations, marked),
+    )
+
+
+def _with_surroundings(state: HostState, said: Mapping[str, list[str]]) -> HostState:
+    return replace(
         state,
         user_exists=bool(said.get("user")),
         paths=_paths(said),
-        installed=_unit_config(said.get("installed", []), put),
-        dropins_hash=_dropins(said.get("dropins", [])),
-        dropins=tuple(sorted({untrusted.clean(line.partition("  ")[2]) for line in said.get("dropins", [])})),
-        missing=(*map(untrusted.clean, said.get("missing", [])), *((str(wrong_dir),) if wrong_dir else ())),
-        wrong_dir=wrong_dir,
         disk=disk(said.get("disk", [])),
         inodes=inodes(said.get("inodes", [])),
-        next_start=read_next_start(said.get("start", [])),
         unmounted=mounts(said.get("unmounted", [])),
-        former=former(places(said), marked),
-        emptied=tuple(_emptied(line) for line in said.get("emptied", [])),
-        foreign=foreign(said.get("foreign", [])),
         received=max(map(_size, said.get("takes", [])), default=0),
-        booted=near.booted,
-        halting=near.halting,
-        packaging=near.packaging,
-        up=near.up,
-        systemd=near.systemd,
+        next_start=read_next_start(said.get("start", [])),
+        foreign=foreign(said.get("foreign", [])),
     )
-    return _answers(state, said)
 
 
 def basics(node: str, said: Mapping[str, list[str]]) -> HostState:
@@ -165,13 +171,13 @@ def _flags(line: list[str]) -> tuple[str, ...] | None:
     return tuple(untrusted.CONTROL.sub("?", word) for word in given) or None
 
 
-def _unit_config(lines: list[str], put: DataLocation | None) -> UnitConfig | None:
+def _unit_config(lines: list[str], real: DataLocation | None) -> UnitConfig | None:
     """Read an installed unit. If its paths are not valid in an inventory, it is not ours."""
     fields = dict(line.split("=", 1) for line in lines if "=" in line)
     if not fields:
         return None
-    if put:
-        fields |= {"data": put.data, "wal": put.wal}
+    if real:
+        fields |= {"data": real.data, "wal": real.wal}
     try:
         data, wal, config, etcdctl = (
             (text := fields.get(name, "")) and words.remote_path(untrusted.clean(text))
@@ -255,7 +261,7 @@ def _kind(described: str) -> str:
     return {"directory": "directory", "symbolic link": "link"}.get(described, "other")
 
 
-def _answers(state: HostState, said: Mapping[str, list[str]]) -> HostState:
+def _with_answers(state: HostState, said: Mapping[str, list[str]]) -> HostState:
     status, members = said.get("status"), said.get("members")
     if status:
         found, error = _read(etcdctl.endpoint, status)

@@ -73,16 +73,6 @@ def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Gene
     return session.with_unusable(now), held
 
 
-def _majority_hint(cluster: ClusterSpec, now: ClusterState) -> str:
-    """Say what to do if too few members can start."""
-    if data_loss.quorum_has_data(cluster, now):
-        return "follow the advice for each host above"
-    return (
-        f"if the missing data is not on a disk that you can mount, {data_loss.advise_recovery(cluster, now)}. See "
-        f'{page("docs/troubleshooting.md")}, "Most members lost their data"'
-    )
-
-
 def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None = None) -> Plan:
     """Start every member that can start. A majority is enough, so an unreachable host must not block this.
 
@@ -91,70 +81,55 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     if not now.hosts:
         refuse_unreachable(now)
     token = held.token if held else None
-    unsafe = {
-        name: why
-        for name, host in now.hosts.items()
-        if (
-            why := describe_clone(now, name)
-            or _unsafe(cluster, now, host, token)
-            or describe_other_data(now, host)
-        )
-    }
-    able = {name: host for name, host in now.hosts.items() if name not in unsafe}
-    unseen = dict(now.unreachable)
-    left_out = unsafe | unseen
-    voting = {
-        name
-        for name in unsafe
-        if data_loss.runs_without_data(cluster, now.hosts[name])
-        and may_change(cluster, now.hosts[name], token)
-    }
-    if not able and not voting:
-        fresh = len(data_loss.never_deployed(now)) == len(now.hosts)
-        hint = "run `deploy`" if fresh else "follow the advice for each host above"
-        raise Refused(f"no node of {cluster.name} has a member to start", hint, left_out)
-    count, size = len(able) + len(voting), now.size(len(cluster.nodes))
-    if not now.has_quorum and count < quorum(size):
-        raise Refused(
-            f"only {count} of {size} members of {cluster.name} could run, which is not a quorum",
-            f"make {' and '.join(unseen)} reachable. If a host is lost permanently, {data_loss.INSTEAD}, then run `recover`"
-            if unseen
-            else _majority_hint(cluster, now),
-            left_out,
-        )
+    unsafe = {name: why for name, host in now.hosts.items() if (why := _unsafe(cluster, now, host, token))}
+    able, left_out = sorted(now.hosts.keys() - unsafe.keys()), {**unsafe, **now.unreachable}
+    voting = {name for name in unsafe if _still_votes(cluster, now.hosts[name], token)}
+    _refuse_too_few(cluster, now, len(able) + len(voting), left_out)
     _refuse_moved(cluster, now)
-    down = [name for name, host in sorted(able.items()) if not host.unit.running]
-    stage = Stage(
-        "Start all members",
-        start_steps(cluster, down, held),
-        until=conditions.all_serve(tuple(able)),
-        deadline=DEADLINE,
-    )
-    missing = sorted(left_out.keys() - voting)
-    failing = [f"{name} {why}" for name in down if (why := describe_cause(cluster, now, name))]
-    unhealthy = [] if down else [why for name, why in unhealthy_notes(cluster, now).items() if name in able]
+    down = [name for name in able if not now.hosts[name].unit.running]
+    steps, missing = start_steps(cluster, down, held), tuple(sorted(left_out.keys() - voting))
+    stage = Stage("Start all members", steps, until=conditions.all_serve(able), deadline=DEADLINE)
     notes = [_left_out(name, why, now, runs=name in voting) for name, why in sorted(left_out.items())]
-    return Plan(
-        f"start {cluster.name}",
-        (stage,) if down else (),
-        (*notes, *failing, *unhealthy),
-        left_out=tuple(missing),
-        incomplete=bool(unhealthy) or any(name in unsafe or name in now.theirs for name in missing),
-    )
+    notes += [f"{name} {why}" for name in down if (why := describe_cause(cluster, now, name))]
+    unhealthy = [] if down else [why for name, why in unhealthy_notes(cluster, now).items() if name in able]
+    incomplete = bool(unhealthy) or any(name in unsafe or name in now.theirs for name in missing)
+    title, stages = f"start {cluster.name}", (stage,) if down else ()
+    return Plan(title, stages, (*notes, *unhealthy), left_out=missing, incomplete=incomplete)
+
+
+def _still_votes(cluster: ClusterSpec, host: HostState, token: str | None) -> bool:
+    return data_loss.runs_without_data(cluster, host) and may_change(cluster, host, token)
+
+
+def _refuse_too_few(cluster: ClusterSpec, now: ClusterState, count: int, left_out: dict[str, str]) -> None:
+    """Refuse if the `count` members that could run are no quorum."""
+    size, hint = now.size(len(cluster.nodes)), "follow the advice for each host above"
+    if not count:
+        hint = "run `deploy`" if len(data_loss.never_deployed(now)) == len(now.hosts) else hint
+        raise Refused(f"no node of {cluster.name} has a member to start", hint, left_out)
+    if now.has_quorum or count >= quorum(size):
+        return
+    if unseen := " and ".join(now.unreachable):
+        hint = (
+            f"make {unseen} reachable. If a host is lost permanently, {data_loss.INSTEAD}, then run `recover`"
+        )
+    elif not data_loss.quorum_has_data(cluster, now):
+        hint = (
+            f"if the missing data is not on a disk that you can mount, {data_loss.advise_recovery(cluster, now)}. See "
+            f'{page("docs/troubleshooting.md")}, "Most members lost their data"'
+        )
+    said = f"only {count} of {size} members of {cluster.name} could run, which is not a quorum"
+    raise Refused(said, hint, left_out)
 
 
 def _refuse_moved(cluster: ClusterSpec, now: ClusterState) -> None:
     """Refuse if members run without a quorum at addresses that are no longer in the inventory."""
-    if data_loss.majority_readdressed(cluster, now) and all(
-        now.hosts[name].unit.active in UP for name in data_loss.moved(cluster, now)
-    ):
+    moved = {name: now.hosts[name] for name in data_loss.moved(cluster, now)}
+    if data_loss.majority_readdressed(cluster, now) and all(h.unit.active in UP for h in moved.values()):
         raise Refused(
             f"the members of {cluster.name} still use their old addresses and have no quorum; nothing was changed",
             data_loss.advise_start(cluster, now),
-            {
-                name: f"its unit has the peer URL {data_loss.peer_of(now.hosts[name])}"
-                for name in data_loss.moved(cluster, now)
-            },
+            {name: f"its unit has the peer URL {data_loss.peer_of(host)}" for name, host in moved.items()},
         )
 
 
@@ -170,6 +145,8 @@ def _left_out(name: str, why: str, now: ClusterState, *, runs: bool) -> str:
 def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str | None) -> str:
     """Say why a member must not be started. Other obstacles do not count: an attempt is harmless, and explains them."""
     listed = any(member.name == host.node and member.started for member in now.members)
+    if clone := describe_clone(now, host.node):
+        return clone
     if host.unit.enabled == "masked":
         return MASKED
     if fix := unmounted(host):
@@ -188,11 +165,9 @@ def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str
         return f"it would not start: {missing_files(host)}"
     if host.installed is None:
         return "the host has data, but this cluster's etcd is not installed: `deploy` installs it, or shows what to do"
-    return (
-        ""
-        if may_change(cluster, host, token)
-        else f"the etcd installed there does not belong to {cluster.name}"
-    )
+    if not may_change(cluster, host, token):
+        return f"the etcd installed there does not belong to {cluster.name}"
+    return describe_other_data(now, host)
 
 
 def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None = None) -> Plan:
