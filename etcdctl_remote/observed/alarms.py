@@ -41,9 +41,9 @@ class Alarm:
 def standing(now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
     """List the alarms: first those of the rows, then those that name no member, then those of removed members."""
     for row in rows:
-        who = row.node or f"member {row.id or 0:x}"
         for kind in row.alarms:
-            yield Alarm(kind, row.id or 0, row.node, who, _FIX.get(kind, "see `etcdctl -c 'alarm list'`"))
+            fix = _FIX.get(kind, "see `etcdctl -c 'alarm list'`")
+            yield Alarm(kind, row.id or 0, row.node, row.name, fix)
     left = raised(now)
     for kind in left.pop(NO_ID, ()):
         fix = (

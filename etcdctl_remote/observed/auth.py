@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ..pki.profiles import common_name
-from .state import HostState
+from .state import ClusterState, HostState
 
 
 def user(node: str) -> str:
@@ -36,3 +36,8 @@ def advise_users(nodes: Iterable[str], etcdctl: str) -> str:
         f"`sudo {etcdctl}.sh --user root user add {first} --no-password` (skip this if the user exists), then "
         f"`sudo {etcdctl}.sh --user root user grant-role {first} root`{also}"
     )
+
+
+def denials(now: ClusterState) -> str:
+    """Describe the denials on all nodes; empty if there are none."""
+    return "; ".join(f"{node}: {denial(node, now.hosts[node])}" for node in now.denied)

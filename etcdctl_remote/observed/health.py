@@ -135,6 +135,10 @@ class StatusRow:
     """Whether etcd answers, but its own auth denies us the status."""
 
     @property
+    def name(self) -> str:
+        return self.node or f"member {self.id or 0:x}"
+
+    @property
     def unresponsive(self) -> bool:
         """Whether etcd on a reachable host gives no answer, though it should."""
         silent = self.raft_term is None and not self.denied

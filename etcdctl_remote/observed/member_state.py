@@ -59,6 +59,10 @@ class Endpoint:
     """The target version of a downgrade in progress; empty if there is none, and before 3.6."""
 
     @property
+    def leads(self) -> bool:
+        return self.leader != 0 and self.leader == self.member_id
+
+    @property
     def alarms(self) -> tuple[tuple[int, str], ...]:
         """Every alarm that is raised in the cluster: by which member, perhaps `NO_ID`, and its kind."""
         return tuple((int(id or NO_ID), kind) for error in self.errors for id, kind in _ALARM.findall(error))

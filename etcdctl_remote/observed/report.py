@@ -12,7 +12,7 @@ from .diagnosis.advice import advise, version_key
 from .diagnosis.faults import Fault, diagnose, listed
 from .health import EndpointHealth, StatusRow
 from .member_state import CORRUPT
-from .rows import endpoints, raised, rows
+from .rows import raised, rows
 from .state import ClusterState, quorum
 
 State = Literal["healthy", "degraded", "down", "unknown"]
@@ -86,7 +86,7 @@ def _unhealthy(cluster: ClusterSpec, now: ClusterState, members: Collection[Stat
     faulty = {each.row.node for each in diagnose(cluster, now) if each.fault in (Fault.DATA_GONE, Fault.DOWN)}
     serving = {host.member_id for host in now.hosts.values() if host.health.ok}
     return tuple(
-        row.node or f"member {row.id or 0:x}"
+        row.name
         for row in members
         if listed(now, row) and (row.node in faulty or row.id not in serving or (row.cert_days or 0) < 0)
     )
@@ -104,11 +104,11 @@ def _leader(now: ClusterState) -> str | None:
     """Name the leader by its node, or by its member name or id if it is not in the inventory."""
     if now.leader:
         return now.leader
-    ids = {endpoint.leader for endpoint in endpoints(now).values() if endpoint.leader}
+    ids = {endpoint.leader for endpoint in now.endpoints.values() if endpoint.leader}
     by_id = {member.id: member.name for member in now.members}
     return next((by_id.get(id) or f"{id:x}" for id in sorted(ids)), None)
 
 
 def _lowest(now: ClusterState) -> str | None:
-    seen = {endpoint.version for endpoint in endpoints(now).values() if endpoint.version}
+    seen = {endpoint.version for endpoint in now.endpoints.values() if endpoint.version}
     return min(seen, key=version_key, default=None)

@@ -9,7 +9,7 @@ from ..desired.inventory.model import ClusterSpec, NodeSpec
 from .auth import denial
 from .health import Role, StatusRow
 from .matching import at, member_of, peer_url
-from .member_state import Endpoint, Member
+from .member_state import Member
 from .state import ClusterState, HostState
 
 
@@ -30,15 +30,10 @@ def rows(
 def raised(now: ClusterState) -> dict[int, tuple[str, ...]]:
     """Return every alarm that any member reports, by the member that raised it."""
     found: dict[int, tuple[str, ...]] = {}
-    for endpoint in endpoints(now).values():
+    for endpoint in now.endpoints.values():
         for member, alarm in endpoint.alarms:
             found[member] = tuple(sorted({*found.get(member, ()), alarm}))
     return found
-
-
-def endpoints(now: ClusterState) -> dict[str, Endpoint]:
-    """Return the status of each member that responds, by node."""
-    return {node: host.endpoint for node, host in now.hosts.items() if host.endpoint}
 
 
 def _why_no_status(node: str, now: ClusterState) -> Coded:
@@ -57,9 +52,6 @@ def _why_no_status(node: str, now: ClusterState) -> Coded:
     if host.denied:
         return Coded("auth-denied", denial(node, host))
     return Coded("no-response", host.endpoint_error or "etcd does not respond")
-
-
-# -- rows ------------------------------------------------------------------------------------
 
 
 def _row(
@@ -110,7 +102,7 @@ def _role(host: HostState | None, member: Member | None, *, listed: bool) -> Rol
         return "not a member"
     if member and not member.started and endpoint is None:
         return "unstarted"
-    if endpoint and endpoint.leader and endpoint.leader == endpoint.member_id:
+    if endpoint and endpoint.leads:
         return "leader"
     if (member and member.learner) or (endpoint and endpoint.learner):
         return "learner"

@@ -175,6 +175,11 @@ class ClusterState:
     """Which of several clusters that answer is the inventory's; None if that cannot be told, or one answers."""
 
     @property
+    def endpoints(self) -> dict[str, Endpoint]:
+        """The status of each member that responds, by node."""
+        return {node: host.endpoint for node, host in self.hosts.items() if host.endpoint}
+
+    @property
     def serving(self) -> dict[str, HostState]:
         """The hosts whose member serves reads."""
         return {name: host for name, host in self.hosts.items() if host.health.serves_reads}
@@ -210,11 +215,10 @@ class ClusterState:
 
         The inventory's count, `nodes`, is the last resort: a node is in the inventory before it joins.
         """
-        sizes = [
-            len(unit.listed) for name, unit in self.installed.items() if self.hosts[name].data is Data.MEMBER
-        ]
+        having = [host for host in self.hosts.values() if host.data is Data.MEMBER]
+        sizes = [len(host.installed.listed) for host in having if host.installed]
         # A member that could not be asked may have a newer list than those that were.
-        unasked = self.unreachable or any(h.data is Data.MEMBER and h.unit.idle for h in self.hosts.values())
+        unasked = self.unreachable or any(host.unit.idle for host in having)
         voters = sum(not member.learner for member in (self.members if unasked else self.last_members))
         return voters or min(filter(None, sizes), default=nodes)
 
@@ -240,10 +244,7 @@ class ClusterState:
     @property
     def leader(self) -> str | None:
         """The leader's node, or None if none of our nodes reports that it is the leader."""
-        for node, host in self.hosts.items():
-            if host.endpoint and host.endpoint.leader and host.endpoint.leader == host.endpoint.member_id:
-                return node
-        return None
+        return next((node for node, end in self.endpoints.items() if end.leads), None)
 
     @property
     def cluster_ids(self) -> dict[int, tuple[str, ...]]:
@@ -266,12 +267,8 @@ class ClusterState:
         A quorum has every committed entry. So if more voters than a quorum respond, at least two of them have it.
         """
         voters = {member.id for member in self.voters}
-        ends = (host.endpoint for host in self.hosts.values())
-        indexes = sorted(
-            max(end.raft_index, end.raft_applied)
-            for end in ends
-            if end and (end.member_id in voters or not voters)
-        )
+        ends = [end for end in self.endpoints.values() if end.member_id in voters or not voters]
+        indexes = sorted(max(end.raft_index, end.raft_applied) for end in ends)
         return indexes[-2] if voters and len(indexes) > quorum(len(voters)) else max(indexes, default=0)
 
     def apart(self, node: str) -> int:
@@ -294,10 +291,7 @@ class ClusterState:
 
     def node_of(self, member: Member) -> str | None:
         """The node that runs a member, by the id it reports."""
-        for node, host in self.hosts.items():
-            if host.member_id == member.id:
-                return node
-        return None
+        return next((node for node, host in self.hosts.items() if host.member_id == member.id), None)
 
 
 def quorum(voters: int) -> int:

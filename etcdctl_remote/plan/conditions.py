@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 
-from ..observed.auth import denial
+from ..observed.auth import denial, denials
 from ..observed.diagnosis.obstacles import obstacles
+from ..observed.diagnosis.other_clusters import several_clusters
 from ..observed.health import LAG
 from ..observed.state import ClusterState
 from ..observed.unit_state import UnitState
@@ -19,14 +20,8 @@ def all_serve(nodes: Collection[str]) -> Gate:
     """Every voter of `nodes` answers a linearizable read itself, all in one cluster with a leader."""
 
     def gate(now: ClusterState) -> str | None:
-        waiting = [name_unhealthy(now, node) for node in sorted(nodes)]
-        silent = [reason for reason in waiting if reason]
-        if silent:
-            return "; ".join(silent)
-        if len(now.cluster_ids) > 1:
-            ids = ", ".join(f"{id:x} on {' '.join(on)}" for id, on in now.cluster_ids.items())
-            return f"more than one cluster responds: {ids}"
-        return None
+        reasons = (name_unhealthy(now, node) for node in sorted(nodes))
+        return "; ".join(filter(None, reasons)) or several_clusters(now) or None
 
     return gate
 
@@ -40,8 +35,7 @@ def caught_up(nodes: Collection[str], lag: int = LAG) -> Gate:
     serve = all_serve(nodes)
 
     def gate(now: ClusterState) -> str | None:
-        reason = serve(now) or _denials(now)
-        if reason:
+        if reason := serve(now) or denials(now):
             return reason
         ends = {node: now.hosts[node].endpoint for node in nodes}
         behind = {node: now.furthest - end.raft_applied for node, end in ends.items() if end}
@@ -166,10 +160,6 @@ def not_shown(now: ClusterState, node: str, client: str, peer: str) -> str:
 def every(*gates: Gate) -> Gate:
     """All of these hold; the first that does not says why."""
     return lambda now: next((reason for gate in gates if (reason := gate(now))), None)
-
-
-def _denials(now: ClusterState) -> str:
-    return "; ".join(f"{node}: {denial(node, now.hosts[node])}" for node in now.denied)
 
 
 def name_unhealthy(now: ClusterState, node: str) -> str | None:

@@ -96,7 +96,7 @@ def planned(
     """Make a gate that accepts the risks visible during planning; the plan shows them.
 
     `repaired` are the nodes that earlier stages will have made healthy. A host that has just booted
-    counts as steady, because it will be by then.
+    counts as reliable, because it will be by then.
     """
     seen = quorum_view(without_recent_boots(now))
     assumed = replace(seen, members=_repaired(seen, repaired))

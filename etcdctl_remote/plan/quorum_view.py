@@ -7,7 +7,8 @@ from functools import cached_property
 from typing import Literal
 
 from ..codes import Coded
-from ..observed.auth import denial
+from ..observed.auth import denials
+from ..observed.diagnosis.other_clusters import several_clusters
 from ..observed.health import MemberView
 from ..observed.member_state import CORRUPT, NO_ID, Member
 from ..observed.state import ClusterState, HostState
@@ -65,11 +66,9 @@ def owners(now: ClusterState) -> dict[int, str]:
 
 def _undecidable(now: ClusterState) -> Coded | Literal[""]:
     if now.denied:
-        said = "; ".join(f"{node}: {denial(node, now.hosts[node])}" for node in now.denied)
-        return Coded("auth-denied", said)
+        return Coded("auth-denied", denials(now))
     if len(now.cluster_ids) > 1:
-        ids = ", ".join(f"{id:x} on {' '.join(on)}" for id, on in now.cluster_ids.items())
-        return Coded("several-clusters", f"more than one cluster responds: {ids}")
+        return Coded("several-clusters", several_clusters(now))
     if _corrupt_ids(now) == {NO_ID}:
         said = f"the members hold different data, and the alarm {CORRUPT} does not name the faulty one"
         return Coded("corrupt", f"{said}: see `alarms`")

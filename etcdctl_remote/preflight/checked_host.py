@@ -32,10 +32,10 @@ class CheckedHost:
     @property
     def has_member(self) -> bool:
         """Whether a member of this cluster has its data here. `start` would start it, so `deploy` must too."""
-        return self.facts.ours or (self.deployed and self.facts.data == "member")
+        return self.facts.runs_our_etcd or (self.deployed and self.facts.data == "member")
 
     @property
-    def kept(self) -> bool:
+    def has_our_log(self) -> bool:
         """Whether the data here is this cluster's, even if nothing else is, as after a reinstall of the host."""
         formed = self.generation.formed
         return formed is not None and self.facts.written_by == formed.cluster_id

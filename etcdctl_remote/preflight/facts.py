@@ -142,7 +142,7 @@ class Facts:
     """Whether the free ports are certain to stay free, because etcd already runs on other ports."""
 
     @property
-    def ours(self) -> bool:
+    def runs_our_etcd(self) -> bool:
         """Whether an etcd that this tool installed runs here."""
         return self.unit.running and bool(self.unit.digest)
 
@@ -156,7 +156,7 @@ class Facts:
     def serves(self, port: int, address: str = "") -> bool:
         """Whether our own etcd listens on this port, of this address if one is given."""
         wanted = as_address(address)
-        return self.ours and any(
+        return self.runs_our_etcd and any(
             self._owner(found).pid == self.unit.pid
             and (wanted is None or found.local.address == wanted or found.local.address.is_unspecified)
             for found in self.on(port)
@@ -174,7 +174,7 @@ class Facts:
 
         One that keeps crashing may have started, or exited, since its unit was read.
         """
-        own = {self.unit.pid} if self.ours else set()
+        own = {self.unit.pid} if self.runs_our_etcd else set()
         if self.marker and self.unit.active == "activating":
             own |= {0, self.last_pid}
         held = ((found, self._owner(found)) for found in self.on(port))

@@ -203,7 +203,7 @@ def listeners(host: CheckedHost) -> Iterator[Finding]:
 def service(host: CheckedHost) -> Iterator[Finding]:
     """Find an etcd.service that we did not install. Our unit file would override a packaged one."""
     unit, fragment = host.facts.unit, host.facts.unit.fragment
-    if unit.running and not host.facts.ours and not host.deployed:
+    if unit.running and not host.facts.runs_our_etcd and not host.deployed:
         text = f"an etcd that etcdctl-remote did not install runs from {fragment}: {STAYS}"
         yield host.says("service", Grade.FAIL, text)
     elif Layout.UNIT in host.facts.foreign and not host.deployed:
@@ -228,7 +228,7 @@ def service(host: CheckedHost) -> Iterator[Finding]:
 
 def packages(host: CheckedHost) -> Iterator[Finding]:
     """Warn of packages that would act on our etcd. If a package's own etcd is running, `service` reports it."""
-    if not host.facts.unit.running or host.facts.ours or host.deployed:
+    if not host.facts.unit.running or host.facts.runs_our_etcd or host.deployed:
         for package in host.facts.packages:
             yield host.says("package", Grade.WARN, f"{package} → {package.fix}")
 

@@ -41,7 +41,7 @@ def data(host: CheckedHost) -> Iterator[Finding]:
             yield host.says("data", Grade.FAIL, text)
         elif holds is Data.NO_LOG and not host.deployed:
             yield host.says("data", Grade.FAIL, f"{path} {HOLDS[holds]}, {NOT_OURS}")
-        elif holds == "member" and not (host.deployed or host.kept):
+        elif holds == "member" and not (host.deployed or host.has_our_log):
             whose = (
                 f"of the cluster {facts.marker}"
                 if facts.marker
@@ -61,7 +61,7 @@ def data(host: CheckedHost) -> Iterator[Finding]:
             fix = f"run `sudo chown -R {host.cluster.user}: {facts.links.get(path, path)}`, then `deploy`"
             text = f"{facts.misowned[0]} is not owned by {host.cluster.user}: {fix}"
             # A running member works with these files, so a deploy may continue. Its next start may fail.
-            yield host.says("data", Grade.WARN if facts.ours else Grade.FAIL, text)
+            yield host.says("data", Grade.WARN if facts.runs_our_etcd else Grade.FAIL, text)
         else:
             yield host.says("data", Grade.PASS, f"{path} {HOLDS.get(holds, 'holds the data of this member')}")
 

@@ -10,11 +10,10 @@ from .. import auth
 from ..alarms import NOSPACE, standing
 from ..health import StatusRow
 from ..quota import NEARLY, quota_of
-from ..rows import endpoints
 from ..state import ClusterState, quorum
 from . import data_loss
 from .faults import Diagnosis, Fault, diagnose
-from .other_clusters import advise_other_clusters
+from .other_clusters import advise_other_clusters, several_clusters
 
 LAG = 1000
 """How many raft entries a member must be behind to be reported. A cluster under load is always a few hundred
@@ -39,23 +38,20 @@ def advise(
     """
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
     skipped = {row.node for row in expired} & {*now.stalled}
+    answers = now.has_quorum or now.denied
     found = [each for each in diagnose(cluster, now) if each.row.node not in pending]
     return (
         *coded("certificate-expired", _certificates(expired)),
         *_advice_for(found, Fault.COPY),
         *_advice_for(found, Fault.DATA_GONE),
         *coded("several-clusters", _clusters(now)),
-        *(
-            ()
-            if now.has_quorum or now.denied or data_loss.unasked(cluster, now)
-            else _quorum(cluster, now, served)
-        ),
+        *(() if answers or data_loss.unasked(cluster, now) else _quorum(cluster, now, served)),
         *coded("not-in-inventory", _unlisted(now, rows)),
         *coded("auth-denied", _denied(cluster, now)),
         *_advice_for([each for each in found if each.row.node not in skipped], Fault.DOWN),
-        *(_upkeep(cluster, now, rows, found) if now.has_quorum or now.denied else ()),
+        *(_upkeep(cluster, now, rows, found) if answers else ()),
         *_advice_for(found, Fault.RISK),
-        *coded("even-voters", _even(cluster, now) if (now.has_quorum or now.denied) and not pending else ()),
+        *coded("even-voters", _even(cluster, now) if answers and not pending else ()),
         *coded("certificate-expiring", _certificates([row for row in rows if row not in expired])),
     )
 
@@ -92,9 +88,8 @@ def _even(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
 
 
 def _clusters(now: ClusterState) -> Iterator[str]:
-    if len(now.cluster_ids) > 1:
-        found = ", ".join(f"{id:x} on {' '.join(nodes)}" for id, nodes in now.cluster_ids.items())
-        yield f"more than one cluster responds: {found}. Only one of them can be the inventory's cluster"
+    if found := several_clusters(now):
+        yield f"{found}. Only one of them can be the inventory's cluster"
         yield from (f"{name} {what}" for name, what in advise_other_clusters(now).items())
 
 
@@ -109,22 +104,17 @@ def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[Co
             "copy, so leave it untouched. For a new cluster, list other hosts in `nodes`",
         )
     elif now.hosts and len(data_loss.never_deployed(now)) == len(now.hosts):
-        yield Coded(
-            "not-installed",
-            f"etcd is not installed on {' '.join(data_loss.never_deployed(now))}: run `deploy`",
-        )
+        yield Coded("not-installed", f"etcd is not installed on {' '.join(now.hosts)}: run `deploy`")
     elif not now.hosts:
         yield Coded("unreachable", "no host could be checked, so the state of the cluster is unknown")
-    elif not endpoints(now):
+    elif not now.endpoints:
         fix = data_loss.advise_start_or_replace(cluster, now)
         yield Coded("no-quorum", f"no member responds: {fix}. `logs` shows etcd's last messages")
-    elif not any(endpoint.leader for endpoint in endpoints(now).values()):
+    elif not any(endpoint.leader for endpoint in now.endpoints.values()):
         fix = "a majority of the voters must run and reach each other on the peer port"
         wait = data_loss.quorum_has_data(cluster, now) and not data_loss.majority_readdressed(cluster, now)
-        yield Coded(
-            "no-quorum",
-            f"there is no leader: {fix if wait else data_loss.advise_start_or_replace(cluster, now)}",
-        )
+        fix = fix if wait else data_loss.advise_start_or_replace(cluster, now)
+        yield Coded("no-quorum", f"there is no leader: {fix}")
     else:
         said = "no member responds to a linearizable read: writes have stopped until a majority is back"
         yield Coded("no-quorum", said)
@@ -152,15 +142,12 @@ def _denied(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
 
 def _versions(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
     found: dict[str, list[str]] = {}
-    for node, endpoint in sorted(endpoints(now).items()):
+    for node, endpoint in sorted(now.endpoints.items()):
         found.setdefault(endpoint.version, []).append(node)
     if len(found) > 1:
-        seen = ", ".join(
-            f"{version} on {' '.join(found[version])}" for version in sorted(found, key=version_key)
-        )
-        releases = [Version(*version_key(version)) for version in found if version_key(version)] or [
-            cluster.version
-        ]
+        versions = sorted(found, key=version_key)
+        seen = ", ".join(f"{version} on {' '.join(found[version])}" for version in versions)
+        releases = [Version(*key) for key in map(version_key, versions) if key] or [cluster.version]
         fix = "" if any(downgrade_notes(now)) else f": {advise_one_version(releases, cluster.version)}"
         yield f"mixed versions: {seen}. The cluster runs as the lowest version until all members match{fix}"
 
@@ -176,7 +163,7 @@ def advise_one_version(known: Collection[Version], wanted: Version) -> str:
 
 def downgrade_notes(now: ClusterState) -> Iterator[str]:
     """Report a downgrade in progress. An upgrade to 3.7 also starts one to 3.5, to make members write a snapshot."""
-    found = endpoints(now).values()
+    found = now.endpoints.values()
     for back in sorted({endpoint.downgrade for endpoint in found} - {""}):
         line, newest = back.rpartition(".")[0], max((endpoint.version for endpoint in found), key=version_key)
         begun = any(endpoint.version.startswith(f"{line}.") for endpoint in found)
@@ -207,7 +194,7 @@ def _lag(rows: Sequence[StatusRow]) -> Iterator[str]:
     for row in rows:
         if row.applied_lag is not None and row.applied_lag > LAG:
             yield (
-                f"{_name(row)} is {row.applied_lag} entries behind: its disk or network may be slow, or it has just "
+                f"{row.name} is {row.applied_lag} entries behind: its disk or network may be slow, or it has just "
                 "started"
             )
 
@@ -218,10 +205,6 @@ def _certificates(rows: Sequence[StatusRow]) -> Iterator[str]:
             continue
         when = f"expires in {row.cert_days} days" if row.cert_days >= 0 else "has expired"
         yield f"{row.node}: a certificate {when}. Run `rotate-certs` to renew it"
-
-
-def _name(row: StatusRow) -> str:
-    return row.node or f"member {row.id or 0:x}"
 
 
 def version_key(version: str) -> tuple[int, ...]:

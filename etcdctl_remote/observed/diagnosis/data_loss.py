@@ -52,10 +52,8 @@ def describe_missing(cluster: ClusterSpec, host: HostState) -> str:
 
     A directory that cannot be read proves nothing.
     """
-    known = (Data.MEMBER, Data.UNKNOWN)
-    return " and ".join(
-        f"{path} {HOLDS[what]}" for path, what in data_paths(cluster, host) if what not in known
-    )
+    paths, unproven = data_paths(cluster, host), (Data.MEMBER, Data.UNKNOWN)
+    return " and ".join(f"{path} {HOLDS[what]}" for path, what in paths if what not in unproven)
 
 
 def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:
@@ -63,13 +61,8 @@ def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:
 
     A member that was never ready is still starting, and has no data yet.
     """
-    was_ready = host.endpoint is not None or host.health.serves_reads or host.marker is not None
-    return (
-        host.unit.running
-        and was_ready
-        and host.installed is not None
-        and bool(describe_missing(cluster, host))
-    )
+    was_ready = host.endpoint or host.health.serves_reads or host.marker
+    return bool(host.unit.running and was_ready and host.installed and describe_missing(cluster, host))
 
 
 def runs_without_data_advice(name: str, what: str) -> str:
@@ -98,23 +91,18 @@ def task_to_join(host: HostState | None) -> str:
 
 def never_deployed(now: ClusterState) -> tuple[str, ...]:
     """Name the hosts that have no etcd installed and never were a member."""
-    return tuple(
-        name
-        for name, host in now.hosts.items()
-        if host.installed is None
-        and host.marker is None
-        and not host.unit.running
-        and host.data is not Data.MEMBER
-    )
+    bare = _without_unit_or_marker(now).items()
+    return tuple(name for name, host in bare if not host.unit.running and host.data is not Data.MEMBER)
 
 
 def unowned_data(now: ClusterState) -> tuple[str, ...]:
     """Name the hosts with data of an unknown cluster, as long as this cluster was never seen to form."""
-    return tuple(
-        name
-        for name, host in now.hosts.items()
-        if host.installed is None and host.marker is None and host.data is Data.MEMBER and not now.formed
-    )
+    bare = _without_unit_or_marker(now).items()
+    return tuple(name for name, host in bare if host.data is Data.MEMBER and not now.formed)
+
+
+def _without_unit_or_marker(now: ClusterState) -> dict[str, HostState]:
+    return {name: host for name, host in now.hosts.items() if not (host.installed or host.marker)}
 
 
 def unasked(cluster: ClusterSpec, now: ClusterState) -> bool:

@@ -35,7 +35,7 @@ class Fault(enum.Enum):
     """It is unreachable or unhealthy, or would not start again."""
     LEARNER = enum.auto()
     RISK = enum.auto()
-    """It is well, but will not stay so."""
+    """It is healthy, but will not stay so."""
 
 
 @dataclass(frozen=True)
@@ -78,9 +78,7 @@ def has_data_only(host: HostState) -> bool:
 
 def listed(now: ClusterState, row: StatusRow) -> Member | None:
     """Return a row's entry in the member list, if it has one."""
-    return next(
-        (member for member in now.members if member.id == row.id and row.role != "not a member"), None
-    )
+    return next((m for m in now.members if m.id == row.id and row.role != "not a member"), None)
 
 
 def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
@@ -92,10 +90,8 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
     ]
     for row, host, what in found:
         if host.unit.running:
-            yield (
-                row,
-                Coded("data-lost", f"{host.node} {data_loss.runs_without_data_advice(host.node, what)}"),
-            )
+            fix = data_loss.runs_without_data_advice(host.node, what)
+            yield row, Coded("data-lost", f"{host.node} {fix}")
     for row, host, what in found:
         if fix := unmounted(host):
             yield row, Coded("disk-unmounted", f"{host.node} is down: {fix}")
@@ -114,7 +110,7 @@ def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRo
             continue
         if row.node is None:
             fix = f"Add it to the inventory, or run `remove-node --name {name}`"
-            yield row, Coded("not-in-inventory", f"member {row.id or 0:x}: {row.error}. {fix}")
+            yield row, Coded("not-in-inventory", f"{row.name}: {row.error}. {fix}")
         elif row.role == "unstarted" and not data_loss.describe_loss(cluster, now, row):
             fix = _first_start(cluster, now, row)
             yield row, Coded("never-started", f"{name} is in the member list but never started: {fix}")

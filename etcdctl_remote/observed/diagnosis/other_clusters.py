@@ -25,6 +25,12 @@ def inventory_cluster_id(now: ClusterState, nodes: int) -> int | None:
     return found.pop() if len(found) == 1 else None
 
 
+def several_clusters(now: ClusterState) -> str:
+    """Say which clusters respond on which nodes; empty unless there are several."""
+    ids = ", ".join(f"{id:x} on {' '.join(nodes)}" for id, nodes in now.cluster_ids.items())
+    return f"more than one cluster responds: {ids}" if len(now.cluster_ids) > 1 else ""
+
+
 def advise_other_clusters(now: ClusterState) -> dict[str, str]:
     """Give advice for each host of another cluster; for all hosts if the inventory's cluster is unknown."""
     if len(now.cluster_ids) < 2:

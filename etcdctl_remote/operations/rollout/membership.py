@@ -115,7 +115,7 @@ def not_leading(name: str, member: int | None) -> Gate:
     """The members report a leader, and it is not `name`; the leader's own host may be out of reach."""
 
     def gate(now: ClusterState) -> str | None:
-        leaders = {host.endpoint.leader for host in now.hosts.values() if host.endpoint} - {0}
+        leaders = {end.leader for end in now.endpoints.values()} - {0}
         if not leaders:
             return "no member reports a leader"
         return f"{name} is still the leader" if member in leaders else None

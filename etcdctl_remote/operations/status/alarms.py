@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ...observed.alarms import Alarm, standing
-from ...observed.rows import endpoints, rows
+from ...observed.rows import rows
 from ..session import Session
 
 
@@ -24,4 +24,4 @@ def alarms(session: Session) -> Alarms:
     session.require_a_host()
     now = session.observe()
     found = tuple(standing(now, rows(session.cluster, now, {})))
-    return Alarms(session.cluster.name, found, bool(endpoints(now)))
+    return Alarms(session.cluster.name, found, bool(now.endpoints))
