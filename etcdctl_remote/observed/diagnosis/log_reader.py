@@ -60,7 +60,7 @@ class Line:
     """Unix time on the host."""
 
     @property
-    def message(self) -> str:
+    def summary(self) -> str:
         """The text that patterns are matched against: `msg: error` for etcd's JSON, else the whole line."""
         if not self.fields:
             return self.text
@@ -84,7 +84,7 @@ def find_failure(node: str, journal: Iterable[str], running_at: float = 0.0) -> 
             means, fix = cause.means.format_map(values).rstrip(": "), cause.fix.format_map(values)
             return Failure(tuple(map(_short, hits[-SHOWN:])), means, fix, cause.kind, ended, hits[-1].at)
         fatal = [
-            line for line in decisive if line.level in (*FATAL, "error") and not ENDING.search(line.message)
+            line for line in decisive if line.level in (*FATAL, "error") and not ENDING.search(line.summary)
         ]
         if fatal := _distinct(fatal or (line for line in decisive if _DIED.match(line.text))):
             return Failure(tuple(map(_short, fatal[-SHOWN:])), ended=ended, at=fatal[-1].at)
@@ -94,7 +94,7 @@ def find_failure(node: str, journal: Iterable[str], running_at: float = 0.0) -> 
 def _decisive(lines: Sequence[Line]) -> list[Line]:
     """Keep the lines that can show the cause. Beside a fatal line, etcd's warnings are about something else."""
     levels = ("", *FATAL) if any(line.level in FATAL for line in lines) else ("", "warn", "error")
-    return [line for line in lines if line.level in levels and "on client endpoint" not in line.message]
+    return [line for line in lines if line.level in levels and "on client endpoint" not in line.summary]
 
 
 def _starts(journal: Iterable[str]) -> list[list[Line]]:
@@ -141,7 +141,7 @@ def parse(entry: str) -> Line | None:
 def _recognise(lines: Sequence[Line]) -> tuple[Cause, list[Line]] | None:
     """Find the most specific known cause and the distinct lines that show it."""
     for cause in KNOWN:
-        hits = _distinct(line for line in lines if cause.pattern.search(line.message))
+        hits = _distinct(line for line in lines if cause.pattern.search(line.summary))
         if hits:
             return cause, hits
     return None
@@ -149,7 +149,7 @@ def _recognise(lines: Sequence[Line]) -> tuple[Cause, list[Line]] | None:
 
 def _distinct(lines: Iterable[Line]) -> list[Line]:
     """Drop repeated lines: Go prints a panic again after etcd has logged it."""
-    return list({line.message.removeprefix("panic: "): line for line in lines}.values())
+    return list({line.summary.removeprefix("panic: "): line for line in lines}.values())
 
 
 class _Blank(dict[str, str]):
@@ -161,7 +161,7 @@ class _Blank(dict[str, str]):
 
 def _values(cause: Cause, hits: Sequence[Line], node: str) -> _Blank:
     """Collect the pattern's groups: `peers` from all lines, the others from the last line that has them."""
-    found = [match for line in hits if (match := cause.pattern.search(line.message))]
+    found = [match for line in hits if (match := cause.pattern.search(line.summary))]
     values = _Blank(node=node)
     for match in found:
         for name, value in match.groupdict().items():
@@ -179,7 +179,7 @@ def _short(line: Line) -> str:
         return _quoted(line.text, 300)
     more = line.fields.keys() - _USUAL if line.level in FATAL else line.fields.keys() & _PLACES
     extra = "".join(f" {key}={line.fields[key]}" for key in sorted(more))
-    return _quoted(f"{line.level}: {line.message}{extra}", 400)
+    return _quoted(f"{line.level}: {line.summary}{extra}", 400)
 
 
 def _quoted(text: str, most: int) -> str:

@@ -67,7 +67,7 @@ def test_every_cause_has_a_case() -> None:
     unused = [
         cause.pattern.pattern
         for cause in KNOWN
-        if not any(cause.pattern.search(line.message) for line in lines)
+        if not any(cause.pattern.search(line.summary) for line in lines)
     ]
     # Seen in etcd's and systemd's sources, but not made to happen here.
     assert len(unused) <= 9, unused
