@@ -61,9 +61,8 @@ class OnNode:
 def look(cluster: ClusterSpec, host: Host) -> OnNode:
     """Ask one node; Failed if its answer is incomplete."""
     values = (TIMER, SERVICE, cluster.paths.backup_script, schedule.folder(cluster))
-    text = host.run(
-        Command(scripts.load("backups/list"), values, about="list its backups", writes=False)
-    ).text
+    command = Command(scripts.load("backups/list"), values, about="list its backups", writes=False)
+    text = host.run(command).text
     if not text.endswith("\n@@end\n"):
         raise Failed(f"{host.name}: the response was incomplete", "run the task again")
     return parse(cluster, host.name, text, datetime.now(UTC))

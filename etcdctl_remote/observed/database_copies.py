@@ -25,9 +25,8 @@ class DatabaseCopies:
 
 def look(host: Host, data: str) -> DatabaseCopies:
     """Ask a host; raises Failed if the answer cannot be read."""
-    text = host.run(
-        Command(scripts.load("data/defrag_room"), (data,), about=f"check free space in {data}", writes=False)
-    ).text
+    about = f"check free space in {data}"
+    text = host.run(Command(scripts.load("data/defrag_room"), (data,), about=about, writes=False)).text
     try:
         free, *left = map(int, text.split())
     except ValueError as error:

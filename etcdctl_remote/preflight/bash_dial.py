@@ -40,16 +40,15 @@ def dial(
         args = [f"{number} {conn.host} {conn.port}" for number, conn in enumerate(own)]
         limit = f"{DIAL_SECONDS + 1:.0f}"
         words = (str(TTL), limit, *args)
-        held = host.hold(
-            Command(
-                scripts.load("preflight/dial"),
-                words,
-                about="test connections",
-                root=False,
-                writes=False,
-                timeout=10,
-            )
+        command = Command(
+            scripts.load("preflight/dial"),
+            words,
+            about="test connections",
+            root=False,
+            writes=False,
+            timeout=10,
         )
+        held = host.hold(command)
         stack.callback(held.close)
         said = dict.fromkeys(own, "")
         for entry in held.first_line.split("|")[1:]:

@@ -88,12 +88,8 @@ def with_package_warnings(
     todo: Plan, cluster: ClusterSpec, fleet: Fleet, names: Collection[str] | None = None
 ) -> Plan:
     """Add a note for each package that would act on etcd on these hosts (default: all). Hosts share a note."""
-    command = Command(
-        scripts.load("preflight/packages"),
-        (cluster.paths.data,),
-        about="look for etcd packages",
-        writes=False,
-    )
+    about = "look for etcd packages"
+    command = Command(scripts.load("preflight/packages"), (cluster.paths.data,), about=about, writes=False)
     asked = {name: host for name, host in fleet.hosts.items() if names is None or name in names}
     said = fleet.spread(asked, lambda host: read_packages(cluster, host.run(command).text.splitlines()))
     hosts: dict[Package, list[str]] = {}

@@ -71,15 +71,14 @@ def look(cluster: ClusterSpec, held: Generation | None, host: Host) -> NodeCerti
 def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:
     """Read a node's disk in one round trip; Failed if the output is incomplete."""
     before = time.time()
-    result = host.run(
-        Command(
-            scripts.load("observe/certificates"),
-            cluster.paths.arguments,
-            about="read certificates",
-            writes=False,
-            timeout=30,
-        )
+    command = Command(
+        scripts.load("observe/certificates"),
+        cluster.paths.arguments,
+        about="read certificates",
+        writes=False,
+        timeout=30,
     )
+    result = host.run(command)
     if not result.text.endswith(END):
         raise Failed(
             f"{host.name}: read certificates: the output stopped after {len(result.stdout)} bytes",

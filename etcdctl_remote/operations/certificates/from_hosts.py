@@ -107,12 +107,8 @@ def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str
         config = hosts[host.name].installed
         place = (config.paths if config else Layout(config="")).certificates
         about = f"read the certificates in {place}"
-        files = _parsed(
-            host.name,
-            host.run(
-                Command(scripts.load("observe/read_files"), (place, *NAMES), about=about, writes=False)
-            ).text,
-        )
+        command = Command(scripts.load("observe/read_files"), (place, *NAMES), about=about, writes=False)
+        files = _parsed(host.name, host.run(command).text)
         from_nodes.refuse_unreadable(host.name, files)
         return files
 

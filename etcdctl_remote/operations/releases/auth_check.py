@@ -43,15 +43,9 @@ def refuse_status_denied(session: Session, now: ClusterState, stops: Collection[
 
 def _denied(host: Host, config: UnitConfig) -> str:
     """Return etcd's error if our certificate lacks the root role. In every version, only that role may list users."""
+    words = (*config.argv, "user", "list")
     try:
-        host.run(
-            Command(
-                scripts.load("etcdctl/read"),
-                (*config.argv, "user", "list"),
-                about="list etcd's users",
-                writes=False,
-            )
-        )
+        host.run(Command(scripts.load("etcdctl/read"), words, about="list etcd's users", writes=False))
     except CommandFailed as error:
         if found := DENIAL.search(error.stderr):
             return found[1]

@@ -111,9 +111,8 @@ def hashed(host: Host, config: UnitConfig, revision: int, wait: int = 30) -> Has
         "json",
     )
     about = "compute the hash of its data"
-    result = host.run(
-        Command(scripts.load("etcdctl/read"), words, about=about, writes=False, timeout=wait + 30.0)
-    )
+    command = Command(scripts.load("etcdctl/read"), words, about=about, writes=False, timeout=wait + 30.0)
+    result = host.run(command)
     try:
         return _hash(result.text, revision)
     except ValueError as error:

@@ -99,11 +99,9 @@ def _newest(texts: Mapping[str, str]) -> RestoreNote | None:
     undone = max(
         (int(word[len(_UNDONE) :], 16) for word in chain(*mine.values()) if _PUT.fullmatch(word)), default=0
     )
-    return (
-        RestoreNote(stamp, tuple(mine), any("done" in each for each in mine.values()), task, undone)
-        if mine
-        else None
-    )
+    if mine:
+        return RestoreNote(stamp, tuple(mine), any("done" in each for each in mine.values()), task, undone)
+    return None
 
 
 def _words(text: str) -> list[str]:
@@ -194,12 +192,8 @@ def refuse_task(session: Session, task: str) -> None:
     """Refuse a task that changes hosts while a note is not done. A host that does not answer is left to the task."""
     if task in ALLOWED:
         return
-    read = Command(
-        scripts.load("restore/read_note"),
-        (session.cluster.paths.restore_note,),
-        about="check for an unfinished restore",
-        writes=False,
-    )
+    path, about = session.cluster.paths.restore_note, "check for an unfinished restore"
+    read = Command(scripts.load("restore/read_note"), (path,), about=about, writes=False)
     answers = session.fleet.spread(session.fleet.hosts, lambda host: host.run(read).text)
     note = _newest({name: text for name, text in answers.items() if isinstance(text, str)})
     if note and task != note.task:

@@ -151,10 +151,8 @@ def _read(session: Session, now: ClusterState, key: str, *flags: str) -> list[ob
     """Read a key, or what else the flags of `etcdctl get` ask for."""
     node, argv = membership.voter_to_ask(now)
     words = (*argv, "get", key, *flags, "-w", "json")
-    result = asked(
-        session.fleet.hosts[node],
-        Command(scripts.load("etcdctl/read"), words, about=f"read {key}", writes=False),
-    )
+    command = Command(scripts.load("etcdctl/read"), words, about=f"read {key}", writes=False)
+    result = asked(session.fleet.hosts[node], command)
     try:
         return list(json.loads(result.text[result.text.index("{") :]).get("kvs") or ())
     except (ValueError, TypeError, AttributeError, RecursionError) as error:

@@ -213,10 +213,9 @@ def _read(host: Host, etcdctl: Sequence[str], reader: Callable[[str], T]) -> T:
 def _asked(host: Host, etcdctl: Sequence[str]) -> str:
     words = (*etcdctl, "-w", "json", "member", "list")
     about = "read the member list"
+    command = Command(scripts.load("etcdctl/read"), words, about=about, writes=False, timeout=30)
     try:
-        text = host.run(
-            Command(scripts.load("etcdctl/read"), words, about=about, writes=False, timeout=30)
-        ).text
+        text = host.run(command).text
     except CommandFailed as error:
         raise _explained(error, {}) from error
     return next((line for line in text.split("\n") if line.startswith('{"header"')), text)

@@ -70,14 +70,10 @@ class InstallRelease:
 
     def run(self, host: Host, progress: Progress) -> None:
         release, archive = Layout.release(self.version), f"{Layout.RELEASES}/{self.archive.name}"
-        sent = adding_up(progress, self.size)
-        files.upload(host, self.archive, archive, self.sha256, sent=sent)
+        files.upload(host, self.archive, archive, self.sha256, sent=adding_up(progress, self.size))
+        about = f"unpack {archive}"
         try:
-            host.run(
-                Command(
-                    scripts.load("install/unpack"), (archive, release), about=f"unpack {archive}", timeout=300
-                )
-            )
+            host.run(Command(scripts.load("install/unpack"), (archive, release), about=about, timeout=300))
         except CommandFailed as error:
             raise self._explained(error) from error
 
@@ -252,14 +248,8 @@ class SetAside:
         return f"move aside what an unfinished first start left in {self.data}, unless its log has records"
 
     def run(self, host: Host, progress: Progress) -> None:
-        seen = host.run(
-            Command(
-                scripts.load("data/holds"),
-                (self.data, self.wal),
-                about="inspect the data directory",
-                writes=False,
-            )
-        )
+        about = "inspect the data directory"
+        seen = host.run(Command(scripts.load("data/holds"), (self.data, self.wal), about=about, writes=False))
         if Data.NO_LOG in read_contents(seen.text.splitlines()):
             places = (self.data, self.wal) if self.wal else (self.data,)
             try:

@@ -76,13 +76,6 @@ class SaveSnapshot:
         except Failed as problem:
             raise Failed(f"{problem.message}; nothing was stopped", problem.hint) from problem
 
-    def _command(self) -> Command:
-        return Command(
-            scripts.load("releases/save_checked"),
-            (Layout.OWN, str(self.size + self.size // ROOM), *self.etcdctl),
-            about=str(self),
-        )
-
     def _fetch(self, host: Host) -> None:
         folder = self.into.parent
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -90,8 +83,10 @@ class SaveSnapshot:
             left.unlink(missing_ok=True)
         (folder / ".gitignore").write_text("*\n", encoding="ascii")
         part = self.into.with_name(f"{self.into.name}.part")
+        values = (Layout.OWN, str(self.size + self.size // ROOM), *self.etcdctl)
+        command = Command(scripts.load("releases/save_checked"), values, about=str(self))
         try:
-            received(host, self._command(), part, lambda size: None, self.size)
+            received(host, command, part, lambda size: None, self.size)
             part.replace(self.into)
         finally:
             part.unlink(missing_ok=True)
@@ -114,9 +109,8 @@ class EnableDowngrade:
         return self.title or f"enable the downgrade to {self.line}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        host.run(
-            Command(scripts.load("releases/enable_downgrade"), (self.line, *self.etcdctl), about=str(self))
-        )
+        values = (self.line, *self.etcdctl)
+        host.run(Command(scripts.load("releases/enable_downgrade"), values, about=str(self)))
 
 
 @dataclass(frozen=True)
@@ -173,11 +167,5 @@ class AwaitSnapshot:
         return f"wait until it has written a snapshot beyond index {self.beyond}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        host.run(
-            Command(
-                scripts.load("releases/await_snapshot"),
-                (self.data, f"{self.beyond:016x}"),
-                about=str(self),
-                writes=False,
-            )
-        )
+        values = (self.data, f"{self.beyond:016x}")
+        host.run(Command(scripts.load("releases/await_snapshot"), values, about=str(self), writes=False))

@@ -58,20 +58,13 @@ class PrepareData:
 
     def run(self, host: Host, progress: Progress) -> None:
         size = self.snapshot.stat().st_size
-        sent = adding_up(progress, size)
         values = (self.data, self.wal, self.user, str(size), str(MARGIN), *self.words)
+        command = Command(
+            scripts.load("restore/prepare"), values, about=str(self), timeout=restore_timeout(size)
+        )
         with self.snapshot.open("rb") as file:
             try:
-                host.run(
-                    Command(
-                        scripts.load("restore/prepare"),
-                        values,
-                        about=str(self),
-                        timeout=restore_timeout(size),
-                    ),
-                    file,
-                    sent=sent,
-                )
+                host.run(command, file, sent=adding_up(progress, size))
             except CommandFailed as error:
                 if error.exit_status not in (BAD, NO_ROOM):
                     raise

@@ -52,16 +52,9 @@ class TakeBackup:
 
     def run(self, host: Host, progress: Progress) -> str | None:
         host.run(Command(scripts.load("backups/start"), (SERVICE,), about=f"start {SERVICE}"))
-        found = host.run(
-            Command(
-                scripts.load("backups/await"),
-                (SERVICE,),
-                about="take a backup",
-                writes=False,
-                timeout=LONGEST,
-            )
-        )
-        return line(found.text) or None
+        about = "take a backup"
+        wait = Command(scripts.load("backups/await"), (SERVICE,), about=about, writes=False, timeout=LONGEST)
+        return line(host.run(wait).text) or None
 
 
 @dataclass(frozen=True)
@@ -77,11 +70,5 @@ class ForgetTimer:
         return f"stop and remove {TIMER}; the backups in {self.folder} are kept"
 
     def run(self, host: Host, progress: Progress) -> None:
-        host.run(
-            Command(
-                scripts.load("backups/unschedule"),
-                (TIMER, SERVICE, self.folder, *self.files),
-                about=str(self),
-                timeout=120.0,
-            )
-        )
+        values = (TIMER, SERVICE, self.folder, *self.files)
+        host.run(Command(scripts.load("backups/unschedule"), values, about=str(self), timeout=120.0))

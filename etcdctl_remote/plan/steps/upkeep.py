@@ -24,6 +24,7 @@ MAX_WAIT = 3600
 """Seconds to wait for work that etcd finishes in any case: a shorter timeout would not stop it."""
 
 
+_LONG_TIMEOUT = f"--command-timeout={MAX_WAIT}s"
 ALARM = "/v3/maintenance/alarm"
 
 RAISED = 65
@@ -71,7 +72,7 @@ class Defragment:
 
     def run(self, host: Host, progress: Progress) -> None:
         self.refuse_full(database_copies.look(host, self.data))
-        words = (*self.etcdctl, f"--command-timeout={MAX_WAIT}s", "defrag")
+        words = (*self.etcdctl, _LONG_TIMEOUT, "defrag")
         command = Command(scripts.load("etcdctl/change"), words, about="defragment", timeout=MAX_WAIT + 30.0)
         asked(host, command, "check `health` and `logs`, then run the task again")
         if self.sync:
@@ -101,13 +102,7 @@ class Compact:
         return f"discard history before revision {self.revision}, and wait until it is removed"
 
     def run(self, host: Host, progress: Progress) -> None:
-        words = (
-            *self.etcdctl,
-            f"--command-timeout={MAX_WAIT}s",
-            "compaction",
-            "--physical",
-            str(self.revision),
-        )
+        words = (*self.etcdctl, _LONG_TIMEOUT, "compaction", "--physical", str(self.revision))
         asked(host, Command(scripts.load("etcdctl/compact"), words, about=str(self), timeout=MAX_WAIT + 30.0))
 
 
