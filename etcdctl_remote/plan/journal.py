@@ -27,20 +27,9 @@ from .. import durable
 from ..errors import Failed, UsageError
 from ..observed.state import clock
 from ..secret import redacted_all
+from . import events
 from .entries import entries
-from .events import (
-    AtRevision,
-    BackedUp,
-    Defragmented,
-    Event,
-    Reached,
-    Said,
-    StageStarted,
-    StepDone,
-    StepFailed,
-    StepStarted,
-    Watched,
-)
+from .events import Event
 from .step import Plan
 
 PATIENCE = 5.0
@@ -140,25 +129,25 @@ class Journal:
     def __call__(self, event: Event) -> None:
         """Record an event, except for transfer progress and waiting."""
         match event:
-            case StageStarted(number, total, title, hosts, kind):
+            case events.StageStarted(number, total, title, hosts, kind):
                 self._write("stage", number=number, total=total, title=title, hosts=hosts, kind=kind.value)
-            case StepStarted(host, step):
+            case events.StepStarted(host, step):
                 self._write("step", host=host, step=step)
-            case StepDone(host, step, seconds):
+            case events.StepDone(host, step, seconds):
                 self._write("done", host=host, step=step, seconds=round(seconds, 3))
-            case Said(host, text):
+            case events.Said(host, text):
                 self._write("said", host=host, text=text)
-            case StepFailed(host, step, error):
+            case events.StepFailed(host, step, error):
                 self._write("failed", host=host, step=step, error=error)
-            case Watched(report):
+            case events.Watched(report):
                 self._write("canary", **asdict(report))
-            case Reached(release):
+            case events.Reached(release):
                 self._write("reached", release=release)
-            case Defragmented():
+            case events.Defragmented():
                 self._write("defragmented", **asdict(event))
-            case AtRevision(cluster_id, revision):
+            case events.AtRevision(cluster_id, revision):
                 self._write("revision", cluster_id=f"{cluster_id:x}", revision=revision)
-            case BackedUp():
+            case events.BackedUp():
                 self._write("backup", **asdict(event))
             case _:
                 pass

@@ -40,19 +40,10 @@ from ..rollout.lost_certificates import require_certificates
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.plan_notes import with_unsigned
 from ..session import Session
-from . import initial_cluster, leave, new_hosts
+from . import initial_cluster, leave, new_hosts, replaced_member
 from .join import Joiner, join, unaddable
 from .leave import Leaver
-from .replaced_member import (
-    Replacement,
-    data_to_move,
-    find_old,
-    has_remains,
-    identify,
-    once_cleared,
-    once_removed,
-    votes,
-)
+from .replaced_member import Replacement
 
 
 def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan:
@@ -65,8 +56,8 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     now = apply.observe(session, want, links=True)
 
     membership.refuse_no_quorum(want.cluster, now)
-    leaver = Leaver(want.cluster, held, find_old(session, now, old, new), datetime.now(UTC))
-    change = identify(want, now, leaver, want.cluster.node(new))
+    leaver = Leaver(want.cluster, held, replaced_member.find_old(session, now, old, new), datetime.now(UTC))
+    change = replaced_member.identify(want, now, leaver, want.cluster.node(new))
     refuse(want, now, change)
 
     want = apply.with_archives(session, want, new_hosts.only(now, [new]), dry_run=consent.dry_run)
@@ -103,7 +94,7 @@ def _joins_first(change: Replacement, now: ClusterState) -> bool:
 def refuse(want: DesiredState, now: ClusterState, change: Replacement) -> None:
     """Refuse a replacement that is not needed, or would end with one voter fewer."""
     _refuse_intact(change, now)
-    new_hosts.refuse_unfit_nodes(want, once_cleared(change, now), [change.new.name])
+    new_hosts.refuse_unfit_nodes(want, replaced_member.once_cleared(change, now), [change.new.name])
     if change.going is None:
         return
     cluster, old, new = want.cluster, change.old.target.name, change.new.name
@@ -112,12 +103,12 @@ def refuse(want: DesiredState, now: ClusterState, change: Replacement) -> None:
             f"{old} is the only voter of {cluster.name}; nothing was changed",
             f"first add another node with `add-node`, then run `remove-node --name {old}`",
         )
-    if not (change.same_host or change.resumed) and votes(cluster, now, change.new):
+    if not (change.same_host or change.resumed) and replaced_member.votes(cluster, now, change.new):
         raise Refused(
             f"{new} is already a voter, so {old} would be removed without a replacement; nothing was changed",
             f"name a node that is not a member yet; to remove {old} anyway, run `remove-node --name {old}`",
         )
-    after = once_removed(change, now)
+    after = replaced_member.once_removed(change, now)
     if not _joins_first(change, now) and (reason := unaddable(cluster, change.new, after)):
         raise Refused(
             f"etcd would not add {new} once the old member {old} is removed: {reason}; nothing was changed",
@@ -153,7 +144,7 @@ def _bring_back(cluster: ClusterSpec, now: ClusterState) -> str:
 def plan(want: DesiredState, now: ClusterState, change: Replacement) -> Plan:
     """Remove and join, in the order that keeps the most voters; then write the new list into all units."""
     cluster, old, new = want.cluster, change.old, change.new
-    host = once_cleared(change, now).hosts[new.name]
+    host = replaced_member.once_cleared(change, now).hosts[new.name]
     clear = _clear_host(change, now) if change.same_host else leave.from_host(old, now)
     if _joins_first(change, now):
         joiner = Joiner(want, new, host, now.members)
@@ -183,7 +174,7 @@ def _permit_after_join(change: Replacement, now: ClusterState) -> Permit:
 
 def _clear_host(change: Replacement, now: ClusterState) -> Iterator[Stage]:
     """Stop the old member on the host that stays, and move its data aside; the binaries stay."""
-    if not has_remains(change, now):
+    if not replaced_member.has_remains(change, now):
         return
     host, cluster = now.hosts[change.new.name], change.old.cluster
     marks = (cluster.paths.marker, cluster.paths.identity, cluster.paths.restore_note)
@@ -191,7 +182,7 @@ def _clear_host(change: Replacement, now: ClusterState) -> Iterator[Stage]:
     steps: list[Step] = [
         *(
             MoveAside(host.node, path, change.old.stamp, cluster.paths.identity, is_link(host, path))
-            for path in data_to_move(cluster, host)
+            for path in replaced_member.data_to_move(cluster, host)
         ),
         ForgetUnit(host.node),
         Remove(host.node, f"remove {', '.join(marks)}", marks),
@@ -205,7 +196,7 @@ def _notes(change: Replacement, now: ClusterState) -> Iterator[str]:
         yield "the new member joins before the old one is removed, so the number of voters never drops"
     elif change.going:
         yield "the old member is removed first: the cluster has one voter fewer until the new one is promoted"
-    elif change.same_host and change.resumed and votes(change.old.cluster, now, change.new):
+    elif change.same_host and change.resumed and replaced_member.votes(change.old.cluster, now, change.new):
         yield (
             "an interrupted run already added the new member, and it is kept; "
             "to replace that one too, run the task again afterwards"
@@ -233,5 +224,7 @@ def _dangers(change: Replacement, now: ClusterState) -> Iterator[str]:
 
 def _verify(change: Replacement, now: ClusterState) -> None:
     """Fail unless the old member is removed from the cluster and the new node is a voter."""
-    if change.old.others(now.members) != now.members or not votes(change.old.cluster, now, change.new):
+    if change.old.others(now.members) != now.members or not replaced_member.votes(
+        change.old.cluster, now, change.new
+    ):
         raise Failed(f"{change.name} is not replaced yet", "run the task again: it continues from here")

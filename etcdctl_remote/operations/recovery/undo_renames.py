@@ -16,18 +16,9 @@ from ...plan.steps.restore import Places, PutBack
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..deploy.start_stop import plan_start
-from ..rollout import apply
+from ..rollout import apply, restore_state
 from ..rollout.desired_state import DesiredState
-from ..rollout.restore_state import (
-    MovedAside,
-    Observe,
-    RestoreNote,
-    delete_notes,
-    moved_aside,
-    read_note,
-    stamp_of,
-    write_note,
-)
+from ..rollout.restore_state import MovedAside, Observe, RestoreNote
 from ..session import Session
 from . import rebuild, revisions
 
@@ -78,7 +69,7 @@ def _execute(session: Session, want: DesiredState, todo: Plan, why: str) -> None
 
 def plan(cluster: ClusterSpec, now: ClusterState, observe: Observe, at: datetime) -> Plan:
     """Stop all members and rename the directories back, if any was moved. The note is deleted last."""
-    note = read_note(cluster, now)
+    note = restore_state.read_note(cluster, now)
     if note is None:
         raise Refused(
             f"no host of {cluster.name} has a record of a restore to undo; nothing was changed",
@@ -87,12 +78,14 @@ def plan(cluster: ClusterSpec, now: ClusterState, observe: Observe, at: datetime
             f"`{cluster.paths.data}/{ASIDE}.*-undone/member/snap/db`",
         )
     note = replace(note, undone=0)  # an interrupted undo starts again
-    kept = moved_aside(cluster, note, observe)
+    kept = restore_state.moved_aside(cluster, note, observe)
     _refuse_staying(cluster, now, note, kept)
     _refuse_worse(cluster, now, note, kept)
     stages = (
         *(_back(cluster, now, note, at) if kept else ()),
-        delete_notes(cluster, note, f"Delete the record of {note}, once all members are healthy"),
+        restore_state.delete_notes(
+            cluster, note, f"Delete the record of {note}, once all members are healthy"
+        ),
     )
     notes = (
         f"all data written to {cluster.name} since {note} will be lost",
@@ -112,13 +105,13 @@ def _back(cluster: ClusterSpec, now: ClusterState, note: RestoreNote, at: dateti
     places = Places(cluster.paths.data, cluster.paths.wal or "", cluster.paths.config, note.stamp, _made(at))
     yield from rebuild.stop(cluster, now)
     if note.done:
-        yield write_note(cluster, replace(note, done=False), "Record that the undo has started")
+        yield restore_state.write_note(cluster, replace(note, done=False), "Record that the undo has started")
     back = tuple(PutBack(name, places) for name in note.hosts)
     yield Stage("Move the previous data back", back, gate=conditions.none_runs(tuple(now.hosts)))
 
 
 def _made(at: datetime) -> str:
-    return f"{stamp_of(at)}-undone"
+    return f"{restore_state.stamp_of(at)}-undone"
 
 
 def _refuse_staying(

@@ -31,34 +31,26 @@ from ..rollout.apply import all_archives
 from ..rollout.rolling import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
+from . import steps
 from .auth_check import refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import put_back_stranded, stranded
 from .restarts import progress_reported, restart_members, verify
-from .steps import (
-    ReleaseChange,
-    as_installed,
-    certificates,
-    newest_etcdctl,
-    preparation,
-    refuse_different_data,
-    refuse_unsafe_change,
-    running_releases,
-)
+from .steps import ReleaseChange
 
 
 def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
     """Downgrade to the minor version of `newest`: to the patch that members still run, or else to `newest`."""
     cluster = resolved(session.cluster)
-    change = ReleaseChange(cluster, certificates(session))
+    change = ReleaseChange(cluster, steps.certificates(session))
     want = change.desired(newest)
     now = apply.observe(session, want)
 
-    refuse_unsafe_change(want, now)
+    steps.refuse_unsafe_change(want, now)
     refuse_lost_revocations(want, now)
     if fallback := stranded(session, change, now, newest):
         return put_back_stranded(session, consent, change, fallback)
-    running = running_releases(cluster, now)
+    running = steps.running_releases(cluster, now)
     target = upgrade_path.back_to(running, newest)
     if not upgrade_path.downward(running, newest):
         # A run may have been killed after the last restart, before it wrote the inventory.
@@ -77,7 +69,7 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
 
     def run(session: Session) -> None:
         with progress_reported(session, cluster, now):
-            refuse_different_data(session, now)
+            steps.refuse_different_data(session, now)
             session.execute(first)
             restart_members(session, change, target)
             verify(session, change, target)
@@ -90,8 +82,8 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
 def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
     """Plan the whole downgrade: the `first` stages, then the restarts."""
     (target,) = change.releases
-    restarts = rolling(change.desired(target), as_installed(now, change.releases))
-    highest = max(running_releases(change.cluster, now).values())
+    restarts = rolling(change.desired(target), steps.as_installed(now, change.releases))
+    highest = max(steps.running_releases(change.cluster, now).values())
     undo = (
         "until the last member runs the older version, you can undo this with "
         f"`upgrade --to {highest}`, which cancels the downgrade first"
@@ -109,12 +101,12 @@ def _preparation(change: ReleaseChange, target: Version, now: ClusterState) -> P
     After a half-done upgrade that stage is left out. The cluster version is still the older one, so the older
     binaries work, and etcd would refuse to enable a downgrade.
     """
-    first = preparation(change, now, datetime.now(UTC))
-    running = running_releases(change.cluster, now)
+    first = steps.preparation(change, now, datetime.now(UTC))
+    running = steps.running_releases(change.cluster, now)
     if min(running.values()).line == target.line and version_conditions.no_downgrade(now) is None:
         return first
     newer = [name for name, version in running.items() if version.line != target.line]
-    node, etcdctl = newest_etcdctl(change.cluster, now)
+    node, etcdctl = steps.newest_etcdctl(change.cluster, now)
     announce = Stage(
         f"Convert the data to the format of {target.line}",
         (EnableDowngrade(node, target.line, etcdctl),),

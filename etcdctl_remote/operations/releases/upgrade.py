@@ -37,21 +37,12 @@ from ..rollout.desired_state import as_deployed, stale
 from ..rollout.rolling import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
-from . import checkpoint
+from . import checkpoint, steps
 from .auth_check import refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import put_back_stranded, stranded
 from .restarts import await_cluster_version, observe_serving, progress_reported, restart_members, verify
-from .steps import (
-    ReleaseChange,
-    as_installed,
-    certificates,
-    newest_etcdctl,
-    preparation,
-    refuse_different_data,
-    refuse_unsafe_change,
-    running_releases,
-)
+from .steps import ReleaseChange
 
 
 @dataclass(frozen=True)
@@ -71,15 +62,15 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     The plan that is shown is a forecast. Each restart is planned again, within the risks that were agreed to.
     """
     cluster, target = resolved(session.cluster), request.target
-    change = ReleaseChange(cluster, certificates(session), pause=request.pause)
+    change = ReleaseChange(cluster, steps.certificates(session), pause=request.pause)
     want = change.desired(target)
     now = apply.observe(session, want)
 
-    refuse_unsafe_change(want, now)
+    steps.refuse_unsafe_change(want, now)
     refuse_lost_revocations(want, now)
     if fallback := stranded(session, change, now, target):
         return put_back_stranded(session, consent, change, fallback)
-    running = running_releases(cluster, now)
+    running = steps.running_releases(cluster, now)
     releases = upgrade_path.upward(running, target, back=request.older_patch)
     refuse_unfit_inventory(cluster.source, releases)
     refuse_status_denied(session, now, releases)
@@ -94,7 +85,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     def run(session: Session) -> None:
         nonlocal finished
         with progress_reported(session, cluster, now):
-            refuse_different_data(session, now)  # as late as possible: it compares live data
+            steps.refuse_different_data(session, now)  # as late as possible: it compares live data
             session.execute(first)
             finished = _through_releases(session, change)
 
@@ -122,8 +113,8 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
     name, releases = change.cluster.name, change.releases
     if not releases:
         return replace(first, title=f"upgrade {name}")
-    running = sorted(set(running_releases(change.cluster, now).values()))
-    stages, then, before = [*first.stages], as_installed(now, releases), running
+    running = sorted(set(steps.running_releases(change.cluster, now).values()))
+    stages, then, before = [*first.stages], steps.as_installed(now, releases), running
     for release in releases:
         want = change.desired(release)
         if _enters_3_6(release, before):
@@ -141,13 +132,15 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
 
 def _preparation(change: ReleaseChange, now: ClusterState) -> Plan:
     """Plan the stages before the first restart. A downgrade in progress is cancelled, even if no restart follows."""
-    first = preparation(change, now, datetime.now(UTC)) if change.releases else Plan("no member restarts")
+    first = (
+        steps.preparation(change, now, datetime.now(UTC)) if change.releases else Plan("no member restarts")
+    )
     if version_conditions.no_downgrade(now) is None:
         return first
-    lowest = min(running_releases(change.cluster, now).values())
+    lowest = min(steps.running_releases(change.cluster, now).values())
     cancel = Stage(
         "Cancel the downgrade in progress",
-        (CancelDowngrade(*newest_etcdctl(change.cluster, now)),),
+        (CancelDowngrade(*steps.newest_etcdctl(change.cluster, now)),),
         until=version_conditions.agreed_on(lowest.line, change.nodes),
         dials=change.nodes,
     )
@@ -156,7 +149,7 @@ def _preparation(change: ReleaseChange, now: ClusterState) -> Plan:
 
 def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
     """Explain each intermediate version, the target's known issues, and other changes that the restarts apply."""
-    running, target = running_releases(change.cluster, now), change.releases[-1]
+    running, target = steps.running_releases(change.cluster, now), change.releases[-1]
     for release, why in upgrade_path.intermediates(running, change.releases).items():
         yield f"intermediate version {release}, because {why}"
     if not versions.listed(target):
@@ -174,7 +167,7 @@ def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
 def _enter_line(session: Session, change: ReleaseChange, release: Version) -> None:
     """Do what the minor version of `release` needs before a member starts with it."""
     now = observe_serving(session, change, release)
-    running = running_releases(change.cluster, now).values()
+    running = steps.running_releases(change.cluster, now).values()
     if len({version.line for version in running}) == 1:
         # A killed run may not have waited for it. Until then etcd refuses the next minor version and any downgrade.
         await_cluster_version(session, change, max(running))

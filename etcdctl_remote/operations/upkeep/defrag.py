@@ -29,19 +29,8 @@ from ..rollout import membership
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..session import Session
-from . import defrag_time
-from .defrag_steps import (
-    DefragLimits,
-    DefragState,
-    observe_databases,
-    one_by_one,
-    refuse_long,
-    refuse_no_room,
-    refuse_risky_release,
-    remove_leftover_copies,
-    steps,
-    turns,
-)
+from . import defrag_steps, defrag_time
+from .defrag_steps import DefragLimits, DefragState
 
 
 @dataclass(frozen=True)
@@ -72,18 +61,18 @@ def defrag(
     held = require_certificates(session)
     now = observe_members(session, held)
     asked = nodes or [node.name for node in session.cluster.nodes]
-    at = observe_databases(session, now, asked, DefragLimits.of(session, budget))
+    at = defrag_steps.observe_databases(session, now, asked, DefragLimits.of(session, budget))
     todo = membership.with_risks(plan(session.cluster, at, worth, asked))
-    if due := steps(todo):
-        refuse_risky_release(now)
-        refuse_no_room(at, todo)
-        refuse_long(due, at.known)
+    if due := defrag_steps.steps(todo):
+        defrag_steps.refuse_risky_release(now)
+        defrag_steps.refuse_no_room(at, todo)
+        defrag_steps.refuse_long(due, at.known)
 
     def run(session: Session) -> None:
-        if tidy := Plan(todo.title, tuple(remove_leftover_copies(at))):
+        if tidy := Plan(todo.title, tuple(defrag_steps.remove_leftover_copies(at))):
             session.execute(tidy)
         names = [each.host for each in due]
-        one_by_one(session, lambda: observe_members(session, held), names, at.known, risks(todo))
+        defrag_steps.one_by_one(session, lambda: observe_members(session, held), names, at.known, risks(todo))
 
     if todo:
         carry_out(session, consent, todo, now, run)
@@ -97,7 +86,7 @@ def plan(cluster: ClusterSpec, at: DefragState, worth: Thresholds, asked: Collec
     silent = {name: why for name in asked if (why := _silent(at.now, name))}
     return Plan(
         f"defragment {', '.join(due) or 'no member'} of {cluster.name}",
-        (*remove_leftover_copies(at), *turns(at.now, due, at.known)),
+        (*defrag_steps.remove_leftover_copies(at), *defrag_steps.turns(at.now, due, at.known)),
         (
             *(f"the downtime of each member is estimated from {each}" for each in by),
             *_left_alone(at, [name for name in asked if name not in (*due, *silent)], worth),

@@ -38,17 +38,9 @@ from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..rollout.restart_member import order
 from ..session import Session
-from . import compact
+from . import compact, defrag_steps
 from .corrupt_data import refuse_different
-from .defrag_steps import (
-    DefragLimits,
-    DefragState,
-    observe_databases,
-    one_by_one,
-    refuse_risky_release,
-    remove_leftover_copies,
-    turns,
-)
+from .defrag_steps import DefragLimits, DefragState
 
 SILENT = 10.0
 """Seconds to wait until no member reports an alarm."""
@@ -71,13 +63,13 @@ def resolve(session: Session, consent: Consent) -> Plan:
     if not case.kinds:
         return Plan(_title(session.cluster, case), notes=(Fact("no alarm is active"),))
     doubt = refuse_different(session, consent, now) if CORRUPT in case.kinds else ""
-    at = observe_databases(session, _disarmed(now), case.full, DefragLimits.of(session))
+    at = defrag_steps.observe_databases(session, _disarmed(now), case.full, DefragLimits.of(session))
     owner = compact.apiserver(session, now) if case.full else ""
     todo = plan(session.cluster, at, case, doubt, owner)
     refuse_short(session.cluster, now, todo)
     todo = membership.with_risks(todo)
     if case.full:
-        refuse_risky_release(now)
+        defrag_steps.refuse_risky_release(now)
 
     def run(session: Session) -> None:
         if first := Plan(todo.title, tuple(_first(at, case))):
@@ -85,7 +77,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
         # The first member shows whether shrinking is enough. If not, the others are spared the downtime.
         nodes = order(case.full, now)
         for some in filter(None, (nodes[:1], nodes[1:])):
-            one_by_one(session, observe, some, at.known, risks(todo))
+            defrag_steps.one_by_one(session, observe, some, at.known, risks(todo))
             refuse_full(session.cluster, observe(), some)
         session.execute(Plan(todo.title, tuple(disarm_stage(observe(), case))))
         if doubt:
@@ -120,7 +112,11 @@ def plan(cluster: ClusterSpec, at: DefragState, case: Case, *doubts: str) -> Pla
     current, _ = compact.reached(at.now)
     dangers = tuple(filter(None, doubts))
     notes = (*dangers, *([compact.lost(current, current)] if case.full else []))
-    stages = (*_first(at, case), *turns(at.now, case.full, at.known), *disarm_stage(at.now, case))
+    stages = (
+        *_first(at, case),
+        *defrag_steps.turns(at.now, case.full, at.known),
+        *disarm_stage(at.now, case),
+    )
     return Plan(_title(cluster, case), stages, notes, dangers=dangers)
 
 
@@ -132,7 +128,7 @@ def _first(at: DefragState, case: Case) -> Iterator[Stage]:
     """Plan the steps before the defragmentation. etcd does not compact under a CORRUPT alarm."""
     if case.full and CORRUPT in case.kinds:
         yield _disarming(at.now, agreed=True)
-    yield from remove_leftover_copies(at)
+    yield from defrag_steps.remove_leftover_copies(at)
     if case.full:
         yield compact.stage(at.now, compact.reached(at.now)[0])
 
