@@ -94,11 +94,9 @@ def decoded(text: str | None) -> bytes | None:
 def unpacked(data: bytes, most: int = 16 << 20) -> bytes:
     """Decompress data that has gzip's header, to at most `most` bytes; empty if it is broken. Other data stays."""
     try:
-        return (
-            zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(data, most)
-            if data[:2] == b"\x1f\x8b"
-            else data
-        )
+        if data[:2] == b"\x1f\x8b":
+            return zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(data, most)
+        return data
     except zlib.error:
         return b""
 

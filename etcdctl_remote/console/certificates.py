@@ -64,8 +64,7 @@ class CertificatesView:
     def _closing(self) -> Iterable[Cell]:
         if self.limit is not None:
             yield from _failing(self.report, self.limit)
-        first = self.report.first
-        if first:
+        if first := self.report.first:
             yield Cell(_first(first), _style(first.verdict))
 
 

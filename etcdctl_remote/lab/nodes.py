@@ -42,8 +42,7 @@ def up(
     shape = shape or Shape()
     _check(name, shape)
     tag = image.ensure(shape.os, say)
-    present = find(name, state)
-    if present:
+    if present := find(name, state):
         return _again(present, shape, version, say)
     make_room(say)
     say(f"starting {shape.nodes} {shape.os} nodes for lab {name}")

@@ -332,7 +332,6 @@ def spool_dir() -> Path:
 
 def resolved(cluster: ClusterSpec) -> ClusterSpec:
     """Return the cluster if every address is known; Failed names those that are not."""
-    missing = [node.name for node in cluster.nodes if node.address is None]
-    if missing:
+    if missing := [node.name for node in cluster.nodes if node.address is None]:
         raise Failed(f"the addresses of {', '.join(missing)} are not known", "make those hosts reachable")
     return cluster

@@ -19,8 +19,7 @@ def forbidden(ca: x509.Certificate, profiles: Iterable[Profile]) -> Iterator[str
         return
     allowed, excluded = list(limits.permitted_subtrees or ()), list(limits.excluded_subtrees or ())
     wanted = dict.fromkeys(name for profile in profiles for name in alternative_names(profile))
-    refused = [str(name.value) for name in wanted if not _may(name, allowed, excluded)]
-    if refused:
+    if refused := [str(name.value) for name in wanted if not _may(name, allowed, excluded)]:
         yield f"forbids the names {', '.join(refused)} (nameConstraints)"
 
 

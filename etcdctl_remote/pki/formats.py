@@ -53,8 +53,7 @@ def certificates(content: bytes) -> tuple[x509.Certificate, ...]:
 def _der_blocks(content: bytes) -> Iterator[bytes]:
     """Split concatenated blocks and yield each as DER; text between them is skipped."""
     while content := content.lstrip():
-        size = _size(content)
-        if size:
+        if size := _size(content):
             yield content[:size]
             content = content[size:]
         elif block := _BLOCK.search(content):

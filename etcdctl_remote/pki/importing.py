@@ -134,8 +134,7 @@ def _chain_errors(
             f"the chain ends at {plain_name(path[-1].subject)!r}: append the certificate of its issuer "
             f"{plain_name(path[-1].issuer)!r}, and any others up to the root"
         )
-    unknown = [plain_name(one.subject) for one in given if one not in path]
-    if unknown:
+    if unknown := [plain_name(one.subject) for one in given if one not in path]:
         yield f"{', '.join(map(repr, unknown))} is not part of this chain: remove it from the file"
     for one in path:
         yield from (f"{plain_name(one.subject)!r} {what}" for what in forbidden(one, use.profiles))

@@ -235,8 +235,7 @@ def _held(directory: Path) -> Iterator[tuple[Slot, tuple[Credential, Leaf]]]:
         if folder.name in RESERVED or folder.name.startswith("."):
             continue
         for kind in Kind:
-            pair = _pair(folder / f"{kind.stem}.crt")
-            if pair:
+            if pair := _pair(folder / f"{kind.stem}.crt"):
                 yield (folder.name, kind), pair
 
 

@@ -120,11 +120,9 @@ def under_way(held: Generation) -> frozenset[Which]:
 def old_and_new(held: Generation) -> tuple[Authorities, Authorities]:
     """Return the CAs before and after the replacement; ValueError where there is none."""
     begun = of(held)
-    return (
-        (held.authorities, begun.other)
-        if begun.state is State.TRUST_BOTH
-        else (begun.other, held.authorities)
-    )
+    if begun.state is State.TRUST_BOTH:
+        return held.authorities, begun.other
+    return begun.other, held.authorities
 
 
 def _successors(

@@ -111,8 +111,7 @@ class Store:
                 f"generation {name} belongs to a cluster that has been destroyed (its cluster token differs)",
                 "there is nothing to roll back to",
             )
-        revoked = held.revocations.serials & {leaf.serial for leaf in former.leaves.values()}
-        if revoked:
+        if revoked := held.revocations.serials & {leaf.serial for leaf in former.leaves.values()}:
             raise Refused(
                 f"generation {name} contains certificates that are now revoked: {', '.join(sorted(revoked))}",
                 "there is nothing to roll back to; `rotate-certs --force` issues new certificates",
@@ -274,8 +273,7 @@ class Store:
 
     def _restore_link(self) -> None:
         with exclusive(self.root / ".lock"):
-            found = reading.current(self.root)
-            if found:
+            if found := reading.current(self.root):
                 self._point(found.name)
 
     def _prune(self) -> None:

@@ -67,18 +67,12 @@ def _paths(specs: Sequence[FileSpec] | Sequence[LinkSpec] | Sequence[DirSpec]) -
 
 
 def _dir_differs(want: DirSpec, now: PathState | None) -> bool:
-    if (
-        now is not None
-        and not now.orphan
-        and (want.kept or (want.shared and now.others and _does(want, now)))
-    ):
+    if now is None:
+        return True
+    if not now.orphan and (want.kept or (want.shared and now.others and _does(want, now))):
         return False
-    return now is None or (now.kind, now.mode, now.owner, now.group) != (
-        "directory",
-        want.mode,
-        want.owner,
-        want.group,
-    )
+    wanted = ("directory", want.mode, want.owner, want.group)
+    return (now.kind, now.mode, now.owner, now.group) != wanted
 
 
 def _does(want: DirSpec, now: PathState) -> bool:
@@ -91,13 +85,8 @@ def _link_differs(want: LinkSpec, now: PathState | None) -> bool:
 
 
 def _file_differs(want: FileSpec, now: PathState | None) -> bool:
-    return now is None or (now.kind, now.sha256, now.mode, now.owner, now.group) != (
-        "file",
-        want.sha256,
-        want.mode,
-        want.owner,
-        want.group,
-    )
+    wanted = ("file", want.sha256, want.mode, want.owner, want.group)
+    return now is None or (now.kind, now.sha256, now.mode, now.owner, now.group) != wanted
 
 
 def _diffs(

@@ -82,8 +82,7 @@ def certificates(host: CheckedHost) -> Iterator[Finding]:
 
 def system(host: CheckedHost) -> Iterator[Finding]:
     yield host.says("os", Grade.PASS, f"{host.facts.os}, kernel {host.facts.kernel}")
-    arch = ARCHES.get(host.facts.machine)
-    if arch:
+    if arch := ARCHES.get(host.facts.machine):
         yield host.says("architecture", Grade.PASS, arch)
     else:
         known = ", ".join(ARCHES.values())
@@ -110,8 +109,7 @@ def init(host: CheckedHost) -> Iterator[Finding]:
 
 
 def commands(host: CheckedHost) -> Iterator[Finding]:
-    missing = host.facts.missing
-    if missing:
+    if missing := host.facts.missing:
         text = f"missing: {', '.join(missing)}; install the packages that provide them"
         yield host.says("commands", Grade.FAIL, text)
     else:

@@ -38,8 +38,7 @@ def addresses(texts: Iterable[str]) -> Found:
 
 
 def _unresolved(host: str, taken: Mapping[str, Found]) -> Iterator[Finding]:
-    lost = [name for name, found in taken.items() if not found]
-    if lost:
+    if lost := [name for name, found in taken.items() if not found]:
         fix = "fix DNS or /etc/hosts, or advertise an IP address"
         yield Finding(host, "names", Grade.FAIL, f"this host cannot resolve {', '.join(lost)}: {fix}")
 

@@ -195,11 +195,9 @@ def _try(conn: Connection, host: Host, listener: str, role: Contexts) -> Trial:
     except TimeoutError as error:
         # If two channels are refused at once, paramiko gives a reason for only one. The other fails quickly.
         late = time.monotonic() - began > DIAL_SECONDS * 0.9
-        return (
-            Trial(conn, "lost", f"no response in {DIAL_SECONDS:g} s")
-            if late
-            else Trial(conn, "unknown", str(error))
-        )
+        if late:
+            return Trial(conn, "lost", f"no response in {DIAL_SECONDS:g} s")
+        return Trial(conn, "unknown", str(error))
     except OSError as error:
         return Trial(conn, "refused", str(error.strerror or error))
     if listener == "plain":

@@ -91,8 +91,7 @@ def source_of(dialled: Collection[End], accepted: Collection[End], explained: Co
     An end that is in both tables means no NAT. Otherwise it was rewritten on the way, and the unexplained
     ends are the candidates. Those with the dialler's port come first, because NAT keeps the port if it can.
     """
-    same = frozenset(dialled) & frozenset(accepted)
-    if same:
+    if same := frozenset(dialled) & frozenset(accepted):
         return Source(frozenset(end.address for end in same))
     left = [end for end in accepted if end not in explained]
     ports = {end.port for end in dialled}

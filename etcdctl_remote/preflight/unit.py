@@ -64,11 +64,9 @@ def lint(
 
 def _passed(node: str, systemd: int | None, said: Collection[str]) -> Finding:
     """Report the lines that systemd ignores: a drop-in's, or ours that an old systemd does not know."""
-    ignored = [untrusted.line(line) for line in said if line.startswith("/")]
-    if ignored:
+    if ignored := [untrusted.line(line) for line in said if line.startswith("/")]:
         return Finding(node, "unit", Grade.WARN, f"systemd ignores lines of a drop-in: {'; '.join(ignored)}")
-    missing = dict.fromkeys(line.removeprefix(units.WITHOUT).partition("=")[0] for line in said if line)
-    if missing:
+    if missing := dict.fromkeys(line.removeprefix(units.WITHOUT).partition("=")[0] for line in said if line):
         text = (
             f"systemd {systemd} does not support {untrusted.line(', '.join(missing))}: etcd runs without them"
         )

@@ -105,12 +105,10 @@ class Fleet:
         for each host that failed.
         """
         chosen = {name: host for name, host in self.hosts.items() if hosts is None or name in hosts}
-        missing = set(hosts or ()) - set(chosen)
-        if missing:
+        if missing := set(hosts or ()) - set(chosen):
             raise Failed(f"{doing}: not connected to {', '.join(sorted(missing))}")
         found = self.spread(chosen, do)
-        failures = {name: error for name, error in found.items() if isinstance(error, Exception)}
-        if failures:
+        if failures := {name: error for name, error in found.items() if isinstance(error, Exception)}:
             raise gather(failures, doing)
         return {name: value for name, value in found.items() if not isinstance(value, Exception)}
 

@@ -135,8 +135,7 @@ def verify(server: Server, offered: OfferedKey, host: str) -> None:
         refuse_revoked(known, offered, server, host)
         if any(key.blob == offered.blob and not key.revoked for key in known):
             return
-        current = [key for key in known if not key.revoked]
-        if current:
+        if current := [key for key in known if not key.revoked]:
             raise changed(current, offered, server, host)
         if known_without_port(server, offered):
             return

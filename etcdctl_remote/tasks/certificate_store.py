@@ -168,15 +168,9 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
     from ..open_session import session
     from ..operations.certificates.from_hosts import restore_from_hosts
 
-    noted = {"from_hosts": True}
+    path, noted = inventory_path(inventory), {"from_hosts": True}
     with session(
-        inventory_path(inventory),
-        "certs.restore",
-        "command",
-        partial=True,
-        regaining=True,
-        ui=ui,
-        arguments=noted,
+        path, "certs.restore", "command", partial=True, regaining=True, ui=ui, arguments=noted
     ) as opened:
         found = restore_from_hosts(opened, datetime.now(UTC))
     for note in found.notes:

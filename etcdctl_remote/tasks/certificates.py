@@ -126,12 +126,10 @@ def certs_issue(
 
     screened, wanted = screen(output), IssueOptions(name, kind, usage, names, days, out, csr)
     noted = {"name": name, "kind": kind, "usage": usage, "out": bool(out), "csr": bool(csr)}
-    with offline(inventory_path(inventory), "certs.issue", noted, user_interface(screened)) as (
-        cluster,
-        keys,
-    ):
+    path, ui = inventory_path(inventory), user_interface(screened)
+    with offline(path, "certs.issue", noted, ui) as (cluster, keys):
         handed = operation(cluster, wanted, datetime.now(UTC), keys)
-    handed = _with_auth_state(cluster, handed, inventory_path(inventory), user_interface(screened))
+    handed = _with_auth_state(cluster, handed, path, ui)
     for note in handed.notes:
         screened.warn(note)
     document = applications.document(cluster, handed)

@@ -77,15 +77,8 @@ def rotate_certs(
         return
     renew = functools.partial(rotate, due=_due(only, node, within, force=force))
     noted = {"only": only, "node": node, "within": within, "force": force, "back": back}
-    change(
-        "rotate-certs",
-        roll_back if back else renew,
-        asked,
-        "done",
-        partial=True,
-        noted=noted,
-        quiet=if_needed,
-    )
+    operation = roll_back if back else renew
+    change("rotate-certs", operation, asked, "done", partial=True, noted=noted, quiet=if_needed)
 
 
 def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due:

@@ -69,9 +69,8 @@ def backup_schedule(
         else "the timers are running. Next: `backup.schedule --show`"
     )
     noted = {"every": every, "keep": keep, "days": days, "max_size": max_size, "remove": remove}
-    change(
-        "backup.schedule", run, ChangeFlags(inventory, output, yes, dry_run), done, partial=True, noted=noted
-    )
+    asked = ChangeFlags(inventory, output, yes, dry_run)
+    change("backup.schedule", run, asked, done, partial=True, noted=noted)
     if not remove:
         line = operation.cron(load(inventory_path(inventory)), _program())
         screen(output).note(

@@ -299,8 +299,7 @@ def _absent(flag: Flag, version: Version) -> str:
     lines = [line for line in versions.lines() if line in flag.lines]
     if version.line in flag.lines:
         return f"`{flag.name}` needs etcd {version.line}.{flag.lines[version.line]} or newer, not {version}"
-    earlier = [line for line in lines if (3, int(line.split(".")[1])) < (version.major, version.minor)]
-    if earlier:
+    if earlier := [line for line in lines if (3, int(line.split(".")[1])) < (version.major, version.minor)]:
         instead = f"use `{flag.becomes}` instead" if flag.becomes else "remove it"
         return f"`{flag.name}` was removed in etcd {versions.after(earlier[-1])}; {instead}"
     return f"`{flag.name}` was added in etcd {lines[0]}, and {version} does not have it; remove it"

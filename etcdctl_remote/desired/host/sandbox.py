@@ -52,8 +52,7 @@ def restriction(path: str, options: Mapping[str, Sequence[str]], *, writes: bool
     around = sorted(
         (one for one in _restrictions(options) if _within(path, one.path)), key=lambda one: len(one.path)
     )
-    shut = next((one for one in around if one.kind == "inaccessible"), None)
-    if shut:
+    if shut := next((one for one in around if one.kind == "inaccessible"), None):
         return shut
     made = [one for one in around if one.kind in ("empty", "bound")]
     if made and made[-1].kind == "empty":

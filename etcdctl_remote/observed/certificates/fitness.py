@@ -84,8 +84,7 @@ def faults(
     lacks = sorted(profile.names - leaf.names) if profile else []
     if lacks:
         yield Flaw(Validity.WRONG_NAMES, f"it lacks {', '.join(lacks)}", fix)
-    unfit = [usage for usage in (profile.usages if profile else ()) if usage not in leaf.usages]
-    if unfit:
+    if unfit := [usage for usage in (profile.usages if profile else ()) if usage not in leaf.usages]:
         yield Flaw(Validity.WRONG_USAGES, f"it cannot be used as a {' and '.join(unfit)} certificate", fix)
 
 

@@ -207,8 +207,7 @@ class Stream:
     def _fill(self) -> None:
         if time.monotonic() > self._end:
             raise TimeoutError(errno.ETIMEDOUT, f"not finished after {DEADLINE_FACTOR * self._timeout:g} s")
-        data = self.tunnel.recv(1 << 16)
-        if data:
+        if data := self.tunnel.recv(1 << 16):
             self._in.write(data)
         else:
             self._in.write_eof()

@@ -131,11 +131,9 @@ def _first_start(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str
     if host.data is Data.MEMBER or (url and token and row.id == member_id([url], token)):
         return "run `deploy`"
     resume = f"run `add-node --name {row.node}` to finish adding it"
-    return (
-        resume
-        if url and token
-        else f"run `deploy` if a deploy was interrupted. If the member was added later, {resume}"
-    )
+    if url and token:
+        return resume
+    return f"run `deploy` if a deploy was interrupted. If the member was added later, {resume}"
 
 
 def _identity(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:

@@ -141,8 +141,7 @@ def parse(entry: str) -> Line | None:
 def _recognise(lines: Sequence[Line]) -> tuple[Cause, list[Line]] | None:
     """Find the most specific known cause and the distinct lines that show it."""
     for cause in KNOWN:
-        hits = _distinct(line for line in lines if cause.pattern.search(line.summary))
-        if hits:
+        if hits := _distinct(line for line in lines if cause.pattern.search(line.summary)):
             return cause, hits
     return None
 
@@ -167,8 +166,7 @@ def _values(cause: Cause, hits: Sequence[Line], node: str) -> _Blank:
         for name, value in match.groupdict().items():
             if value:
                 values[re.sub(r"\d$", "", name)] = _quoted(value, 200)
-    peers = dict.fromkeys(match["peers"] for match in found if "peers" in match.groupdict())
-    if peers:
+    if peers := dict.fromkeys(match["peers"] for match in found if "peers" in match.groupdict()):
         values["peers"] = _quoted(", ".join(peers), 200)
     return values
 

@@ -78,8 +78,7 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
     _refuse_conflicting_flags(cluster, imports)
     now = datetime.now(UTC)
     wanted, warnings = _imported(cluster, imports, now)
-    held = store.load()
-    if held:
+    if held := store.load():
         _refuse_other(cluster, held, wanted)
         return InitResult(tuple(_resealed(cluster, store, dry_run=dry_run)), warnings, held.authorities)
     made = new_authorities(cluster, now)
@@ -149,8 +148,7 @@ def _profiles(cluster: ClusterSpec, name: str) -> list[Profile]:
 
 def _refuse_other(cluster: ClusterSpec, held: Generation, wanted: Mapping[Port, Authority]) -> None:
     has = held.authorities.by_port
-    other = [name for name, ca in wanted.items() if has[name].certificate != ca.certificate]
-    if other:
+    if other := [name for name, ca in wanted.items() if has[name].certificate != ca.certificate]:
         raise Refused(
             f"certs/{cluster.name} already has the CA {has[other[0]].common_name!r}; nothing was changed",
             "to replace the CA, run `rotate-certs --ca`; for a different cluster, use another name",

@@ -131,8 +131,7 @@ def _by_serial(
     root: Path, held: Generation, register: Sequence[Issued], wanted: RevokeOptions, now: datetime
 ) -> ToRevoke:
     serial = _hex(wanted.serial)
-    in_use = [slot for slot, leaf in held.leaves.items() if leaf.serial == serial]
-    if in_use:
+    if in_use := [slot for slot, leaf in held.leaves.items() if leaf.serial == serial]:
         node, kind = in_use[0]
         raise Refused(
             f"{serial} is the {kind.value} certificate that {node} uses now, "
@@ -145,8 +144,7 @@ def _by_serial(
             f"{serial} is a CA and cannot be revoked; nothing was changed",
             "replace it with `rotate-certs --ca`",
         )
-    one = next((one for one in register if one.leaf.serial == serial), None)
-    if one:
+    if one := next((one for one in register if one.leaf.serial == serial), None):
         if not (one.valid(now) or wanted.crl):
             raise _expired(one)
         return _issued(one, held, now)

@@ -76,11 +76,9 @@ def _probed(host: Host, address: str, port: int, own: Credential, protocol: Prot
 
 
 def _said(bad: Acceptance) -> str:
-    return (
-        "accepts the revoked certificate"
-        if bad.accepted
-        else f"may still accept the revoked certificate: {bad.seen}"
-    )
+    if bad.accepted:
+        return "accepts the revoked certificate"
+    return f"may still accept the revoked certificate: {bad.seen}"
 
 
 def _shown(session: Session, held: Generation, target: ToRevoke) -> dict[Port, Credential]:

@@ -48,6 +48,7 @@ UNKNOWN = (
     "If it is mistyped, "
     "the certificate that you meant is still accepted. A revocation cannot be undone"
 )
+DRIFT = "the hosts do not match the inventory, so this plan also includes the changes of `deploy`"
 KNOWN_THERE = "every node already has this list: it is only imported into the certificate store"
 
 
@@ -112,13 +113,7 @@ def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Seque
     todo = replace(todo, dangers=_unknown(want, now, targets))
     notes = (*todo.dangers, *todo.notes, RESTARTS, OPEN)
     if drift:
-        return replace(
-            todo,
-            notes=(
-                *notes,
-                "the hosts do not match the inventory, so this plan also includes the changes of `deploy`",
-            ),
-        )
+        return replace(todo, notes=(*notes, DRIFT))
     return replace(switch_certificates.titled_for_lists(todo), notes=notes)
 
 

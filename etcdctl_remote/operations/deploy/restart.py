@@ -76,8 +76,7 @@ def _restarted(before: HostState) -> Gate:
 
 
 def _notes(now: ClusterState) -> Iterable[str]:
-    waiting = [name for name, host in now.hosts.items() if host.unit.running and host.unit.needs_reload]
-    if waiting:
+    if waiting := [name for name, host in now.hosts.items() if host.unit.running and host.unit.needs_reload]:
         yield f"{', '.join(waiting)}: systemd has not reloaded the changed unit; `plan` shows the pending changes"
 
 

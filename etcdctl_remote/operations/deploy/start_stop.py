@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...installed import page
@@ -61,14 +63,9 @@ def stop(session: Session, consent: Consent) -> Plan:
 def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Generation | None]:
     """Observe, and load the certificates (None if there are none). Their token identifies this cluster's hosts."""
     held, nodes = session.held(), session.cluster.nodes
-    paths = {
-        node.name: (session.cluster.paths.identity, session.cluster.paths.restore_note) for node in nodes
-    }
-    now = (
-        session.examined(settled(lambda: session.observe(paths), len(nodes)))
-        if settle
-        else session.observe(paths)
-    )
+    layout = session.cluster.paths
+    observe = partial(session.observe, {node.name: (layout.identity, layout.restore_note) for node in nodes})
+    now = session.examined(settled(observe, len(nodes))) if settle else observe()
     refuse_other_store(session.cluster, held, now)
     return session.with_unusable(now), held
 

@@ -176,8 +176,7 @@ def unaddable(cluster: ClusterSpec, node: NodeSpec, now: ClusterState, advice: s
     if len(now.cluster_ids) > 1:
         return f"{len(now.cluster_ids)} different clusters respond"
     peer = cluster.peer_url(node)
-    blocking = [m for m in now.members if (m.learner or m.odd) and peer not in m.peer_urls]
-    if blocking:
+    if blocking := [m for m in now.members if (m.learner or m.odd) and peer not in m.peer_urls]:
         other = blocking[0].name or f"{blocking[0].id:x}"
         if blocking[0].learner:
             return f"{other} is a learner: `promote` it, or run `remove-node --name {other}`, before you add {node.name}"

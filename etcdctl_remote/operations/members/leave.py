@@ -134,11 +134,9 @@ def listed_as(
     """Name the member of a list that may be this node: by its name, its address, or what its host claims."""
     url, claimed = peer_url(cluster, node), membership.claimed_ids(now.hosts.get(node.name))
     found = [m for m in members if m.name == node.name or url in m.peer_urls or m.id in claimed]
-    return (
-        f"member {found[0].id:x} at {' '.join(found[0].peer_urls)} is still in the member list"
-        if found
-        else None
-    )
+    if found:
+        return f"member {found[0].id:x} at {' '.join(found[0].peer_urls)} is still in the member list"
+    return None
 
 
 def member_notes(target: Target, now: ClusterState) -> Iterator[str]:

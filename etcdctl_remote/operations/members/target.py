@@ -38,8 +38,7 @@ def find(cluster: ClusterSpec, now: ClusterState, name: str) -> Target:
         raise UsageError(f"{len(same)} members are named {name}", f"name one by its id: {ids}")
     if same:
         return Target(gate_name(now, same[0]), None, same[0])
-    owner = next((nodes[m.id].name for m in now.members if m.id in nodes and name == f"{m.id:x}"), "")
-    if owner:
+    if owner := next((nodes[m.id].name for m in now.members if m.id in nodes and name == f"{m.id:x}"), ""):
         raise UsageError(f"member {name} is the node {owner}", f"use its name: --name {owner}")
     known = [node.name for node in cluster.nodes] + [member.name or f"{member.id:x}" for member in absent]
     raise UsageError(

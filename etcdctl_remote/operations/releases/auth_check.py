@@ -25,8 +25,7 @@ def refuse_status_denied(session: Session, now: ClusterState, stops: Collection[
     said = session.fleet.each(
         lambda host: _denied(host, configs[host.name]), tuple(configs), doing="checking permissions in etcd"
     )
-    denied = {name: why for name, why in sorted(said.items()) if why}
-    if denied:
+    if denied := {name: why for name, why in sorted(said.items()) if why}:
         better = versions.newest(hiding[0].line)
         other = (
             ""

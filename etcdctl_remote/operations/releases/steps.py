@@ -140,8 +140,7 @@ def refuse_unsafe_change(want: DesiredState, now: ClusterState) -> None:
 
 def _refuse_alarmed(now: ClusterState) -> None:
     """Refuse to start while an alarm is active: the cluster accepts no writes, and another version fixes no alarm."""
-    found = rows.raised(now)
-    if found:
+    if found := rows.raised(now):
         names = {host.member_id: name for name, host in now.hosts.items()}
         kinds = sorted({kind for each in found.values() for kind in each})
         raise Refused(

@@ -54,8 +54,7 @@ def refuse_unreachable_peers(session: Session, now: ClusterState, todo: Plan) ->
     held = require_certificates(session)
     if any((name, kind) not in held.credentials for name in session.fleet.hosts for kind in Kind):
         held = session.prepare(replacing=True)  # the plan issues the missing ones
-    found = checks.cut_off(session.cluster, held, session.fleet, restarting, serving, leaves=same)
-    if found:
+    if found := checks.cut_off(session.cluster, held, session.fleet, restarting, serving, leaves=same):
         raise unchanged(
             Refused(
                 f"members of {session.cluster.name} would not be able to reconnect to each other after a restart: only "

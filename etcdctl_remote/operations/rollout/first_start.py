@@ -72,8 +72,7 @@ def _may_begin(want: DesiredState, now: ClusterState, start: Iterable[Step]) -> 
     def gate(later: ClusterState) -> str | None:
         if changed := stayed(later):
             return changed
-        late = [step.host for step in start if later.formed and not _joins(want, step, later)]
-        if late:
+        if late := [step.host for step in start if later.formed and not _joins(want, step, later)]:
             return f"the members have elected a leader since the plan was made, and are not waiting for {' '.join(late)}"
         return None
 

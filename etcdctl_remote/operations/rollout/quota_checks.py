@@ -29,8 +29,7 @@ def quota_too_small(want: DesiredState, now: ClusterState) -> dict[str, str]:
 def refuse_beyond_quota(cluster: ClusterSpec, what: str, database: int) -> None:
     """Refuse to create members from a database that fills their quota: they would start, but reject writes."""
     quotas = {node.name: quota(node.settings.get(FLAG, "0")) for node in cluster.nodes}
-    small = {name: limit for name, limit in quotas.items() if limit and database + LARGEST >= limit}
-    if small:
+    if small := {name: limit for name, limit in quotas.items() if limit and database + LARGEST >= limit}:
         raise Refused(
             f"the database of {what} is {size(database)}, so members with a `{FLAG}` of {size(min(small.values()))} "
             "would reject all writes; nothing was changed",

@@ -103,8 +103,7 @@ def stop_all_stages(
     """
     others = [(cluster.node(name).advertised, cluster.ports.peer) for name in up if name != now.leader]
     after = {now.leader: tuple(others)} if not replaced else {}
-    steps = tuple(StopEtcd(name, after=after.get(name, ()), replaced=replaced) for name in up)
-    if steps:
+    if steps := tuple(StopEtcd(name, after=after.get(name, ()), replaced=replaced) for name in up):
         yield Stage("Stop all members", steps, gate=stopping(now), until=conditions.none_runs(tuple(up)))
 
 

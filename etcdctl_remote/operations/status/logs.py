@@ -39,8 +39,7 @@ def entries(host: Host, lines: int, follow: bool) -> Iterator[Entry]:
     """Read one node's journal, oldest first."""
     with at(host.name):
         for line in host.lines(units.journal(lines, follow=follow)):
-            entry = _entry(host.name, line)
-            if entry:
+            if entry := _entry(host.name, line):
                 yield entry
 
 

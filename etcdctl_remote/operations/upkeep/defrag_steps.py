@@ -147,8 +147,7 @@ def refuse_risky_release(now: ClusterState) -> None:
     """Refuse versions whose data can diverge if they are killed during a defragmentation."""
     versions = {name: host.endpoint.version for name, host in now.hosts.items() if host.endpoint}
     running = {name: Version.leading(version) for name, version in versions.items() if version}
-    bad = [name for name, version in running.items() if advisories.diverges_when_killed(version)]
-    if bad:
+    if bad := [name for name, version in running.items() if advisories.diverges_when_killed(version)]:
         raise Refused(
             "in this etcd version, a member that is killed during a defragmentation may end up with wrong data "
             f"({advisories.KILLED}); nothing was changed",
@@ -160,8 +159,7 @@ def refuse_risky_release(now: ClusterState) -> None:
 def refuse_long(steps: Sequence[Defragment], known: DefragLimits) -> None:
     """Refuse if a member would be unavailable for longer than the budget."""
     budget = known.budget
-    long = [each for each in steps if budget is not None and each.stall > budget]
-    if long:
+    if long := [each for each in steps if budget is not None and each.stall > budget]:
         longest = math.ceil(max(each.stall for each in long))
         by = dict.fromkeys(defrag_time.estimate(each.host, each.used, known.seen).by for each in long)
         raise Refused(

@@ -74,8 +74,7 @@ def _noted(past: Iterable[Entry], cluster_id: int) -> Iterator[Mark]:
 def before(marks: Iterable[Mark], age: timedelta, now: datetime) -> Mark:
     """Return the newest mark of at least this age. If there is none, Refused says when there will be one."""
     found = list(marks)
-    old = [mark for mark in found if mark.at <= now - age]
-    if old:
+    if old := [mark for mark in found if mark.at <= now - age]:
         return max(old, key=lambda mark: mark.revision)
     oldest = min(found, key=lambda mark: mark.at, default=None)
     ready = f"{(oldest.at if oldest else now) + age:%Y-%m-%d %H:%M} UTC"
