@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from ..plan.events import StageStarted, StepDone, StepStarted, Transferred
+from ..plan.step import adding_up
 from .output import Output
 from .progress import progress
 
@@ -19,15 +20,9 @@ def transfer_progress(output: Output, what: str) -> Iterator[Callable[[int], Non
     if not output.terminal:
         yield lambda count: None
         return
-    done, began = 0, time.monotonic()
+    began = time.monotonic()
     with progress(output) as listen:
-
-        def sent(count: int) -> None:
-            nonlocal done
-            done += count
-            listen(Transferred(HERE, done, 0))
-
         listen(StageStarted(1, 1, what.capitalize(), (HERE,)))
         listen(StepStarted(HERE, what))
-        yield sent
+        yield adding_up(lambda done, total: listen(Transferred(HERE, done, total)), 0)
         listen(StepDone(HERE, what, time.monotonic() - began))

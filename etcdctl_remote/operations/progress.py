@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 
 from ..errors import Problem
 from ..plan.events import StageStarted, StepDone, StepFailed, StepStarted, Transferred
+from ..plan.step import adding_up
 from .session import Session
 
 LAPTOP = "laptop"
@@ -29,13 +30,8 @@ class StageReporter:
     ) -> Iterator[Callable[[int], None]]:
         """Run one stage. Yields a function to call with the number of bytes (or `things`) in each piece of `size`."""
         self.number += 1
-        tell, done = self.session.announce, 0
-
-        def sent(count: int) -> None:
-            nonlocal done
-            done += count
-            tell(Transferred(where, done, max(size, done), things))
-
+        tell = self.session.announce
+        sent = adding_up(lambda done, total: tell(Transferred(where, done, max(total, done), things)), size)
         tell(StageStarted(self.number, self.total, f"{what[0].upper()}{what[1:]}", (where,)))
         tell(StepStarted(where, what))
         began = time.monotonic()

@@ -43,9 +43,8 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
 def _applications(session: Session, held: Generation | None) -> tuple[tuple[Issued, ...], str]:
     """Read the certificates of applications; or say why the register cannot be read."""
     try:
-        return for_listing(
-            session.store().root, held.revocations.serials if held else (), datetime.now(UTC)
-        ), ""
+        revoked = held.revocations.serials if held else ()
+        return for_listing(session.store().root, revoked, datetime.now(UTC)), ""
     except Problem as problem:
         return (), f"{problem.message}: {problem.hint}" if problem.hint else problem.message
 
