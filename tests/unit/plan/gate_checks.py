@@ -260,7 +260,7 @@ def sees_hosts(gate: Gate) -> None:
         ({"unit": UnitState("active", "running", pid=7, job=3)}, "etcd is about to restart on n1", False),
     ):
         member = _members_by_name(gate, _with(now, "n1", **what))["n1"]
-        assert (member.unhealthy_notes, bool(member.leaving)) == (why, leaving), what
+        assert (member.host_trouble, bool(member.leaving)) == (why, leaving), what
         assert member.counts_for_quorum is not bool(why)
         assert member.why == why
 
