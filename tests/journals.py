@@ -3,10 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from pathlib import Path
 
 from etcdctl_remote.console.history import Run, newest_first
+from etcdctl_remote.plan.journal import lines
 
 
 def runs(lines: Sequence[str]) -> list[Run]:
     """Read all runs with their entries, oldest first."""
     return list(newest_first(reversed(lines)))[::-1]
+
+
+def read(path: Path) -> list[str]:
+    """Read all lines of a journal."""
+    return list(lines(path))

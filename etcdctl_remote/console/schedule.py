@@ -80,16 +80,16 @@ def _stamp(at: datetime | None) -> str:
 
 def schedule_document(found: ScheduleReport) -> dict[str, object]:
     """Put all of it into one document; sizes in bytes."""
-    wish = found.schedule
+    schedule = found.schedule
     return {
         "cluster": found.cluster,
-        "schedule": wish
+        "schedule": schedule
         and {
-            "every_seconds": int(wish.every.total_seconds()),
-            "keep": wish.keep,
-            "days": wish.days,
-            "max_size": wish.max_size,
-            "nodes": list(wish.nodes),
+            "every_seconds": int(schedule.every.total_seconds()),
+            "keep": schedule.keep,
+            "days": schedule.days,
+            "max_size": schedule.max_size,
+            "nodes": list(schedule.nodes),
         },
         "newest": found.newest and found.newest.isoformat(),
         "late": found.late,

@@ -1,4 +1,4 @@
-"""Where things lie on a host. No other file spells these paths: scripts get them as arguments."""
+"""Where things lie on a host. Scripts get the paths as arguments, and know only the bare names of our files."""
 
 from __future__ import annotations
 

@@ -165,4 +165,6 @@ class EndpointHealth:
         alarms = dict.fromkeys(kind for _, kind in (status.alarms if status else ()))
         alarm = f"active alarm: {', '.join(alarms)}; see `status`" if alarms else ""
         wrong = "; ".join(each for each in (alarm, split if status else "") if each)
-        return replace(self, healthy=False, error=wrong) if self.healthy and wrong else self
+        return (
+            replace(self, healthy=False, error=Coded("unhealthy", wrong)) if self.healthy and wrong else self
+        )

@@ -33,7 +33,7 @@ def carry_out(
     refuse_closed_gates(todo)
     if consent.dry_run:
         return False
-    if todo:
+    if todo or todo.dangers:
         refuse_unreachable_peers(session, now, todo)
         consent.given(todo)
     with ExitStack() as stack:

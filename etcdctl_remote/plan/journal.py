@@ -53,11 +53,6 @@ def lines(path: Path) -> Iterator[str]:
         ) from error
 
 
-def read(path: Path) -> list[str]:
-    """Read all lines of a journal."""
-    return list(lines(path))
-
-
 def saved(lines: Iterable[str]) -> tuple[tuple[str, ...], frozenset[str]]:
     """Return the names of the backups taken from here, in order, and the checksums of all recorded manifests.
 

@@ -147,8 +147,8 @@ def risks(plan: Plan) -> tuple[Risk, ...]:
 
 
 def dangers(plan: Plan) -> tuple[str, ...]:
-    """Say why a plan needs the cluster's name, in its own words or else by its severe risks. Empty if a yes is enough."""
-    return plan.dangers or tuple(risk.value for risk in risks(plan) if risk.severe)
+    """Say why a plan needs the cluster's name, with its severe risks; empty if a yes is enough."""
+    return (*plan.dangers, *(risk.value for risk in risks(plan) if risk.severe))
 
 
 ROUTINE = tuple(risk for risk in Risk if not risk.severe)

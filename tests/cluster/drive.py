@@ -24,8 +24,9 @@ from cryptography import x509
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
-from etcdctl_remote.plan.journal import beside, read
+from etcdctl_remote.plan.journal import beside
 from etcdctl_remote.tasks import namespace
+from tests.journals import read
 from tests.waiting import PATIENCE
 
 from . import secrets
@@ -142,7 +143,9 @@ def await_event(lab: Lab, process: Started, event: str, text: str = "", runs: in
     journal = beside(lab.inventory)
     deadline = time.monotonic() + 4 * PATIENCE
     while time.monotonic() < deadline:
-        entries = [json.loads(line) for line in read(journal) if line.endswith("}")]
+        # Whole, and without the last line: reading line by line can split one that is being appended.
+        written = journal.read_text("utf-8").split("\n")[:-1] if journal.exists() else []
+        entries = [json.loads(line) for line in written]
         known = list(dict.fromkeys(entry["run"] for entry in entries))[:runs]
         for entry in entries:
             if entry["run"] not in known and entry["event"] == event and text in json.dumps(entry):

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import Any, Literal
 
 from etcdctl_remote.lab.model import Lab
-from etcdctl_remote.plan.journal import beside, read
-from tests.journals import runs
+from etcdctl_remote.plan.journal import beside
+from tests.journals import read, runs
 
 from . import drive
 

@@ -18,7 +18,8 @@ from typing import Any
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
-from etcdctl_remote.plan.journal import beside, read
+from etcdctl_remote.plan.journal import beside
+from tests.journals import read
 from tests.lab import faults
 
 from . import clients, drive

@@ -20,9 +20,10 @@ from etcdctl_remote.open_session import Mode, recorded, session
 from etcdctl_remote.operations.connect import interface_addresses
 from etcdctl_remote.operations.connect.interface_addresses import candidates
 from etcdctl_remote.operations.session import UserInterface
-from etcdctl_remote.plan.journal import beside, read
+from etcdctl_remote.plan.journal import beside
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
+from tests.journals import read
 from tests.shells import runs, sh
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result
 

@@ -77,7 +77,7 @@ def known(version: Version) -> tuple[str, ...]:
 
 def defaults(version: Version) -> dict[str, str]:
     """Return this tool's default settings."""
-    wish = {
+    chosen = {
         "logger": "zap",  # 3.4 still defaults to capnslog, which is unstructured
         "log-outputs": "stderr",  # the journal gets it; journald itself would drop on pressure
         "pre-vote": "true",  # 3.4 defaults to false: a returning member would disturb the leader
@@ -92,9 +92,9 @@ def defaults(version: Version) -> dict[str, str]:
     # so that an upgrade from 3.6 to 3.7 changes no flag.
     checks = "CompactHashCheck=true,InitialCorruptCheck=true"
     if gates(version):
-        wish = {name: value for name, value in wish.items() if not flags()[name].gate}
-        wish[GATES] = checks
-    return {name: value for name, value in wish.items() if flags()[name].known_to(version)}
+        chosen = {name: value for name, value in chosen.items() if not flags()[name].gate}
+        chosen[GATES] = checks
+    return {name: value for name, value in chosen.items() if flags()[name].known_to(version)}
 
 
 def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:

@@ -84,7 +84,7 @@ def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec
         script=cluster.paths.backup_script,
         unset=service.UNSET,
         data=paths.directories,
-        walls=_sandbox(cluster),
+        sandbox=_sandbox(cluster),
     )
     timer = render.backup("timer", cluster=cluster.name, calendar=calendar(schedule.every))
     found = zip(installed(cluster), (text, unit, timer), strict=True)

@@ -77,10 +77,10 @@ _UNIT = (
 UNIT = frozenset(_UNIT.split())
 
 
-def resolve(wish: Mapping[str, Value]) -> dict[str, tuple[str, ...]]:
+def resolve(given: Mapping[str, Value]) -> dict[str, tuple[str, ...]]:
     """Merge the operator's options over the defaults; every value as lines of text."""
     merged: dict[str, tuple[str, ...]] = dict(DEFAULTS)
-    for key, value in wish.items():
+    for key, value in given.items():
         merged.pop(key, None)
         if value is not None:
             merged[key] = tuple(_sized(key, line) for line in _lines(value))
@@ -93,9 +93,9 @@ def _sized(key: str, line: str) -> str:
     return str(read_size(line) or line) if unknown else line
 
 
-def hidden(path: str, wish: Mapping[str, object], *, writes: bool = False) -> str:
+def hidden(path: str, given: Mapping[str, object], *, writes: bool = False) -> str:
     """Say why etcd could not see a directory, or could not write to it; empty if it can."""
-    found = sandbox.restriction(path, resolve(wish), writes=writes)
+    found = sandbox.restriction(path, resolve(given), writes=writes)
     if found is None:
         return ""
     cleaned = ", because systemd-tmpfiles deletes unused files there"
@@ -103,9 +103,9 @@ def hidden(path: str, wish: Mapping[str, object], *, writes: bool = False) -> st
     return f"{found}; choose another directory{fix}"
 
 
-def check(wish: Mapping[str, Value]) -> list[Complaint]:
+def check(given: Mapping[str, Value]) -> list[Complaint]:
     """List everything wrong with the operator's options."""
-    return [complaint for key, value in wish.items() for complaint in _check(key, value)]
+    return [complaint for key, value in given.items() for complaint in _check(key, value)]
 
 
 def _check(key: str, value: Value) -> Iterator[Complaint]:

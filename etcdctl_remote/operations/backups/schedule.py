@@ -124,12 +124,12 @@ def plan(cluster: ClusterSpec, seen: ScheduleState, wanted: ScheduleRequest) -> 
         raise Refused(
             f"no reachable node of {cluster.name} has a member; nothing was changed", "run `deploy` first"
         )
-    wish = wanted.over(_had(seen, able))
+    desired = wanted.over(_had(seen, able))
     install = tuple(
-        step for name, host in able.items() for step in _installing(cluster, wish, host, seen.kept[name])
+        step for name, host in able.items() for step in _installing(cluster, desired, host, seen.kept[name])
     )
     # An unreachable node may have the newest backup, and it may be its turn.
-    late = is_late(seen.kept, wish, seen.at) and not seen.now.unreachable.keys() & set(wish.nodes)
+    late = is_late(seen.kept, desired, seen.at) and not seen.now.unreachable.keys() & set(desired.nodes)
     take = tuple(TakeBackup(name) for name, host in able.items() if host.health.serves_reads and late)
     stages = (
         Stage("Install the schedule", install),
@@ -137,7 +137,7 @@ def plan(cluster: ClusterSpec, seen: ScheduleState, wanted: ScheduleRequest) -> 
     )
     left_out = tuple(name for node in cluster.nodes if (name := node.name) not in able)
     return Plan(
-        f"schedule backups of {cluster.name}: {describe(wish)}",
+        f"schedule backups of {cluster.name}: {describe(desired)}",
         tuple(stage for stage in stages if stage.steps),
         tuple(_left_out(left_out, seen.now)),
         left_out=left_out,
@@ -167,9 +167,9 @@ def usual(kept: Mapping[str, OnNode]) -> Schedule | None:
     return found[0][0] if found else None
 
 
-def _installing(cluster: ClusterSpec, wish: Schedule, host: HostState, has: OnNode) -> Iterator[Step]:
+def _installing(cluster: ClusterSpec, desired: Schedule, host: HostState, has: OnNode) -> Iterator[Step]:
     """The units go last: they must never name a file that is not there yet."""
-    script, *units = schedule.files(cluster, wish, host.node)
+    script, *units = schedule.files(cluster, desired, host.node)
     yield from writing(host.node, host, [script], [schedule.directory(cluster)])
     if differing(units, host) or not has.waits:
         yield timer_step(host.node, tuple(units), host)
@@ -183,10 +183,10 @@ def _left_out(names: tuple[str, ...], now: ClusterState) -> Iterator[str]:
         yield f"{name} is skipped: {why}"
 
 
-def is_late(kept: Mapping[str, OnNode], wish: Schedule, at: datetime) -> bool:
+def is_late(kept: Mapping[str, OnNode], desired: Schedule, at: datetime) -> bool:
     """Whether no node has a backup that is recent enough."""
     latest = newest(kept)
-    return latest is None or at - latest > LATE * wish.every
+    return latest is None or at - latest > LATE * desired.every
 
 
 def newest(kept: Mapping[str, OnNode]) -> datetime | None:
@@ -194,10 +194,10 @@ def newest(kept: Mapping[str, OnNode]) -> datetime | None:
     return max((each.taken_at for node in kept.values() for each in node.backups), default=None)
 
 
-def describe(wish: Schedule) -> str:
+def describe(desired: Schedule) -> str:
     """Describe the schedule in a few words."""
-    kept = f"{wish.keep}, for {wish.days} days, up to {size(wish.max_size)}"
-    return f"one every {duration(wish.every)}; each node keeps {kept}"
+    kept = f"{desired.keep}, for {desired.days} days, up to {size(desired.max_size)}"
+    return f"one every {duration(desired.every)}; each node keeps {kept}"
 
 
 def plan_removal(cluster: ClusterSpec, seen: ScheduleState) -> Plan:

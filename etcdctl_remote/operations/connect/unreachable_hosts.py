@@ -17,7 +17,7 @@ from ..session import Session
 def problem(session: Session) -> Problem:
     """Say why hosts are unreachable, and which task works without them. The other hosts give the member list."""
     found = gather(session.unreachable, "connect")
-    away = [name for name, each in session.unreachable.items() if _silent(each)]
+    away = [name for name, each in session.unreachable.items() if _no_answer(each)]
     if away and session.fleet.hosts:
         with suppress(Problem):
             fixes = "; ".join(_hints(session, session.observe(), away))
@@ -26,7 +26,7 @@ def problem(session: Session) -> Problem:
     return found
 
 
-def _silent(each: Problem) -> bool:
+def _no_answer(each: Problem) -> bool:
     """Whether the host does not respond at all. A host that refuses a login is not lost."""
     return isinstance(each, Unreachable) and not isinstance(each, HostKeyRefused | LoginFailed)
 

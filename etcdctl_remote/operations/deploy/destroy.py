@@ -49,7 +49,7 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool) -> Plan:
     todo = replace(
         todo, dangers=(f"this permanently stops {cluster.name} and removes it from all its hosts",)
     )
-    if not (carry_out(session, consent, todo, now, canary=False) if todo else consent.given(todo)):
+    if not carry_out(session, consent, todo, now, canary=False):
         return todo
     if left := planned(session.observe(installed(cluster))):
         raise Failed("not everything was removed", "run the task again to remove the rest", left.by_host)

@@ -52,7 +52,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
     stage = Stage(
         f"Transfer leadership to {name}",
         (MoveLeader(leader, name, successor.id, config.argv, stops=False),),
-        gate=planned(Intent(Act.MOVE_LEADER, leader), now=now, also=_well(successor)),
+        gate=planned(Intent(Act.MOVE_LEADER, leader), now=now, also=_fit_to_lead(successor)),
         until=_leads(name),
         deadline=HAND_OVER,
     )
@@ -60,7 +60,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
 
 
 def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) -> Member:
-    """Choose the new leader: a healthy voter that is counted, or will be once the gate has waited."""
+    """Choose the new leader: a voter that counts for the quorum, or will once the gate has waited."""
     soon = without_recent_boots(now)
     if to:
         found = member_of(cluster, now, cluster.node(to))
@@ -95,8 +95,8 @@ def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) ->
     return max(counted or followers, key=lambda member: (able[now.node_of(member) or ""], member.name))
 
 
-def _well(member: Member) -> Gate:
-    """The member is counted: it responds, is not behind, and its host is not shutting down."""
+def _fit_to_lead(member: Member) -> Gate:
+    """The member counts for the quorum: it responds, is not behind, and its host is not shutting down."""
 
     def gate(now: ClusterState) -> str | None:
         reason = _why_not_counted(member, now)

@@ -26,7 +26,7 @@ from .membership_checks import moving
 from .safety_checks import refuse_unsafe
 from .stability import settled
 from .switch_certificates import refuse_lost_revocations, restarting, switching
-from .verify import converge, paths, refuse_silent
+from .verify import converge, paths, refuse_stalled
 
 
 def observe(
@@ -85,7 +85,7 @@ def verify(session: Session, want: DesiredState, todo: Plan) -> ClusterState:
     """Observe again and apply what has changed meanwhile. Fail if steps remain or a member is unhealthy."""
     now = converge(want, session, risks(todo))
     session.remember(want.generation, now)
-    refuse_silent(session, now)
+    refuse_stalled(session, now)
     return now
 
 

@@ -76,7 +76,7 @@ def judge(before: ClusterState, found: Iterable[Finding], after: ClusterState) -
     A port also closes when its process exits. So a member counts only if the same process ran in both observations
     and is still unhealthy.
     """
-    names = sorted(dict(_silent(before).items() & _silent(after).items()))
+    names = sorted(dict(_stalled_pids(before).items() & _stalled_pids(after).items()))
     if not names:
         return None
     one = len(names) == 1
@@ -98,6 +98,6 @@ def _by_node(found: Iterable[Finding]) -> dict[str, str]:
     return seen
 
 
-def _silent(now: ClusterState) -> Mapping[str, int]:
+def _stalled_pids(now: ClusterState) -> Mapping[str, int]:
     """Return the process id of each member that is running but unhealthy."""
     return {name: now.hosts[name].unit.pid for name in now.stalled}

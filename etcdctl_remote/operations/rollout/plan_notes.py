@@ -40,7 +40,7 @@ def notes(want: DesiredState, restart: Sequence[HostSpec], now: ClusterState) ->
     return tuple(lines)
 
 
-def with_silent(want: DesiredState, todo: Plan, now: ClusterState) -> Plan:
+def with_stalled(want: DesiredState, todo: Plan, now: ClusterState) -> Plan:
     """Add a note for each unhealthy member that the plan does not restart, because it needs other help.
 
     A member that only lacks files gets no note: the plan puts them back. One with another obstacle does.

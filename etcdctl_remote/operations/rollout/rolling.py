@@ -19,7 +19,7 @@ from .desired_state import DesiredState, stale
 from .first_start import awaits_first_start, failing, set_aside_stages, still_awaited
 from .install import deploy_plan, installing
 from .membership_checks import moving
-from .plan_notes import notes, with_silent
+from .plan_notes import notes, with_stalled
 from .quorum_refusals import denied
 from .restart_member import RESTART_DEADLINE, order, peer_url_stages, restart_stages, start_steps
 
@@ -38,6 +38,7 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
     if restart and now.denied:
         raise denied(want, now)
     writes, switches = _without_restart(want, now, [specs[name] for name in hosts if name not in restart])
+    rewritten = [step.host for step in writes if step.host not in now.serving]
     stages = (
         *set_aside_stages(cluster, now, stopping, still_awaited(want, stopping)),
         Stage("Write files", tuple(writes)),
@@ -49,11 +50,11 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
             until=conditions.all_serve(down),
             deadline=RESTART_DEADLINE,
         ),
-        *_one_by_one(want, now, specs, order(restart, now), down),
+        *_one_by_one(want, now, specs, order(restart, now), down + rewritten),
         *switches,
     )
     todo = deploy_plan(want, stages, notes(want, [specs[name] for name in restart], now))
-    return with_silent(want, todo, now)
+    return with_stalled(want, todo, now)
 
 
 def _without_restart(
@@ -71,11 +72,14 @@ def _without_restart(
 
 
 def _one_by_one(
-    want: DesiredState, now: ClusterState, specs: Mapping[str, HostSpec], turns: list[str], started: list[str]
+    want: DesiredState, now: ClusterState, specs: Mapping[str, HostSpec], turns: list[str], fixed: list[str]
 ) -> Iterator[Stage]:
-    """Write each member's files and restart it. A new peer URL goes into the member list between the two."""
+    """Write each member's files and restart it. A new peer URL goes into the member list between the two.
+
+    `fixed` are the members that earlier stages start, or give the files that they lack.
+    """
     away = moving(want, now)
-    repaired = [*started, *turns, *away]
+    repaired = [*fixed, *turns, *away]
     for number, name in enumerate(turns, 1):
         writes, stayed = installing(want, specs[name], now.hosts[name]), data_stayed(want, now, [name])
         back = conditions.restarted(name, partial(stale, specs[name]))

@@ -67,7 +67,7 @@ def converge(want: DesiredState, session: Session, agreed: Collection[Risk] = ()
     return now
 
 
-def refuse_silent(session: Session, now: ClusterState) -> None:
+def refuse_stalled(session: Session, now: ClusterState) -> None:
     """Fail if a member is running but unhealthy."""
     now = session.examined(now)
     if found := {name: describe_unhealthy(session.cluster, now, name) for name in now.stalled}:

@@ -83,7 +83,7 @@ def plan(cluster: ClusterSpec, at: DefragState, worth: Thresholds, asked: Collec
     """Plan a turn for each member that is worth it, and explain why the others are skipped."""
     due = _due(cluster, at, worth)
     by = dict.fromkeys(defrag_time.estimate(name, 0, at.known.seen).by for name in due)
-    silent = {name: why for name in asked if (why := _silent(at.now, name))}
+    silent = {name: why for name in asked if (why := _why_unavailable(at.now, name))}
     return Plan(
         f"defragment {', '.join(due) or 'no member'} of {cluster.name}",
         (*defrag_steps.remove_leftover_copies(at), *defrag_steps.turns(at.now, due, at.known)),
@@ -97,7 +97,7 @@ def plan(cluster: ClusterSpec, at: DefragState, worth: Thresholds, asked: Collec
     )
 
 
-def _silent(now: ClusterState, name: str) -> str:
+def _why_unavailable(now: ClusterState, name: str) -> str:
     """Say why a member cannot be defragmented; empty if it can."""
     host = now.hosts.get(name)
     if host and host.health.learning:

@@ -42,7 +42,7 @@ from . import compact, defrag_steps
 from .corrupt_data import refuse_different
 from .defrag_steps import DefragLimits, DefragState
 
-SILENT = 10.0
+DISARM_DEADLINE = 10.0
 """Seconds to wait until no member reports an alarm."""
 
 
@@ -139,7 +139,7 @@ def disarm_stage(now: ClusterState, case: Case) -> Iterator[Stage]:
     steps = tuple(
         ProveWrites(name, host.installed.argv) for name, host in sorted(now.serving.items()) if host.installed
     )
-    yield Stage("Check that every member accepts writes", steps, until=_silent, deadline=SILENT)
+    yield Stage("Check that every member accepts writes", steps, until=_no_alarm, deadline=DISARM_DEADLINE)
 
 
 def _disarming(now: ClusterState, *, agreed: bool) -> Stage:
@@ -147,7 +147,7 @@ def _disarming(now: ClusterState, *, agreed: bool) -> Stage:
     return Stage("Disarm the alarms", (DisarmAlarms(node, etcdctl, agreed),))
 
 
-def _silent(now: ClusterState) -> str | None:
+def _no_alarm(now: ClusterState) -> str | None:
     left = sorted({kind for each in raised(now).values() for kind in each})
     return f"the alarm {' and '.join(left)} is still active" if left else None
 

@@ -11,7 +11,7 @@
 . lib/packaged.sh
 . lib/recorded.sh
 
-user=$1 listening=$2 names=$3 needed=$4 optional=$5 firewalls=$6 walled=$7 walls=$8
+user=$1 listening=$2 names=$3 needed=$4 optional=$5 firewalls=$6 sandboxed=$7 sandbox_keys=$8
 others() {
   # shellcheck disable=SC2010 # the names are only shown
   found=$(ls -A -- "$1/" 2>/dev/null | grep -vxE "$2" | head -n 4 | tr '\n' /)
@@ -74,12 +74,12 @@ section mounts
 while read -r _ mount type options _; do
   case $space$nl in *"% $mount$nl"*) echo "$mount $type $options" ;; esac
 done </proc/self/mounts
-section links; for p in $walled; do echo "$p $(readlink -m -- "$p")"; done
+section links; for p in $sandboxed; do echo "$p $(readlink -m -- "$p")"; done
 section closed
 # shellcheck disable=SC2086 # a list
-closed "$user" $walled 2>/dev/null
+closed "$user" $sandboxed 2>/dev/null
 section dropins; for d in /usr/lib/systemd/system /run/systemd/system "${unit_file%/*}"; do
-  grep -shE "^($walls|SupplementaryGroups) *=" "$d/${unit_file##*/}.d"/*.conf
+  grep -shE "^($sandbox_keys|SupplementaryGroups) *=" "$d/${unit_file##*/}.d"/*.conf
 done
 section memory; grep -E '^(MemTotal|MemAvailable):' /proc/meminfo
 section files; sed -n 's/^Max open files  *[^ ]*  *\([^ ]*\).*/\1/p' /proc/1/limits

@@ -25,12 +25,12 @@ from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.operations.backups.fetch import Fetcher
-from etcdctl_remote.plan.journal import beside, read
+from etcdctl_remote.plan.journal import beside
 from tests.cluster import clients, drive, invariants, saved_cluster, secrets
 from tests.cluster.killing import CUT, KILLED, Cut, at_each, cuts, last_run
 from tests.cluster.matrix import PACE, STOPPED
 from tests.contract.object_stores import KEYS, moto
-from tests.journals import runs
+from tests.journals import read, runs
 from tests.lab import faults
 from tests.reporting import SUMMARY_LINE
 

@@ -28,12 +28,12 @@ import pytest
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Shape, each
-from etcdctl_remote.plan.journal import beside, read
+from etcdctl_remote.plan.journal import beside
 from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import KILLED
 from tests.cluster.matrix import SERVES
 from tests.cluster.matrix_tasks import healthy, learner
-from tests.journals import runs
+from tests.journals import read, runs
 from tests.lab import faults
 from tests.lab.fixture_types import NEWEST, Release
 from tests.reporting import SUMMARY_LINE, RecordProperty

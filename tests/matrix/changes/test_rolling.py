@@ -11,12 +11,12 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
-from etcdctl_remote.plan.journal import beside, read
+from etcdctl_remote.plan.journal import beside
 from tests.cluster import canaries, drive, invariants, saved_cluster
 from tests.cluster.elections import elections
 from tests.cluster.killing import last_plan, restarts_in
 from tests.cluster.traffic import traffic
-from tests.journals import runs
+from tests.journals import read, runs
 from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]

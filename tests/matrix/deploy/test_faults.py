@@ -158,7 +158,7 @@ def test_a_start_that_systemd_cuts_short_is_explained(lab_factory: LabFactory) -
     drive.edit(lab, service="{TimeoutStartSec: 30ms}")
     done = drive.fails(lab, 1, "Start all members together")
     drive.assert_line(done, "n1:", "systemd stopped etcd before it was ready")
-    drive.assert_line(done, "start operation timed out")
+    drive.assert_line(done, "Failed with result 'timeout'")
     drive.assert_line(done, "remove TimeoutStartSec from `service`")
     drive.edit(lab, service="{}")
     _deploy_in_the_end(lab)

@@ -10,9 +10,9 @@ from pathlib import Path
 
 from etcdctl_remote.console import history
 from etcdctl_remote.plan.events import StageStarted, StepStarted
-from etcdctl_remote.plan.journal import Journal, read
+from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.step import Plan, Stage, StageKind
-from tests.journals import runs
+from tests.journals import read, runs
 from tests.unit.plan.executor_harness import FunctionStep
 
 RELEASED = read(Path(__file__).with_name("format1.jsonl"))

@@ -27,9 +27,10 @@ from etcdctl_remote.plan.events import (
     Waiting,
 )
 from etcdctl_remote.plan.execute import Executor
-from etcdctl_remote.plan.journal import Journal, beside, boot, operator, read
+from etcdctl_remote.plan.journal import Journal, beside, boot, operator
 from etcdctl_remote.plan.step import Plan, Progress, Stage
 from etcdctl_remote.remote.fleet import Fleet
+from tests.journals import read
 from tests.unit.plan.executor_harness import FunctionStep, NamedHost
 from tests.waiting import PATIENCE
 

@@ -22,6 +22,7 @@ from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.first_start import as_stopped
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.pki.store import Store
+from etcdctl_remote.plan.permit import refuse_closed_gates
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.node import InstallUnit, StartEtcd, StopEtcd
 from etcdctl_remote.plan.steps.trial_start import TrialStart
@@ -518,3 +519,22 @@ def shuffled(seed: int) -> Callable[[Collection[str]], Sequence[str]]:
         return chance.sample(sorted(hosts), len(hosts))
 
     return order
+
+
+def test_deploy_rewrites_the_lost_certificates_of_one_member_and_then_restarts_the_others(tmp_path):
+    """The member counts for the later restarts, or their gates would refuse the one plan that repairs it."""
+    world = deployed_world(desired_cluster(tmp_path))
+    want = desired_cluster(tmp_path, settings="snapshot-count: 5000")
+    todo = plan(want, world.observe())
+    run(replace(todo, stages=todo.stages[:2]), world)
+    machine = world.machines[todo.stages[1].hosts[0]]
+    for path in [path for path in machine.paths if path.endswith(("/server.crt", "/etcdctl.crt"))]:
+        del machine.paths[path]
+    assert len(world.observe().serving) == 2
+
+    todo = plan(want, world.observe())
+    refuse_closed_gates(todo)
+    run(todo, world)
+
+    assert len(world.observe().serving) == 3
+    assert not plan(want, world.observe())

@@ -131,6 +131,7 @@ def test_member_with_an_active_alarm_is_unhealthy() -> None:
     found = health(fake_session(answering(7, "memberID:7  alarm:NOSPACE "), spec=cluster_spec(1)))
     assert not found.healthy
     assert found.endpoints[0].error == "active alarm: NOSPACE; see `status`"
+    assert found.endpoints[0].error.code == "unhealthy"
 
 
 def test_members_of_different_clusters_are_unhealthy() -> None:
