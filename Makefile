@@ -14,7 +14,7 @@ PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)
 ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
 
-.PHONY: help demo test ready lint unit contract journeys matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench versions lock clean
+.PHONY: help demo test ready lint unit contract contract-beside-unit journeys matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench versions lock clean
 help:
 	@echo "make demo      start three local nodes with an etcd cluster"
 	@echo "make test      run what every change must pass: lint and tests, about a quarter of an hour"
@@ -32,15 +32,17 @@ demo:
 	@scripts/setup demo
 	@scripts/demo
 
-# What needs no nodes runs while images and releases are made.
+# Unit tests use the processors while images and releases are made, and while contract tests wait.
 test:
 	@scripts/setup tools
-	@$(MAKE) --no-print-directory --jobs 3 ready lint unit
-	@$(MAKE) --no-print-directory contract
+	@$(MAKE) --no-print-directory --jobs 3 lint unit contract-beside-unit
 	$(PYTEST) --durations=10 tests/journeys $(MUTANTS)
 
 ready:
 	@scripts/setup test
+
+contract-beside-unit: ready
+	$(PYTEST) tests/contract
 
 lint:
 	@scripts/setup tools

@@ -36,6 +36,7 @@ def _save_dying(store: Store, cluster: ClusterSpec, change: int) -> int:
     return killed_at(change, lambda: store.save(generation))
 
 
+@pytest.mark.long
 def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: ClusterSpec) -> None:
     """A CA that reached the disk is used, never replaced; nothing half done is left."""
     certs = Store.beside(cluster).root.parent

@@ -60,6 +60,7 @@ def test_replacement_finishes_although_killed_repeatedly(make_deployment: Deploy
 
 
 @pytest.mark.parametrize("cut", range(0, 24, 2))
+@pytest.mark.long
 def test_deploy_after_a_kill_completes_the_current_state_only(
     make_deployment: DeploymentFactory, cut: int
 ) -> None:
@@ -140,6 +141,7 @@ def test_rollback_killed_at_any_step_is_finished_by_deploy(
 
 
 @pytest.mark.parametrize("cut", [1, 4, 10, 13, 16, 20, 23])
+@pytest.mark.long
 def test_interrupted_replacement_can_be_rolled_back(make_deployment: DeploymentFactory, cut: int) -> None:
     """In any state, half done: what was begun is undone by a state, and finished later."""
     deployment = make_deployment()

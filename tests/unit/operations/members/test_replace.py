@@ -159,6 +159,7 @@ def test_learner_without_data_is_replaced_despite_a_kill_at_any_step(tmp_path: P
 
 
 @pytest.mark.parametrize("size", [2, 4])
+@pytest.mark.long
 def test_killed_replacement_by_another_host_finishes_at_any_size(tmp_path: Path, size: int) -> None:
     """Also where the new one votes already, and the old one is still to go."""
     new = f"n{size + 1}"

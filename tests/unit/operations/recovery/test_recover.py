@@ -149,6 +149,7 @@ def test_recover_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) ->
         assert world.holds() == [["first"], None, None], f"killed at step {cut}"
 
 
+@pytest.mark.long
 def test_killed_recover_keeps_the_newest_data_of_two_survivors(tmp_path: Path) -> None:
     """What only one of them has is in the new cluster, whoever had his data replaced when the run was killed."""
     want = desired_cluster(tmp_path, 5)

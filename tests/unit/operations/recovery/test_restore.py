@@ -125,6 +125,7 @@ def cut(todo: Callable[[SnapshotWorld], Plan], make: Callable[[], SnapshotWorld]
 LATER, LAST = (AT + timedelta(hours=hours) for hours in (2, 3))
 
 
+@pytest.mark.long
 def test_undo_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> None:
     """After any step: the next undo ends it; and a restore that comes instead keeps what was there first."""
     want = desired_cluster(tmp_path)

@@ -332,6 +332,7 @@ def test_downgrade_goes_one_minor_version_at_a_time_down_to_3_5(deploy_release: 
     assert_runs_release(deployment, NEWEST)
 
 
+@pytest.mark.long
 def test_downgrade_killed_after_any_step_is_finished_by_a_rerun(deploy_release: DeploymentFactory) -> None:
     """After any step."""
     for budget in range(0, 60, 3):

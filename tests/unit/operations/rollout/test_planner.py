@@ -208,6 +208,7 @@ def test_bootstrap_restart_is_refused_once_a_leader_is_elected(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("seed", range(3))
+@pytest.mark.long
 def test_deploy_interrupted_twice_still_converges(tmp_path: Path, seed: int) -> None:
     """Two kills at any two places still converge."""
     want = desired_cluster(tmp_path)

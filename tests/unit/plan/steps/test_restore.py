@@ -258,6 +258,7 @@ def test_restore_killed_at_any_rename_is_finished_by_a_rerun(make: Make, live: b
 
 
 @either
+@pytest.mark.long
 def test_restore_killed_at_any_rename_can_be_undone(make: Make, live: bool) -> None:
     """All that had been moved by then goes back."""
     for disks, _ in cuts(make, live, Disks.swap):
@@ -265,6 +266,7 @@ def test_restore_killed_at_any_rename_can_be_undone(make: Make, live: bool) -> N
 
 
 @either
+@pytest.mark.long
 def test_undo_killed_at_any_rename_is_finished_by_a_rerun(make: Make, live: bool) -> None:
     """At any rename: the next one goes on."""
     for disks, _ in cuts(make, live, Disks.undo, restored=True):
