@@ -43,12 +43,16 @@ def install(version: str, folder: Path) -> Installed:
     if not environment.exists():
         lock = sources(version, source) / "requirements.lock"
         dependencies = folder / hashlib.sha256(lock.read_bytes()).hexdigest()
-        if not dependencies.exists():
+        if lock.read_bytes() == (ROOT / "requirements.lock").read_bytes():
+            dependencies = Path(
+                sysconfig.get_path("purelib")
+            )  # its .pth files, which name this checkout, are not read
+        elif not dependencies.exists():
             _pip(sys.executable, "--target", dependencies, "--require-hashes", "-r", lock)
         subprocess.run([sys.executable, "-m", "venv", "--without-pip", environment], check=True)
         packages = sysconfig.get_path("purelib", "venv", {"base": str(environment)})
         Path(packages, "dependencies.pth").write_text(f"{dependencies}\n", encoding="utf-8")
-        _pip(python, "--no-deps", "--no-build-isolation", source)
+        _pip(python, "--no-deps", "--no-build-isolation", "--ignore-installed", source)
     return Installed(version, source, (python, "-I"))
 
 
