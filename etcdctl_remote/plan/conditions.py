@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from ..observed.auth import denial, denials
-from ..observed.diagnosis.obstacles import obstacles
+from ..observed.diagnosis.obstacles import obstacles_to_stop
 from ..observed.diagnosis.other_clusters import several_clusters
 from ..observed.health import LAG
 from ..observed.state import ClusterState
@@ -76,7 +76,7 @@ def would_start(node: str) -> Gate:
 
     def gate(now: ClusterState) -> str | None:
         host = now.hosts.get(node)
-        found = obstacles(host) if host and host.health.ok else ()
+        found = obstacles_to_stop(host) if host else ()
         return f"{node} would not start again: {found[0]}" if found else None
 
     return gate

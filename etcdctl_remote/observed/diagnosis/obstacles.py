@@ -49,6 +49,12 @@ def obstacles(host: HostState) -> tuple[Obstacle, ...]:
     return tuple(filter(None, found))
 
 
+def obstacles_to_stop(host: HostState) -> tuple[Obstacle, ...]:
+    """List those that forbid a stop. Without its files a member cannot be asked, but may still serve its clients."""
+    health = host.health
+    return tuple(each for each in obstacles(host) if health.ok or (health.uncertain and each.by_deploy))
+
+
 def current_obstacle(host: HostState) -> Obstacle | None:
     """Say what keeps an unhealthy member from running: by what is seen now, or else by its journal."""
     if host.unit.frozen:

@@ -9,7 +9,7 @@ from ...errors import Refused
 from ...installed import page
 from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.member import describe_cause, find_cause, unhealthy_notes
-from ...observed.diagnosis.obstacles import MASKED, damaged_database, missing_files
+from ...observed.diagnosis.obstacles import MASKED, damaged_database, missing_files, obstacles_to_stop
 from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
 from ...observed.disk import unmounted
 from ...observed.state import ClusterState, Data, HostState, quorum
@@ -184,7 +184,7 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
             foreign,
         )
     _refuse_without_data(cluster, now)
-    refuse_obstacles(now, (name for name, host in up.items() if host.health.ok), anyway=BY_HAND)
+    refuse_obstacles(now, (name for name, host in up.items() if obstacles_to_stop(host)), anyway=BY_HAND)
     note = (
         f"every client of {cluster.name} stops working: a Kubernetes control plane becomes read-only or "
         "unavailable, and Patroni demotes its primary. No data is lost, and `start` starts the cluster again"

@@ -14,6 +14,7 @@ from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.operations.deploy.start_stop import plan_start, plan_stop, stop
 from etcdctl_remote.operations.rollout import planner as converge
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
+from etcdctl_remote.plan.conditions import would_start
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import StartEtcd
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster, foreign_world
@@ -376,3 +377,15 @@ def test_start_is_refused_with_too_few_members_for_a_quorum(tmp_path: Path) -> N
         "make n2 and n3 reachable. If a host is lost permanently, put a blank host at its address or remove it from "
         "the inventory, then run `recover`"
     )
+
+
+def test_stop_and_may_refuse_a_running_member_that_lost_its_certificate(tmp_path):
+    """It cannot be asked any more, but it serves its open connections, and would not start again."""
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
+    lost = ("/etc/etcd/pki/current/server.crt",)
+    host = replace(now.hosts["n2"], endpoint=None, members=None, listed_by=None, missing=lost)
+    now = replace(now, hosts={**now.hosts, "n2": host})
+    with pytest.raises(Refused, match="n2 would not start again after a stop"):
+        plan_stop(want.cluster, now)
+    assert "server.crt is missing" in would_start("n2")(now)
