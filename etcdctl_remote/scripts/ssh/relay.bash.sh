@@ -4,10 +4,11 @@
 # Writes: nothing.
 #
 # A failed write does not end it: what the server sent last, such as a TLS alert, must still arrive.
+# Not `wait -n`: it misses a job that ended before it was called.
 
 exec 3<&0 4<>"/dev/tcp/$1/$2" || exit 1
-{ cat >&4 || cat; } <&3 >/dev/null 2>&1 & requests=$!
 cat <&4 & answers=$!
-wait -n
-kill "$requests" "$answers" 2>/dev/null
+{ cat >&4 || cat; kill "$answers"; } <&3 >/dev/null 2>&1 & requests=$!
+wait "$answers" 2>/dev/null
+kill "$requests" 2>/dev/null
 exit 0

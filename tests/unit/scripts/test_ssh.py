@@ -80,8 +80,10 @@ def test_a_relay_carries_both_ways() -> None:
 
 
 @runs("ssh/relay")
-def test_a_relay_ends_when_the_server_closes() -> None:
-    """Otherwise a member that hangs up would look like one that does not respond."""
+def test_a_relay_ends_when_the_server_closes(tmp_path, monkeypatch) -> None:
+    """Otherwise a member that hangs up would look like one that does not respond. Here bash is late to wait."""
+    (tmp_path / "late").write_text('wait() { /bin/sleep 0.2; builtin wait "$@"; }')
+    monkeypatch.setenv("BASH_ENV", str(tmp_path / "late"))
     with socket.create_server(("127.0.0.1", 0)) as server:
         words = sh(scripts.load("ssh/relay"), *server.getsockname())
         server.settimeout(PATIENCE)
