@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import ParamSpec
+
+_P = ParamSpec("_P")
 
 
 class Coded(str):
@@ -25,6 +28,19 @@ def coded(code: str, sentences: Iterable[str]) -> Iterator[Coded]:
     return (Coded(code, sentence) for sentence in sentences)
 
 
+def reports(code: str) -> Callable[[Callable[_P, Mapping[str, str]]], Callable[_P, dict[str, str]]]:
+    """Decorate a check that returns a sentence for each host, so that all have this code."""
+    return lambda check: (
+        lambda *args, **named: {host: Coded(code, said) for host, said in check(*args, **named).items()}
+    )
+
+
+def quoting(cause: str, sentence: str) -> str:
+    """Give a sentence the code of the cause that it quotes, if that has one."""
+    return Coded(code, sentence) if (code := code_of(cause)) else sentence
+
+
 def code_of(sentence: str) -> str | None:
     """Return the code of a sentence; None if there is nothing to say."""
-    return sentence.code if isinstance(sentence, Coded) else None
+    code: str | None = getattr(sentence, "code", None)
+    return code

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TypeVar
 
-from .codes import Coded
+from .codes import Coded, code_of
 
 _P = TypeVar("_P", bound="Problem")
 _T = TypeVar("_T")
@@ -23,12 +23,13 @@ class Problem(Exception):
 
     exit_code = 1
     code = "failed"
-    """Names the kind of error in JSON and the journal, and never changes. Our code tells errors apart by their class."""
+    """For JSON and the journal; a `Coded` message gives a more exact one. Our code tells errors apart by their class."""
 
     def __init__(
         self, message: str, hint: str = "", hosts: Mapping[str, str] | None = None, *, rerun: bool = False
     ) -> None:
         super().__init__(message)
+        self.code = code_of(message) or self.code
         self.message = message
         self.what = message
         """The message without the claim that nothing was changed, for a caller that goes on or has changed things."""

@@ -89,6 +89,8 @@ def document(plan: Plan) -> dict[str, object]:
         "notes": list(plan.notes),
         "risks": [risk.value for risk in risks(plan)],
         "risk_codes": [risk.value.code for risk in risks(plan)],
+        "dangers": list(dangers(plan)),
+        "danger_codes": [danger.code for danger in dangers(plan)],
         "confirm": bool(dangers(plan)),
         "stages": stages,
     }

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 
+from ..codes import Coded
 from ..observed.auth import denial, denials
 from ..observed.diagnosis.obstacles import obstacles_to_stop
 from ..observed.diagnosis.other_clusters import several_clusters
@@ -77,7 +78,7 @@ def would_start(node: str) -> Gate:
     def gate(now: ClusterState) -> str | None:
         host = now.hosts.get(node)
         found = obstacles_to_stop(host) if host else ()
-        return f"{node} would not start again: {found[0]}" if found else None
+        return Coded("needs-repair", f"{node} would not start again: {found[0]}") if found else None
 
     return gate
 

@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from functools import partial
 
+from ..codes import Coded, quoting
 from ..errors import Overdue, Problem, Refused, TimedOut, Unreachable, in_full
 from ..observed.state import ClusterState, clock
 from ..observed.unit_state import UnitState
@@ -125,7 +126,7 @@ class Executor:
                 end = max(end, min(self.clock() + reason.seconds, latest))
             if next(asked) >= ATTEMPTS and self.clock() > end:
                 raise Refused(
-                    f"{stage.title}: {reason}",
+                    quoting(reason, f"{stage.title}: {reason}"),
                     "fix that first, then run the task again: it continues from here",
                     rerun=True,
                 )
@@ -150,7 +151,7 @@ class Executor:
         reason = gate(now)
         if reason is None and self.clock() - now.taken_at > FRESH:
             said = f"the hosts took more than {FRESH:g} s to respond, which is too slow for a reliable safety check"
-            reason = Transient(said, TRANSIENT)
+            reason = Transient(Coded("too-slow", said), TRANSIENT)
         return now, reason
 
     def _run(self, stage: Stage, opened: ClusterState | None) -> None:

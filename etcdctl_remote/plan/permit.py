@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 
+from ..codes import Coded, quoting
 from ..errors import Refused
 from ..observed.health import MemberView
 from ..observed.state import ClusterState
@@ -68,6 +69,7 @@ class Permit:
         if not (verdict.refusals or new):
             return None
         said = "; ".join(verdict.refusals) or f"{'; '.join(new)} (this risk was not in the confirmed plan)"
+        said = quoting((verdict.refusals or new)[0], said)
         return Transient(said, verdict.waits) if verdict.waits else said
 
     def covers(self, intent: Intent) -> bool:
@@ -121,9 +123,9 @@ def _settled(member: MemberView) -> MemberView:
 def refuse_closed_gates(plan: Plan) -> None:
     """Refuse a plan before its first step if one of its gates is certain to stay closed."""
     for stage in plan.stages:
-        if isinstance(stage.gate, Permit) and stage.gate.lasting_refusals:
+        if isinstance(stage.gate, Permit) and (found := stage.gate.lasting_refusals):
             raise Refused(
-                f"{stage.title}: {'; '.join(stage.gate.lasting_refusals)}; nothing was changed",
+                quoting(found[0], f"{stage.title}: {'; '.join(found)}; nothing was changed"),
                 "fix that first, then run the task again",
             )
 
@@ -146,7 +148,7 @@ def risks(plan: Plan) -> tuple[Risk, ...]:
     return tuple(risk for risk in Risk if risk in found)
 
 
-def dangers(plan: Plan) -> tuple[str, ...]:
+def dangers(plan: Plan) -> tuple[Coded, ...]:
     """Say why a plan needs the cluster's name, with its severe risks; empty if a yes is enough."""
     return (*plan.dangers, *(risk.value for risk in risks(plan) if risk.severe))
 

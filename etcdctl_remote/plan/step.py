@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
+from ..codes import Coded, code_of
 from ..observed.state import ClusterState
 from ..remote.host import Host
 
@@ -33,11 +34,12 @@ class Transient(str):
     """A reason that goes away by itself."""
 
     seconds: float
+    code: str | None
 
     def __new__(cls, text: str, seconds: float) -> Transient:
         """Take the text, and the seconds that the reason may last at most."""
         made = super().__new__(cls, text)
-        made.seconds = seconds
+        made.seconds, made.code = seconds, code_of(text)
         return made
 
 
@@ -112,7 +114,7 @@ class Plan:
     incomplete: bool = False
     """Whether the task fails even if the plan succeeds: an observed host is left out, or a running member is
     unhealthy."""
-    dangers: tuple[str, ...] = ()
+    dangers: tuple[Coded, ...] = ()
     """What may be lost. A plan with dangers must be confirmed with the cluster's name: see `permit.dangers`."""
 
     def __bool__(self) -> bool:

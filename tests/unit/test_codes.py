@@ -14,9 +14,17 @@ import pytest
 import etcdctl_remote
 from etcdctl_remote.codes import Coded, code_of
 from etcdctl_remote.console import failures, reports
-from etcdctl_remote.errors import HostKeyRefused, SudoFailed, gather, none_reached
+from etcdctl_remote.errors import HostKeyRefused, Refused, SudoFailed, gather, none_reached
 from etcdctl_remote.observed.certificates.verdicts import Validity
+from etcdctl_remote.observed.state import Data
+from etcdctl_remote.operations.rollout.safety_checks import refuse_unsafe
+from etcdctl_remote.plan.permit import permit
+from etcdctl_remote.plan.quorum_gate import Act, Intent
+from etcdctl_remote.plan.step import Stage
+from tests.simulation.builders import deployed_world, desired_cluster
 from tests.unit.observed.host_states import HANGING_HOST, healthy_hosts, serving_host, status_of, stopped_host
+from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.executor_harness import ExecutorHarness
 
 PACKAGE = Path(etcdctl_remote.__file__).parent
 MODULES = [ast.parse(path.read_text("utf-8")) for path in PACKAGE.rglob("*.py")]
@@ -26,15 +34,17 @@ command-failed, compacted, connection-lost, failed, host-key, interrupted, inven
 no-terminal, not-ours, overdue, refused, sudo, timed-out, unreachable, usage
 """
 SENTENCES = """
-alarm, already-voter, auth-denied, backup-damaged, backup-differs, backup-not-stored, backup-untested,
-backups-exist, behind, ca-keys-lost, ca-replacement-unfinished, certificate-expired, certificate-expiring,
-cloned-host, corrupt, data-lost, disk-unmounted, downgrade-unfinished, etcd-error, even-voters, few-inodes,
-frozen, host-busy, hosts-blank, just-booted, known-bugs, learner, masked, member-change-unfinished,
-mixed-versions, needs-repair, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
-no-quorum, no-response, no-spare, not-a-member, not-in-inventory, not-installed, not-ours, not-running,
-only-voter, other-version, outage, quorum-unknown, quota-nearly-full, replaceable, restarting,
-restore-unfinished, security-holes, several-clusters, spare-in-use, start-unguarded, store-missing,
-too-few-voters, unhealthy, unit-disabled, unknown-data, unknown-version, unreachable, wrong-data, wrong-name
+alarm, already-voter, apiserver, auth-denied, backup-damaged, backup-differs, backup-not-stored,
+backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished, certificate-expired,
+certificate-expiring, cloned-host, corrupt, data-lost, destroys, disk-unmounted, downgrade-unfinished,
+etcd-error, even-voters, few-inodes, frozen, healthy-voter, host-busy, hosts-blank, just-booted, known-bugs,
+learner, locks-out, loses-writes, masked, member-change-unfinished, members-differ, mixed-versions,
+needs-repair, never-started, new-address, newer-patch, no-other-leader, no-peer-link, no-quorum,
+no-response, no-spare, not-a-member, not-compared, not-in-inventory, not-installed, not-ours, not-running,
+only-voter, other-version, outage, quorum-unknown, quota-nearly-full, rebuilds, replaceable, restarting,
+restore-unfinished, revisions-go-back, security-holes, several-clusters, spare-in-use, start-unguarded,
+store-missing, too-few-voters, too-slow, unhealthy, unit-disabled, unknown-data, unknown-serial,
+unknown-version, unreachable, unsigned-backup, wrong-data, wrong-name
 """
 CHECKS = """
 access, address, architecture, certificates, clock, commands, config, data, disk, facts, firewall, fsync,
@@ -85,7 +95,7 @@ def test_the_codes_of_errors_are_unchanged() -> None:
 
 def test_the_codes_of_risks_refusals_and_advice_are_unchanged() -> None:
     """Also those of a member's error, and of a backup's problem."""
-    assert {*arguments("Coded", 0), *arguments("coded", 0)} == listed(SENTENCES)
+    assert {*arguments("Coded", 0), *arguments("coded", 0), *arguments("reports", 0)} == listed(SENTENCES)
 
 
 def test_the_names_of_checks_are_unchanged() -> None:
@@ -114,9 +124,10 @@ def test_the_manual_lists_only_codes_that_exist() -> None:
         (stopped_host("n3"), ["unhealthy"], "not-running"),
         (HANGING_HOST, ["unhealthy"], "no-response"),
         (replace(serving_host("n3"), missing=("/usr/local/bin/etcd",)), ["needs-repair"], None),
+        (replace(stopped_host("n3"), missing=("/usr/local/bin/etcd",)), ["needs-repair"], "not-running"),
         (None, ["unreachable"], "unreachable"),
     ],
-    ids=["healthy", "stopped", "hanging", "without its binary", "unreachable"],
+    ids=["healthy", "stopped", "hanging", "without its binary", "stopped without its binary", "unreachable"],
 )
 def test_status_gives_the_code_of_a_members_fault(n3, advice, error) -> None:
     """Beside the advice, and beside the member's error."""
@@ -133,6 +144,25 @@ def test_each_host_of_an_error_keeps_its_own_code() -> None:
     for error in (gather(problems, "connect"), none_reached(problems)):
         found = failures.document(error)
         assert (found["error_code"], found["host_codes"]) == ("unreachable", {"n1": "host-key", "n2": "sudo"})
+
+
+def test_a_gate_that_closes_during_a_run_gives_its_code_to_the_error() -> None:
+    """The same code as `may` gives."""
+    harness = ExecutorHarness(state=lambda _: observed([Voter(), Voter(), Voter(alive=False)]))
+    stage = Stage("Restart n1", (), gate=permit(Intent(Act.RESTART, "n1")))
+    with pytest.raises(Refused) as refused:
+        harness.run(stage)
+    assert failures.document(refused.value)["error_code"] == "too-few-voters"
+
+
+def test_a_refused_deploy_gives_the_code_of_each_hosts_fault(tmp_path) -> None:
+    """Here, one member lost its data."""
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
+    now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], data=Data.ABSENT)})
+    with pytest.raises(Refused) as refused:
+        refuse_unsafe(want, now)
+    assert failures.document(refused.value)["host_codes"] == {"n2": "data-lost"}
 
 
 def test_a_copy_of_a_sentence_keeps_its_code() -> None:

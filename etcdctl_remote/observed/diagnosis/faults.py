@@ -17,6 +17,7 @@ from ..rows import rows
 from ..state import ClusterState, Data, HostState
 from . import data_loss
 from .member import describe_cause, describe_unhealthy
+from .obstacles import obstacles
 from .other_clusters import describe_clone, describe_other_data
 from .vacancies import vacancies
 
@@ -173,7 +174,8 @@ def _why_down(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: Hos
     if found := describe_other_data(now, host):
         return Coded("wrong-data", f"{name} {found}")
     if found := describe_cause(cluster, now, name):
-        return Coded("needs-repair" if host.health.ok or host.denied else "unhealthy", f"{name} {found}")
+        known = host.health.ok or host.denied or obstacles(host) or host.missing
+        return Coded("needs-repair" if known else "unhealthy", f"{name} {found}")
     if name in now.stalled and (now.has_quorum or (row.unresponsive and fix == data_loss.CHECK)):
         return Coded("unhealthy", f"{name} {describe_unhealthy(cluster, now, name)}")
     if not row.unresponsive or name in data_loss.unowned_data(now):

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
+from ...codes import Coded
 from ...errors import Refused
 from ...pki import rotation
 from ...pki.bundle import CA
@@ -51,7 +52,7 @@ class Transition:
     states: tuple[Generation, ...]
     waits: bool
     """Whether it ends earlier than was asked for, because the next state would cut off an application."""
-    left_behind: tuple[str, ...]
+    left_behind: tuple[Coded, ...]
     """The notes on applications that it cuts off; they require the cluster's name as consent."""
     notes: tuple[str, ...]
     """All notes for the plan."""
@@ -78,7 +79,7 @@ class Applications:
             )
             return Transition(states, True, (), (*self._notes(asked[0]), stops))
         names = dict.fromkeys(name for each in cutoffs.values() for name in each.applications)
-        left_behind = tuple(f"will be locked out: {name}" for name in names)
+        left_behind = tuple(Coded("locks-out", f"will be locked out: {name}") for name in names)
         return Transition(asked, False, left_behind, (*self._notes(asked[0]), *left_behind))
 
     def cutoff(self, here: Generation) -> Lockout | None:

@@ -16,6 +16,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...codes import Coded
 from ...errors import Refused
 from ...observed.state import ClusterState
 from ...pki import crl
@@ -117,7 +118,7 @@ def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Seque
     return replace(switch_certificates.titled_for_lists(todo), notes=notes)
 
 
-def _unknown(want: DesiredState, now: ClusterState, targets: Sequence[ToRevoke]) -> tuple[str, ...]:
+def _unknown(want: DesiredState, now: ClusterState, targets: Sequence[ToRevoke]) -> tuple[Coded, ...]:
     """Warn of a serial that neither the store nor a node knows."""
     there = {
         serial
@@ -126,7 +127,7 @@ def _unknown(want: DesiredState, now: ClusterState, targets: Sequence[ToRevoke])
         for serial in switch_certificates.refused(want, host, file)
     }
     lost = [one for one in targets if not one.known and one.revoked.serial not in there]
-    return (UNKNOWN,) if lost else ()
+    return (Coded("unknown-serial", UNKNOWN),) if lost else ()
 
 
 def _newly_refused(want: DesiredState, now: ClusterState, serial: str) -> bool:

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.data_location import is_link
@@ -47,7 +48,10 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool) -> Plan:
     elif not todo:
         return todo
     todo = replace(
-        todo, dangers=(f"this permanently stops {cluster.name} and removes it from all its hosts",)
+        todo,
+        dangers=(
+            Coded("destroys", f"this permanently stops {cluster.name} and removes it from all its hosts"),
+        ),
     )
     if not carry_out(session, consent, todo, now, canary=False):
         return todo

@@ -10,6 +10,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
+from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.state import ClusterState, Data, quorum
@@ -56,7 +57,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     command = revisions.restore_command(cluster.version)
     job = Rebuild(MOVE, want, now, folder / SNAPSHOT, command, datetime.now(UTC), earlier)
     todo = plan(job, logs, best, NOTHING_LOST)
-    todo = replace(todo, dangers=("the members are recreated at their new addresses",))
+    todo = replace(todo, dangers=(Coded("rebuilds", "the members are recreated at their new addresses"),))
 
     def run(session: Session) -> None:
         with hint_next_best(cluster, logs, best):

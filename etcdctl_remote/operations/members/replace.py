@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...codes import coded
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
@@ -159,7 +160,7 @@ def plan(want: DesiredState, now: ClusterState, change: Replacement) -> Plan:
         note = PendingChange(new.name, Task.REPLACE, change.name, change.going.id if change.going else 0)
         stages.insert(0, pending_change.recording(note, now))
     by = "" if change.same_host else f" by {new.name}"
-    dangers = tuple(_dangers(change, now))
+    dangers = tuple(coded("healthy-voter", _dangers(change, now)))
     notes = (*cluster.warnings, *_notes(change, now), *dangers, *unscheduled(now, [new.name]))
     return Plan(f"replace {change.name}{by} in {cluster.name}", tuple(stages), notes, dangers=dangers)
 

@@ -21,6 +21,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ...backups.spool import refuse_full
+from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.diagnosis import data_loss
@@ -100,7 +101,7 @@ def plan(job: Rebuild, logs: Mapping[str, Survivor], best: Survivor, cost: str) 
         rebuild.undo_note(job),
     )
     title = f"{job.task} {job.cluster.name} from {best.node}"
-    return with_unsigned(Plan(title, _stages(job, best), notes, dangers=(cost,)), job.want)
+    return with_unsigned(Plan(title, _stages(job, best), notes, dangers=(Coded("rebuilds", cost),)), job.want)
 
 
 def _stages(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:

@@ -24,6 +24,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...backups.drill import Restored
+from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...pki.generation import refuse_other_nodes
@@ -111,7 +112,7 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
         f"restore {cluster.name} from {backup.name}",
         stages,
         notes,
-        dangers=(backup_checks.cost(cluster, backup),),
+        dangers=(Coded("loses-writes", backup_checks.cost(cluster, backup)),),
     )
 
 

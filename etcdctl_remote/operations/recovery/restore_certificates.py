@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+from ...codes import Coded
 from ...desired.inventory.model import CaKeySpec, ClusterSpec
 from ...errors import Refused
 from ...pki.keyring import Keyring
@@ -43,6 +44,6 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
             f"{backup.unproven}, and its certificates will be imported into {store.root}: the creator of this backup has "
             "the keys of the CA that the cluster will trust"
         )
-        consent.given(Plan(cost, dangers=(cost,)))
+        consent.given(Plan(cost, dangers=(Coded("unsigned-backup", cost),)))
     keys = Keyring(CaKeySpec(identity=cluster.backup.identity))
     return certs_backup.restore(cluster, store, backup.pki, keys, datetime.now(UTC), moving=True)

@@ -22,6 +22,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ...backups.spool import refuse_full
+from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.state import ClusterState, quorum
@@ -137,7 +138,7 @@ def plan(job: Rebuild, before: ClusterState, best: Survivor) -> Plan:
         "revisions continue above all earlier ones, so clients that watch keys will reload them",
         *revisions.implausible_notes(job.now, job.at),
     )
-    return Plan(_title(job), stages, notes, dangers=(_lost(job),))
+    return Plan(_title(job), stages, notes, dangers=(Coded("loses-writes", _lost(job)),))
 
 
 def _title(job: Rebuild) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.state import ClusterState, Data, quorum
@@ -22,7 +23,7 @@ from ..rollout.restore_state import MovedAside, Observe, RestoreNote
 from ..session import Session
 from . import rebuild, revisions
 
-WATCHERS = f"revisions go back: {revisions.RESTART}"
+WATCHERS = Coded("revisions-go-back", f"revisions go back: {revisions.RESTART}")
 
 
 def undo_by_renames(session: Session, consent: Consent, want: DesiredState, why: str) -> Plan:
@@ -97,7 +98,9 @@ def plan(cluster: ClusterSpec, now: ClusterState, observe: Observe, at: datetime
         f"undo {note} in {cluster.name}",
         stages,
         notes if kept else ("that run had not changed any data yet",),
-        dangers=(f"all data written to {cluster.name} since that restore will be lost",),
+        dangers=(
+            Coded("loses-writes", f"all data written to {cluster.name} since that restore will be lost"),
+        ),
     )
 
 

@@ -21,6 +21,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
+from ...codes import coded
 from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.inventory.model import Version
 from ...errors import Failed
@@ -126,7 +127,7 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
         then, before = as_deployed(want, then), [release]
     verb = "downgrade" if releases[-1] < running[-1] else "upgrade"
     via = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
-    dangers = tuple(filter(None, [advisories.cost(releases[-1])]))
+    dangers = tuple(coded("known-bugs", filter(None, [advisories.cost(releases[-1])])))
     return Plan(f"{verb} {name}: {via}", tuple(stages), (*_notes(change, now), *first.notes), dangers=dangers)
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from ...codes import reports
 from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.other_clusters import advise_other_clusters, describe_other_data
 from ...observed.disk import unmounted
@@ -17,6 +18,7 @@ from .desired_state import DesiredState
 from .membership import lost_data
 
 
+@reports("not-installed")
 def undeployed(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return {
         name: "etcdctl-remote has not installed etcd on this host: run `deploy` first"
@@ -25,20 +27,24 @@ def undeployed(want: DesiredState, now: ClusterState) -> dict[str, str]:
     }
 
 
+@reports("not-ours")
 def foreign_process(want: DesiredState, now: ClusterState) -> dict[str, str]:
     cluster, token = want.cluster, want.generation.token
     return {name: ownership.foreign_process_reason(cluster, host, token) for name, host in now.hosts.items()}
 
 
+@reports("not-ours")
 def other_cluster(want: DesiredState, now: ClusterState) -> dict[str, str]:
     cluster, held = want.cluster, want.generation
     return {name: ownership.wrong_identity_reason(cluster, held, now, name) for name in now.hosts}
 
 
+@reports("unknown-data")
 def foreign_data(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return {name: _foreign_data(want, now, name) for name in now.hosts}
 
 
+@reports("unknown-data")
 def foreign_to_restore(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Describe the data on hosts that belong to another cluster, or to an unknown one.
 
@@ -70,14 +76,17 @@ def _foreign_data(want: DesiredState, now: ClusterState, name: str) -> str:
     )
 
 
+@reports("wrong-data")
 def other_members_data(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return {name: describe_other_data(now, host) for name, host in now.hosts.items()}
 
 
+@reports("several-clusters")
 def two_clusters(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return advise_other_clusters(now)
 
 
+@reports("wrong-data")
 def former_member(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A member that was removed or has lost its data cannot rejoin under its old id."""
     seen = {}
@@ -97,6 +106,7 @@ def former_member(names: Collection[str], want: DesiredState, now: ClusterState)
     return seen
 
 
+@reports("data-lost")
 def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Find members that lost their data or log. A reinstalled host has no marker, so the member list counts too."""
     paths, seen = want.cluster.paths, {}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ...codes import reports
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
 from ...observed.diagnosis.data_loss import task_to_join
@@ -12,12 +13,14 @@ from . import pending_change
 from .desired_state import DesiredState
 
 
+@reports("member-change-unfinished")
 def interrupted(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Name the unfinished removal or replacement that explains why a node differs from the member list."""
     pending = pending_change.advice(want.cluster, now)
     return {name: line for name, line in pending.items() if name in undeployable(want, now)}
 
 
+@reports("members-differ")
 def unexplained(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Return the differences that no unfinished task explains: the usual advice could undo such a task."""
     pending = interrupted(want, now)
@@ -76,6 +79,7 @@ def misnamed(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
     }
 
 
+@reports("members-differ")
 def differences(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Give advice for nodes that are not members, members that are not nodes, and members at other URLs."""
     if not now.members:

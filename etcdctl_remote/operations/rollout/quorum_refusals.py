@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from ...codes import Coded
 from ...errors import Refused
 from ...observed import auth
 from ...observed.diagnosis.data_loss import advise_recovery, advise_start, majority_readdressed, with_data
@@ -50,14 +51,11 @@ def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:
                 "run `start` to start the members that are down. To get access: "
                 f"{auth.advise_users(now.denied, want.cluster.paths.etcdctl)}"
             )
-        return Refused(
-            f"{want.cluster.name}: cannot determine whether there is a quorum; nothing was changed",
-            hint,
-            reasons,
-        )
+        said = f"{want.cluster.name}: cannot determine whether there is a quorum"
+        return Refused(Coded("quorum-unknown", f"{said}; nothing was changed"), hint, reasons)
+    said = Coded("no-quorum", f"{want.cluster.name} has lost its quorum; nothing was changed")
     if majority_readdressed(want.cluster, now):
-        hint = advise_start(want.cluster, now)
-        return Refused(f"{want.cluster.name} has lost its quorum; nothing was changed", hint, reasons)
+        return Refused(said, advise_start(want.cluster, now), reasons)
     enough = len(with_data(now)) >= quorum(now.size(len(want.cluster.nodes)))
     hint = "run `start`" if enough else advise_recovery(want.cluster, now)
     if enough and any(host.data is Data.MEMBER and host.installed is None for host in now.hosts.values()):
@@ -66,4 +64,4 @@ def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:
             f"put back the data of {gone}, then run `deploy`. If the data is lost, remove {gone} from the inventory "
             f"for one deploy, which installs and starts the other members. Then replace {gone}"
         )
-    return Refused(f"{want.cluster.name} has lost its quorum; nothing was changed", hint, reasons)
+    return Refused(said, hint, reasons)

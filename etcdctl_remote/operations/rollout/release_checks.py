@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from ...codes import reports
 from ...desired.etcd import versions
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
@@ -13,6 +14,7 @@ from ...plan import version_conditions
 from .desired_state import DesiredState
 
 
+@reports("other-version")
 def other_release(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Find members with another version, even one installed by hand: an older etcd cannot read a newer one's data."""
     link, wanted = want.cluster.paths.etcd, str(want.cluster.version)
@@ -37,6 +39,7 @@ def other_release(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return seen
 
 
+@reports("other-version")
 def other_minor(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A new member must start with the oldest minor version that the others run, even during an upgrade.
 
@@ -55,6 +58,7 @@ def other_minor(names: Collection[str], want: DesiredState, now: ClusterState) -
     return dict.fromkeys(names, seen)
 
 
+@reports("downgrade-unfinished")
 def during_downgrade(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
     """During a downgrade etcd rejects a new member of the newer version. By then the old member would be removed."""
     line = version_conditions.line_of(version_conditions.going_back(now))

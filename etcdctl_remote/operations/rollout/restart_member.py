@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
+from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, unchanged
 from ...observed.certificates import wire
@@ -91,7 +92,8 @@ def refuse_obstacles(
     }
     if found:
         hint = ". ".join(filter(None, ("follow the advice for each host above", anyway)))
-        raise unchanged(Refused(f"{', '.join(found)} would not start again after a stop", hint, found))
+        said = Coded("needs-repair", f"{', '.join(found)} would not start again after a stop")
+        raise unchanged(Refused(said, hint, found))
 
 
 def stop_all_stages(

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 
+from ...codes import Coded, quoting
 from ...errors import Refused, Unreachable, unchanged
 from ...observed.diagnosis.data_loss import HOLDS, data_paths
 from ...observed.diagnosis.other_clusters import describe_clone
@@ -105,7 +106,10 @@ def _refuse(message: str, checks: Iterable[Check], want: DesiredState, now: Clus
             if what:
                 seen.setdefault(host, []).append(what)
     if seen:
-        hosts = {host: describe_clone(now, host) or "; ".join(what) for host, what in sorted(seen.items())}
+        hosts = {
+            host: Coded("cloned-host", describe_clone(now, host)) or quoting(what[0], "; ".join(what))
+            for host, what in sorted(seen.items())
+        }
         raise unchanged(Refused(message, "follow the advice for each host", hosts))
 
 

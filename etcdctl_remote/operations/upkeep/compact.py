@@ -17,6 +17,7 @@ from datetime import UTC, datetime, timedelta
 from statistics import median_high
 
 from ... import scripts
+from ...codes import Coded
 from ...errors import CommandFailed, Failed, Refused, UsageError
 from ...observed.state import ClusterState
 from ...plan.events import AtRevision
@@ -56,7 +57,7 @@ def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
     if compacted(session, now, revision):
         done = Fact(f"the history before revision {revision} is already compacted")
         return replace(todo, notes=(done,))
-    dangers = tuple(filter(None, [apiserver(session, now)]))
+    dangers = apiserver(session, now)
     todo = replace(
         todo,
         stages=(stage(now, revision),),
@@ -126,12 +127,13 @@ def _absent(now: ClusterState) -> Iterator[str]:
 # -- what members tell ---------------------------------------------------------------------------
 
 
-def apiserver(session: Session, now: ClusterState) -> str:
+def apiserver(session: Session, now: ClusterState) -> tuple[Coded, ...]:
     """Warn that a kube-apiserver compacts this cluster, or will; empty if there are no Kubernetes keys."""
     for key, *flags in ((KUBERNETES,), (REGISTRY, "--prefix", "--keys-only", "--limit=1")):
         if _read(session, now, key, *flags):
-            return f"a kube-apiserver uses this cluster ({key} exists) and compacts it, by default every five minutes"
-    return ""
+            said = f"a kube-apiserver uses this cluster ({key} exists) and compacts it, by default every five minutes"
+            return (Coded("apiserver", said),)
+    return ()
 
 
 def compacted(session: Session, now: ClusterState, revision: int) -> bool:

@@ -18,6 +18,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 
+from ...codes import Coded, coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.alarms import NOSPACE
@@ -64,8 +65,8 @@ def resolve(session: Session, consent: Consent) -> Plan:
         return Plan(_title(session.cluster, case), notes=(Fact("no alarm is active"),))
     doubt = refuse_different(session, consent, now) if CORRUPT in case.kinds else ""
     at = defrag_steps.observe_databases(session, _disarmed(now), case.full, DefragLimits.of(session))
-    owner = compact.apiserver(session, now) if case.full else ""
-    todo = plan(session.cluster, at, case, doubt, owner)
+    owner = compact.apiserver(session, now) if case.full else ()
+    todo = plan(session.cluster, at, case, *coded("not-compared", filter(None, [doubt])), *owner)
     refuse_short(session.cluster, now, todo)
     todo = membership.with_risks(todo)
     if case.full:
@@ -107,10 +108,9 @@ def _disarmed(now: ClusterState) -> ClusterState:
     return replace(now, hosts=hosts)
 
 
-def plan(cluster: ClusterSpec, at: DefragState, case: Case, *doubts: str) -> Plan:
+def plan(cluster: ClusterSpec, at: DefragState, case: Case, *dangers: Coded) -> Plan:
     """Plan all steps, assuming that the compaction does not make the databases smaller."""
     current, _ = compact.reached(at.now)
-    dangers = tuple(filter(None, doubts))
     notes = (*dangers, *([compact.lost(current, current)] if case.full else []))
     stages = (
         *_first(at, case),

@@ -152,6 +152,17 @@ def test_a_member_that_would_not_start_again_is_named_and_never_stopped(lab, fau
     drive.must(lab, "restart", "-y", "--node", "n2")
 
 
+def test_a_running_member_that_lost_its_certificate_is_not_stopped(lab):
+    """It cannot be asked any more, but it serves its open connections."""
+    before = drive.pids(lab)
+    execute(lab.node("n2"), "rm /etc/etcd/pki/current/server.crt")
+    refused = drive.run(lab, "stop", "--confirm", lab.name, "-o", "json")
+    assert (refused.code, refused.json()["error_code"]) == (4, "needs-repair"), str(refused)
+    assert drive.run(lab, "may", "--act", "stop", "--node", "n2").code == 4
+    assert drive.pids(lab) == before
+    ends_well(lab)
+
+
 def test_members_without_binaries_are_reported_as_running(lab):
     before = drive.pids(lab)
     each(lab.nodes, lambda node: execute(node, "rm -rf /opt/etcd"))

@@ -130,6 +130,8 @@ def test_json_has_changes_notes_and_stages() -> None:
         "notes": [],
         "risks": [],
         "risk_codes": [],
+        "dangers": [],
+        "danger_codes": [],
         "confirm": False,
         "stages": [],
     }

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 import etcdctl_remote
+from etcdctl_remote.codes import Coded
 from etcdctl_remote.console.plans import document
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations import carry_out as module
@@ -77,18 +78,20 @@ def test_a_dry_run_asks_nothing_and_runs_nothing(run):
 @pytest.mark.parametrize("dry_run", [False, True])
 def test_a_plan_whose_gate_stays_closed_is_refused_before_its_first_step(run, dry_run):
     """Otherwise the run would end half-way."""
-    last = Stage("Restart n1", (), gate=Permit((), lasting_refusals=("n3 is down",)))
-    with pytest.raises(Refused, match="Restart n1: n3 is down; nothing was changed"):
+    last = Stage("Restart n1", (), gate=Permit((), lasting_refusals=(Coded("too-few-voters", "n3 is down"),)))
+    with pytest.raises(Refused, match="Restart n1: n3 is down; nothing was changed") as refused:
         run(replace(PLAN, stages=(*PLAN.stages, last)), yes=True, dry_run=dry_run)
+    assert refused.value.code == "too-few-voters"
 
 
 def test_a_plan_with_dangers_needs_the_name_and_its_json_says_so(run):
     """The question and `"confirm"` read the same field."""
-    todo = replace(PLAN, dangers=("all is lost",))
+    todo = replace(PLAN, dangers=(Coded("loses-writes", "all is lost"),))
     with pytest.raises(UsageError, match="all is lost"):
         run(todo, yes=True)
     assert "changed" in run(todo, confirm="demo")
     assert (document(PLAN)["confirm"], document(todo)["confirm"]) == (False, True)
+    assert (document(todo)["dangers"], document(todo)["danger_codes"]) == (["all is lost"], ["loses-writes"])
 
 
 def test_a_session_that_did_not_come_from_carry_out_executes_nothing(make_deployment):

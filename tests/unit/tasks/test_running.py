@@ -48,6 +48,8 @@ def test_an_unreachable_host_is_a_warning(capsys: pytest.CaptureFixture[str]) ->
         "notes": [NOTE],
         "risks": [],
         "risk_codes": [],
+        "dangers": [],
+        "danger_codes": [],
         "confirm": False,
         "stages": [],
     }

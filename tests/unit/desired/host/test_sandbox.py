@@ -90,3 +90,4 @@ def test_path_opened_by_a_service_option_is_accepted() -> None:
     assert (home.paths.data, home.service["ProtectHome"]) == ("/home/kv", ("read-only",))
     temporary = parse_inventory(extra="paths: {data: /var/tmp/kv}\nservice: {PrivateTmp: false}\n")
     assert (temporary.paths.data, temporary.service["PrivateTmp"]) == ("/var/tmp/kv", ("false",))
+    assert not [line for line in (*home.warnings, *temporary.warnings) if "the systemd unit" in line]
