@@ -176,9 +176,8 @@ def test_value_of_compact_rev_key_never_appears_in_messages(text: str) -> None:
     if result is None:
         assert "unexpected output from `etcdctl get`" in why
         return
-    assert not result or re.fullmatch(
-        r"a kube-apiserver uses this cluster \(compact_rev_key exists\) [a-z ,]+", result
-    )
+    for danger in result:
+        assert re.fullmatch(r"a kube-apiserver uses this cluster \(compact_rev_key exists\) [a-z ,]+", danger)
 
 
 def test_one_members_implausible_revision_is_ignored_for_compaction() -> None:
