@@ -163,6 +163,10 @@ class CommandFailed(Failed):
         self.host, self.about, self.exit_status, self.stderr = host, about, exit_status, stderr
 
 
+class TooSoon(CommandFailed):
+    """etcd refused for a reason that may pass within seconds, and changed nothing."""
+
+
 class TimedOut(Failed):
     """A remote command, or something awaited, did not finish by its deadline."""
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from ..codes import Coded, quoting
-from ..errors import Overdue, Problem, Refused, TimedOut, Unreachable, in_full
+from ..errors import Overdue, Problem, Refused, TimedOut, TooSoon, Unreachable, in_full
 from ..observed.state import ClusterState, clock
 from ..observed.unit_state import UnitState
 from ..remote.fence import Fenced, StartBy
@@ -42,6 +42,9 @@ BEGUN = 5.0
 
 ATTEMPTS = 3
 """Times a gate is asked at least: a busy host gets a second chance, however long its answer takes."""
+
+AGAIN = 3.0
+"""Seconds until a step that came too soon is tried again. etcd counts a link only after five."""
 
 PATIENCE = 4.0
 """Seconds a process may be gone while we wait for it; systemd restarts a crashed one after 5."""
@@ -194,9 +197,10 @@ class Executor:
             there = due(host, seen) if self.disturbs(step) else host
             try:
                 return step.run(there, partial(self._transferred, step.host)), seen
-            except Overdue:
+            except (Overdue, TooSoon) as error:
                 if next(tried) >= ATTEMPTS:
                     raise
+                self.sleep(AGAIN if isinstance(error, TooSoon) else 0)
                 seen = self._check(stage)
 
     def _transferred(self, host: str, done: int, total: int) -> None:

@@ -9,7 +9,7 @@ from typing import TypeVar
 from ... import scripts
 from ...desired.host.identity import Identity
 from ...desired.host.spec import FileSpec
-from ...errors import CommandFailed, Failed, Refused
+from ...errors import CommandFailed, Failed, Refused, TooSoon
 from ...observed import etcdctl as answers
 from ...observed.member_state import Member
 from ...remote import files
@@ -231,9 +231,9 @@ def _retrying(
 def _explained(error: CommandFailed, why: dict[str, str]) -> CommandFailed:
     """Say what etcd said, without its log, and what to do about it."""
     hint = next((hint for said, hint in why.items() if said in error.stderr), "see `members` and `status`")
-    return CommandFailed(
-        error.host, error.about, error.exit_status, answers.error_line(error.stderr) or error.stderr, hint
-    )
+    kind = TooSoon if why is _WHY_NOT_REMOVED and UNHEALTHY in error.stderr else CommandFailed
+    said = answers.error_line(error.stderr) or error.stderr
+    return kind(error.host, error.about, error.exit_status, said, hint)
 
 
 def _at(members: Sequence[Member], peer_url: str) -> Member | None:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
-from etcdctl_remote.errors import Overdue, Refused, TimedOut, Unreachable
+from etcdctl_remote.errors import Overdue, Refused, TimedOut, TooSoon, Unreachable
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.plan.events import (
@@ -252,6 +252,19 @@ def test_gate_is_checked_again_after_a_step_arrived_too_late(late: int, looks: i
         harness.run(stage)
     assert harness.observations == looks
     assert next(came) == min(late + 1, ATTEMPTS) + 1
+
+
+def test_a_removal_that_came_too_soon_is_tried_again_behind_the_gate() -> None:
+    """Right after a partition has healed, etcd does not count the new link for five seconds."""
+    harness = ExecutorHarness()
+    counted = harness.time.now + 5
+
+    def remove(host: str, progress: Progress) -> None:
+        if harness.time.now < counted:
+            raise TooSoon("n1", "remove n3", 1, "etcdserver: unhealthy cluster")
+
+    harness.run(Stage("remove", (FunctionStep("n1", "remove n3", remove),), gate=OPEN))
+    assert harness.observations == ATTEMPTS
 
 
 def test_one_slow_observation_is_retried() -> None:
