@@ -36,6 +36,7 @@ ssh:
 # Where etcd comes from. The archive is always verified, against `sha256` or else against the
 # file SHA256SUMS beside it. Plain http needs `sha256`.
 release:
+  from: archive                     # or distribution: the hosts' apt mirror, without the keys below
   url: https://github.com/etcd-io/etcd/releases/download
   archive: releases/etcd-v{version}-linux-{arch}.tar.gz   # a local file instead of the download
   sha256:
@@ -70,6 +71,16 @@ ports:
   peer: 2380
   metrics: 2381                     # an extra https port for /metrics and /health; it needs a
                                     # client certificate. Default: only the client port
+
+# What etcd binds, if not the default. `address` is each node's own. An entry follows `tls` and
+# `ports` unless it has its own scheme or port, such as http://127.0.0.1:4001.
+listen:
+  client: [address, 127.0.0.1]
+  peer: [address]
+  metrics: []                       # instead of ports.metrics, such as [http://127.0.0.1:2381]
+
+# Only a cluster that was adopted without TLS can have it off: see docs/adoption.md.
+tls: {clients: on, peers: on}
 
 user: etcd                          # system user and group, created if missing
 

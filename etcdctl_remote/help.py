@@ -16,7 +16,7 @@ EVERY_DAY = (
 )  # fmt: skip
 
 GROUPS = {
-    "Start": ("init", "check", "plan", "deploy", "destroy"),
+    "Start": ("init", "adopt", "check", "plan", "deploy", "destroy"),
     "Look": ("status", "health", "logs", "members", "versions", "alarms.list", "may", "audit", "etcdctl"),
     "Change": ("restart", "start", "stop", "upgrade", "downgrade", "defrag", "compact"),
     "Certificates": (

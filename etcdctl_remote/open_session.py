@@ -26,6 +26,7 @@ def session(
     *,
     partial: bool = False,
     regaining: bool = False,
+    adopting: bool = False,
     ui: UserInterface | None = None,
     arguments: Mapping[str, object] | None = None,
 ) -> Iterator[Session]:
@@ -41,6 +42,7 @@ def session(
     always needs the lock on a majority.
 
     With `regaining`, hosts are recognised by the cluster's name alone: the local certificates may be another cluster's.
+    With `adopting` too, and hosts may have an etcd of another installation. No other change runs during an adoption.
     """
     from .observed.answers import MemberConnections
     from .operations.connect import unreachable_hosts
@@ -52,7 +54,13 @@ def session(
         session = stack.enter_context(_connected(cluster, journal, ui, mode))
         if session.unreachable and not partial:
             raise unreachable_hosts.problem(session)
-        session = refuse_others(session, partial=partial, by_name=regaining)
+        session = refuse_others(
+            session,
+            partial=partial,
+            by_name=regaining or adopting,
+            adopting=adopting,
+            changes=mode == "change",
+        )
         session = replace(
             session,
             unedited=lambda: _refuse_edited(path, cluster),

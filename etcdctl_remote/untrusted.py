@@ -25,6 +25,8 @@ URL = re.compile(
 )
 """An address of a member: no path, no user, nothing to be escaped."""
 RELEASE = re.compile(r"[0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4}(?:[-+][A-Za-z0-9.+-]{1,64})?")
+SERVICE = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._@-]{0,200}[.]service")
+"""The name of a systemd service."""
 HEX = re.compile(r"[0-9a-f]{1,16}")
 """An etcd id in hex."""
 SHA256 = re.compile(r"[0-9a-f]{64}")

@@ -60,7 +60,7 @@ def _without(variables: list[str]) -> list[str]:
 
 
 def _client_urls(cluster: ClusterSpec, port: int) -> list[str]:
-    """Return the URL that clients use for each node."""
+    """Return the URL that clients with a certificate use for each node."""
     return [url(_address(node), port) for node in cluster.nodes]
 
 

@@ -38,13 +38,18 @@ def versions_table(found: Versions, site: Published) -> Table:
     ]
     if not after and not any(node.odd for node in found.nodes):
         after.append(Cell("no advisory in the built-in list affects this cluster", "green"))
+    offers = [Cell(f"the distribution of {node.name} {node.offer}") for node in found.nodes if node.offer]
     return Table(
         ("NODE", "RUNNING", "INVENTORY", "ERROR"),
         tuple(rows),
         before=(
             Cell(f"{found.cluster}; newest patches in the built-in list of {found.date}: {newest}", "bold"),
         ),
-        after=(*after, *_published(site), *(Cell(f"→ {line}", "yellow") for line in found.advice)),
+        after=(
+            *after,
+            *(offers or _published(site)),
+            *(Cell(f"→ {line}", "yellow") for line in found.advice),
+        ),
     )
 
 
@@ -68,6 +73,11 @@ def versions_document(found: Versions, site: Published) -> dict[str, object]:
         "wanted": str(found.wanted),
         "nodes": [
             {"node": node.name, "runs": str(node.runs or node.odd) or None, "error": node.error}
+            | (
+                {"offered": node.offer.version or None, "package": node.offer.build or None}
+                if node.offer
+                else {}
+            )
             for node in found.nodes
         ],
         "newest": {version.line: str(version) for version in found.newest},

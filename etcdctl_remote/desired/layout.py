@@ -22,6 +22,12 @@ class Layout:
     BACKUPS = "/var/backups"
     OWN = "/var/lib/etcdctl-remote"  # root's, for a task's files; every user can write to /var/tmp
     PENDING_CHANGE = f"{OWN}/member-change"
+    ADOPTED_CONFIG = (
+        "/etc/etcdctl-remote"  # `config` after `adopt`: others may read the old installation's /etc/etcd
+    )
+    ADOPTION = f"{OWN}/adoption"  # what `adopt --undo` needs; `scripts/lib/adoption.sh` describes it
+    STAGED_UNIT, ADOPTED_UNIT = f"{ADOPTION}/staged.service", f"{ADOPTION}/adopted.service"
+    OLD_UNIT_NAME, OBSOLETE = f"{ADOPTION}/unit", f"{ADOPTION}/obsolete"
     FORMER_DRILLS = "/var/tmp/etcdctl-remote"  # noqa: S108 (0.1.0 worked there; only root's files are removed)
     LOCK = "/run/etcdctl-remote.lock"
     FIRST_START = "/run/etcdctl-remote.first-start"
@@ -107,5 +113,10 @@ class Layout:
     def argv(self, endpoints: str, etcdctl: str = "") -> tuple[str, ...]:
         """Return etcdctl, or another version's, with this host's certificates, up to the sub-command."""
         pki = self.certificates
-        certificates = (f"--cacert={pki}/ca.crt", f"--cert={pki}/etcdctl.crt", f"--key={pki}/etcdctl.key")
+        certificates = certificate_flags(f"{pki}/ca.crt", f"{pki}/etcdctl.crt", f"{pki}/etcdctl.key")
         return (etcdctl or self.etcdctl, f"--endpoints={endpoints}", *certificates)
+
+
+def certificate_flags(ca: str, certificate: str, key: str) -> tuple[str, ...]:
+    """Return the flags that give etcdctl these files."""
+    return f"--cacert={ca}", f"--cert={certificate}", f"--key={key}"

@@ -59,8 +59,8 @@ class Answers:
 class MemberConnections:
     """One connection to each member, kept until its etcd exits or the run ends."""
 
-    def __init__(self, context: Callable[[str], ssl.SSLContext]) -> None:
-        """`context` returns the TLS context for a node's member, or raises a `Problem` without certificates."""
+    def __init__(self, context: Callable[[str], ssl.SSLContext | None]) -> None:
+        """`context` returns the TLS context for a node's member, or None for http. It may raise a `Problem`."""
         self._context = context
         self._kept: dict[tuple[str, str, int], Gateway] = {}
         self.given_up: set[str] = set()

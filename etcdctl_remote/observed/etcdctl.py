@@ -16,7 +16,7 @@ from dataclasses import replace
 from typing import Any
 
 from .. import untrusted
-from ..desired.inventory.model import ClusterSpec, NodeSpec, url
+from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..untrusted import SIGNED
 from .member_state import Endpoint, Member
 
@@ -215,4 +215,4 @@ def _unwrapped(cause: str) -> str:
 
 def argv(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
     """Return etcdctl on its node: own endpoint and certificates, up to the sub-command."""
-    return cluster.paths.argv(url(node.bind, cluster.ports.client))
+    return cluster.paths.argv(cluster.endpoint(node.bind))

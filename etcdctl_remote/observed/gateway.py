@@ -1,4 +1,4 @@
-"""etcd's JSON gateway through SSH, over one TLS connection that stays open like a client library's."""
+"""etcd's JSON gateway through SSH, over one connection that stays open like a client library's."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from typing import Any
 
 from ..errors import Problem
 from ..remote.host import Host, Tunnel
-from .certificates.tls import Stream
+from .certificates.tls import stream_over
 from .certificates.wire import CLOSED, DIAL_SECONDS, LIMIT, Incoming, begun
 from .member_state import DENIAL
 
@@ -35,12 +35,14 @@ NO_USER = "CommonName of client"
 class Gateway:
     """A connection to one member's client port. It is unusable after the first error."""
 
-    def __init__(self, tunnel: Tunnel, context: ssl.SSLContext, address: str, wait: float = WAIT) -> None:
+    def __init__(
+        self, tunnel: Tunnel, context: ssl.SSLContext | None, address: str, wait: float = WAIT
+    ) -> None:
         self._tunnel = tunnel
-        self._stream = Stream(tunnel, context, address, DIAL_SECONDS)
+        self._stream = stream_over(tunnel, context, address, DIAL_SECONDS)
         self._wait, began = wait, time.monotonic()
         self._stream.handshake()
-        self._handshake = time.monotonic() - began
+        self._handshake = time.monotonic() - began if context else DIAL_SECONDS / ROUNDS
         tunnel.settimeout(self._patience)
 
     @property
@@ -49,7 +51,12 @@ class Gateway:
 
     @classmethod
     def to(
-        cls, host: Host, address: str, port: int, context: Callable[[], ssl.SSLContext], wait: float = WAIT
+        cls,
+        host: Host,
+        address: str,
+        port: int,
+        context: Callable[[], ssl.SSLContext | None],
+        wait: float = WAIT,
     ) -> Gateway:
         """Connect from the host to an address. `context` is called only once the port accepts the connection.
 

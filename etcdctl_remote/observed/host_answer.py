@@ -37,7 +37,7 @@ def parse(node: str, output: str) -> HostState:
     """
     said = sections(output)
     state = replace(basics(node, said), **vars(read_activity(said.get("around", []))))
-    for add in (_with_installation, _with_surroundings, _with_answers):
+    for add in (_with_installation, _with_surroundings, with_answers):
         state = add(state, said)
     return state
 
@@ -53,6 +53,7 @@ def _with_installation(state: HostState, said: Mapping[str, list[str]]) -> HostS
     return replace(
         state,
         installed=_unit_config(unit, real),
+        old_unit=untrusted.matching(untrusted.SERVICE, "".join(said.get("old unit", []))),
         dropins_hash=_dropins(said.get("dropins", [])),
         dropins=tuple(sorted({untrusted.clean(line.partition("  ")[2]) for line in said.get("dropins", [])})),
         emptied=tuple(_emptied(line) for line in said.get("emptied", [])),
@@ -86,6 +87,11 @@ def basics(node: str, said: Mapping[str, list[str]]) -> HostState:
         clock=untrusted.seconds(clock) or 0.0,
         unit=_unit(said),
         releases=frozenset(filter(_VERSION.fullmatch, map(Layout.release_of, said.get("releases", [])))),
+        builds={
+            Layout.release_of(path): build
+            for path, build in _pairs(said.get("releases", [])).items()
+            if BUILD.fullmatch(build)
+        },
         data=data,
         wal=wal,
         written_by=log_ids(said.get("data", [])),
@@ -118,6 +124,8 @@ def _size(text: str) -> int:
 
 
 _VERSION = re.compile(r"[0-9]{1,4}(\.[0-9]{1,4}){2}")
+BUILD = re.compile(r"[0-9][A-Za-z0-9.+~:-]{0,99}")
+"""The version of a Debian package."""
 _MACHINE = re.compile(r"[a-z0-9_]{1,32}")
 """What `uname -m` says."""
 
@@ -261,7 +269,8 @@ def _kind(described: str) -> str:
     return {"directory": "directory", "symbolic link": "link"}.get(described, "other")
 
 
-def _with_answers(state: HostState, said: Mapping[str, list[str]]) -> HostState:
+def with_answers(state: HostState, said: Mapping[str, list[str]]) -> HostState:
+    """Add what etcdctl printed in the sections `status`, `read` and `members`."""
     status, members = said.get("status"), said.get("members")
     if status:
         found, error = _read(etcdctl.endpoint, status)

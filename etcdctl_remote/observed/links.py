@@ -113,7 +113,12 @@ def _accepted(host: Host, url: str, held: Generation) -> bool:
     with suppress(Problem, OSError, EOFError):
         tunnel = host.dial(parts.hostname or "", parts.port or 2380, LINK_SECONDS)
         try:
-            call(tunnel, peer(held, host.name), parts.hostname or "", LINK_SECONDS)
+            call(
+                tunnel,
+                peer(held, host.name) if parts.scheme == "https" else None,
+                parts.hostname or "",
+                LINK_SECONDS,
+            )
             return True
         finally:
             with suppress(OSError, EOFError):

@@ -87,16 +87,20 @@ def name_argument(cluster: ClusterSpec, now: ClusterState, id: int) -> str:
 
 
 def other_port(cluster: ClusterSpec, node: NodeSpec, member: Member) -> bool:
-    """Whether a member is listed at its node's address, with another peer port."""
+    """Whether a member is listed at its node's address, with another peer port or scheme."""
     wanted = urlsplit(peer_url(cluster, node))
     listed = [urlsplit(url) for url in member.peer_urls]
-    return bool(listed) and all(url.hostname == wanted.hostname and url.port != wanted.port for url in listed)
+    return bool(listed) and all(
+        url.hostname == wanted.hostname and (url.scheme, url.port) != (wanted.scheme, wanted.port)
+        for url in listed
+    )
 
 
 def advise_peer_url(cluster: ClusterSpec, node: NodeSpec, member: Member) -> str:
     """Advise what to do when a member's peer URL differs from the inventory's."""
     if other_port(cluster, node, member):
-        return "`deploy` moves the members to the new peer port, one at a time" + (
+        same = all(urlsplit(url).port == cluster.ports.peer for url in member.peer_urls)
+        return f"`deploy` moves the members to the new peer {'scheme' if same else 'port'}, one at a time" + (
             f", but run `promote --name {node.name}` first" if member.learner else ""
         )
     first = f"`promote --name {node.name}`, then " if member.learner else ""

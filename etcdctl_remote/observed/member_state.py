@@ -90,6 +90,8 @@ class Served:
     """PEM of the chain that it sent after the leaf; None if unknown."""
     closed: bool = False
     """Whether it closed the connection without sending anything."""
+    plain: bool = False
+    """Whether the port serves http, so that it has no certificate to show."""
 
     @property
     def refused(self) -> bool:

@@ -10,7 +10,7 @@ import time
 from dataclasses import dataclass, replace
 
 from .. import scripts, untrusted
-from ..desired.inventory.model import ClusterSpec, NodeSpec, url
+from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..errors import Failed
 from ..remote.host import Command, Host
 from .host_answer import parse
@@ -38,7 +38,7 @@ class Question:
 def command(cluster: ClusterSpec, question: Question, *, packed: bool = False) -> Command:
     """Build the one command that observes a host."""
     node = question.node
-    endpoint = url(node.address or "127.0.0.1", cluster.ports.client)
+    endpoint = cluster.endpoint(node.address or "127.0.0.1")
     ask = ("yes" if question.etcdctl else "no") + ",gzip" * packed
     values = (*cluster.paths.arguments, ask, cluster.user, endpoint, f"{ETCDCTL_TIMEOUT:g}s")
     return Command(

@@ -7,8 +7,9 @@ from dataclasses import replace
 from urllib.parse import urlsplit
 
 from .. import untrusted
-from ..desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec
+from ..desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec, TlsSpec
 from .state import ClusterState, Data, HostState
+from .unit_state import UnitState
 
 _PORT = re.compile(r":([0-9]{1,5})$")
 _PEERS = "--listen-peer-urls="
@@ -29,10 +30,27 @@ def ports_of(host: HostState, wanted: PortsSpec) -> PortsSpec:
     return PortsSpec(now.get("client", wanted.client), now.get("peer", wanted.peer), wanted.metrics)
 
 
+def running_tls(unit: UnitState) -> TlsSpec | None:
+    """Read from the process's command line which ports use TLS; None if there is no such process of ours."""
+    flags = dict(flag.partition("=")[::2] for flag in unit.flags or ())
+    clients, peers = (flags.get(f"--listen-{kind}-urls", "").split(",") for kind in ("client", "peer"))
+    if not (clients[0] and peers[0]):
+        return None
+    found = TlsSpec()
+    if clients[0].startswith("http://"):
+        found = replace(found, clients="off")
+    elif clients[0].replace("https://", "http://") in clients:
+        preferred = flags.get("--advertise-client-urls", "").startswith("https://")
+        found = replace(found, clients="preferred" if preferred else "both")
+    if peers[0].startswith("http://"):
+        found = replace(found, peers="ready" if "--peer-cert-file" in flags else "off")
+    return found
+
+
 def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
-    """Return the cluster with the current address and ports of this host's member, as far as they are known."""
+    """Return the cluster with the current address, ports and schemes of this host's member, as far as they are known."""
     bound, dialled = (_address(host, flag) for flag in (_PEERS, _ADVERTISED))
-    found = replace(cluster, ports=ports_of(host, cluster.ports))
+    found = replace(cluster, ports=ports_of(host, cluster.ports), tls=running_tls(host.unit) or cluster.tls)
     if not bound:
         return found
     advertise = dialled if dialled not in ("", bound) else None
@@ -59,6 +77,7 @@ def rebinding(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
 
 
 def _address(host: HostState, flag: str) -> str:
-    """Read an address from the running process's command line; empty if it has none."""
+    """Read an address from the running process's command line; empty if it has none, or listens everywhere."""
     given = next((each for each in host.unit.flags or () if each.startswith(flag)), "")
-    return urlsplit(untrusted.url(given.partition("=")[2].partition(",")[0])).hostname or ""
+    found = urlsplit(untrusted.url(given.partition("=")[2].partition(",")[0])).hostname or ""
+    return "" if found in ("0.0.0.0", "::") else found  # noqa: S104 (recognised, not bound)

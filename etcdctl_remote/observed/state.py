@@ -60,10 +60,15 @@ class HostState:
     user_exists: bool = False
     releases: frozenset[str] = frozenset()
     """Versions whose directory is complete."""
+    builds: Mapping[str, str] = field(default_factory=dict)
+    """For versions from the distribution: the version of their package."""
     paths: Mapping[str, PathState] = field(default_factory=dict)
     unit: UnitState = field(default_factory=UnitState)
     installed: UnitConfig | None = None
     """None: no etcd of ours is installed, and `data` is about the wanted directory."""
+    old_unit: str = ""
+    """During an adoption: the unit of the old installation, while it manages the member. `unit` then describes that
+    one, and `installed` the unit that will replace it."""
     dropins_hash: str = ""
     """Digest of the operator's drop-ins, empty if there are none."""
     dropins: tuple[str, ...] = ()

@@ -15,7 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..desired.inventory.model import ClusterSpec, url
+from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..errors import (
     Failed,
@@ -154,10 +154,12 @@ class Session:
             return self.held()
         return None
 
-    def tls_context(self, node: str) -> SSLContext:
-        """Return the TLS context for asking a node's member, from the certificates on this laptop now."""
+    def tls_context(self, node: str) -> SSLContext | None:
+        """Return the TLS context for asking a node's member, from the certificates on this laptop now; None for http."""
         from ..observed.certificates.tls import client
 
+        if self.running(node).tls.plain_clients:
+            return None
         held = self.held()
         if held is None:
             raise Failed("there are no certificates on this computer")
@@ -259,10 +261,11 @@ class Session:
         seen = observe(self.cluster, replace(question, etcdctl=False), host)
         if seen.unit.active != "active":
             return seen
-        ours = seen.installed is not None and seen.installed.endpoint == url(address, port)
+        ours = seen.installed is not None and seen.installed.endpoint == running.endpoint(address)
         if ours and not any(Layout.CURRENT in path for path in seen.missing) and (found := answers()):
             return found.of(seen)
-        if as_running(self.cluster, seen).node(host.name).bind == address:  # else it has just moved
+        later = as_running(self.cluster, seen)
+        if (later.node(host.name).bind, later.tls) == (address, running.tls):  # else it has just changed
             self.connections.given_up.add(host.name)
         return observe(self.cluster, question, host)
 

@@ -21,7 +21,6 @@ from .crl import Port, Revocations, Revoked
 from .generation import Authorities, Generation, Slot
 from .inspect import Leaf, read_leaf
 from .profiles import Kind
-from .store import Store
 
 Files = Mapping[str, bytes]
 """The content of a node's `Layout.certificates`, by file name."""
@@ -31,17 +30,15 @@ NAMES = (*BUNDLES, *crl.FILES.values(), *(f"{kind.stem}.{end}" for kind in Kind 
 """All files that are read from a node."""
 
 
-def save(store: Store, cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) -> Generation:
-    """Fill an empty store from the nodes' files; Failed if they are inconsistent."""
+def generation_of(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) -> Generation:
+    """Make what fills an empty store from the nodes' files; Failed if they are inconsistent."""
     try:
-        generation = _generation(cluster, token, nodes)
+        return _generation(cluster, token, nodes)
     except (ValueError, LookupError) as error:
         raise Failed(
             f"the certificates on {', '.join(nodes)} cannot be read: {error}; nothing was changed",
             f"check `{Layout.CURRENT}` under `paths.config` on each host",
         ) from error
-    store.save(generation)
-    return generation
 
 
 def refuse_unreadable(node: str, files: Files) -> None:
@@ -124,15 +121,15 @@ def _authorities(
 ) -> Authorities:
     if cluster.pki.external:
         return Authorities(*external_roots.read(cluster.pki.external))
-    client = _authority([leaf for (_, kind), leaf in leaves.items() if kind is not Kind.PEER], clients)
+    client = authority_of([leaf for (_, kind), leaf in leaves.items() if kind is not Kind.PEER], clients)
     if set(chain.load(clients)) == set(chain.load(peers)):
         return Authorities(client, None)
     return Authorities(
-        client, _authority([leaf for (_, kind), leaf in leaves.items() if kind is Kind.PEER], peers)
+        client, authority_of([leaf for (_, kind), leaf in leaves.items() if kind is Kind.PEER], peers)
     )
 
 
-def _authority(leaves: Iterable[Leaf], bundle: bytes) -> Authority:
+def authority_of(leaves: Iterable[Leaf], bundle: bytes) -> Authority:
     """Build a CA from the signers of these leaves, followed by the other trusted roots."""
     roots = chain.load(bundle)
     paths = [chain.upwards(leaf.certificate, (*leaf.carried, *roots)) for leaf in leaves]

@@ -221,7 +221,8 @@ def renewed(
     Nodes that left the inventory are dropped with the next change; their removal alone is not a change. With
     `moving`, the cluster goes to other hosts, so the inventory need not share an address with `held`.
     """
-    _refuse_other_peer_ca(held, cluster)
+    if held.authorities.own_peer:
+        _refuse_other_peer_ca([held.authorities], cluster)
     if not moving:
         refuse_other_nodes(held, cluster)
     credentials, leaves, changes = dict(held.credentials), dict(held.leaves), list(held.issued)
@@ -285,13 +286,15 @@ def _cut_short(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -
     return f"valid only until {leaf.not_after:%Y-%m-%d}, when its CA expires"
 
 
-def _refuse_other_peer_ca(held: Generation, cluster: ClusterSpec) -> None:
-    has = "separate" if held.authorities.own_peer else "same"
-    if has != cluster.pki.peer_ca:
+def _refuse_other_peer_ca(known: Collection[Authorities], cluster: ClusterSpec) -> None:
+    has = {"separate" if each.own_peer else "same" for each in known}
+    if cluster.pki.peer_ca not in has:
+        (was,) = has
+        split = ". Or run `rotate-certs --ca`, which gives peers their own CA" if was == "same" else ""
         raise Refused(
             f"the inventory says `peer_ca: {cluster.pki.peer_ca}`, but the certificates of "
-            f"{cluster.name} were created with `peer_ca: {has}`",
-            f"set `peer_ca: {has}` again: the running members would not trust another CA",
+            f"{cluster.name} were created with `peer_ca: {was}`",
+            f"set `peer_ca: {was}` again: the running members would not trust another CA{split}",
         )
 
 
@@ -300,6 +303,7 @@ def refuse_other_signer(held: Generation, cluster: ClusterSpec) -> None:
     spec, known = cluster.pki.external, [held.authorities]
     if held.rotation:
         known.append(held.rotation.other)
+    _refuse_other_peer_ca(known, cluster)
     if all(each.client.outside != bool(spec) for each in known):
         says, has = ("asks", "does not use") if spec else ("does not ask", "uses")
         raise Refused(

@@ -92,18 +92,36 @@ def why_renew(
     A leaf that expires with its CA is not renewed early: the next one would expire on the same day. A different
     common name or lifetime is no reason, or a change of our defaults would renew every user's certificates.
     """
+    theirs = adopted(leaf, profile) and not ca.outside
+    names = leaf.names | {*lacking_names(leaf, profile)} if theirs else profile.names
+    signed = ca.signed(leaf.certificate) if theirs else _whole(leaf, ca)
     texts = {
         Trigger.EXPIRED: (expired := _expired(leaf, now)),
         Trigger.EXPIRING: "" if expired else _expiring(leaf, ca, now, within),
-        Trigger.NAMES: _changed("names", _compared(leaf.names, profile.names, ca), profile.names),
-        Trigger.USAGES: _changed("usages", frozenset(leaf.usages), frozenset(profile.usages)),
-        Trigger.ISSUER: "" if _whole(leaf, ca) else f"issuer changed: {leaf.issuer} → {ca.common_name}",
+        Trigger.NAMES: _changed("names", _compared(leaf.names, names, ca), names),
+        Trigger.USAGES: ""
+        if theirs
+        else _changed("usages", frozenset(leaf.usages), frozenset(profile.usages)),
+        Trigger.ISSUER: "" if signed else f"issuer changed: {leaf.issuer} → {ca.common_name}",
         Trigger.KEY_TYPE: ""
-        if leaf.key_type == profile.key
+        if theirs or leaf.key_type == profile.key
         else f"key type changed: {leaf.key_type} → {profile.key}",
         Trigger.KEY_MISMATCH: "its key belongs to another certificate" if leaf.key_matches is False else "",
     }
     return [Reason(cause, text) for cause, text in texts.items() if text]
+
+
+def adopted(leaf: Leaf, profile: Profile) -> bool:
+    """Whether a member's leaf comes from another installer. It stays as long as it serves, whatever else it says."""
+    return profile.needs is not None and leaf.subject != profile.common_name
+
+
+def lacking_names(leaf: Leaf, profile: Profile) -> list[str]:
+    """List the names that a leaf should be valid for, but is not."""
+    if not adopted(leaf, profile):
+        return sorted(profile.names - leaf.names)
+    has = {name.lower() for name in leaf.names}
+    return sorted(name for name in profile.needs or () if not has & {name, f"*.{name.partition('.')[2]}"})
 
 
 def _compared(has: frozenset[str], wants: frozenset[str], ca: Authority) -> frozenset[str]:

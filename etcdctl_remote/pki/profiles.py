@@ -10,7 +10,7 @@ import hashlib
 import ipaddress
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 from urllib.parse import quote
 
@@ -52,6 +52,8 @@ class Profile:
     days: int
     key: KeyType = "ecdsa-p256"
     uris: tuple[str, ...] = ()
+    needs: frozenset[str] | None = None
+    """For a member's leaf: the names that it cannot do without. An adopted leaf is held only to these."""
 
     @property
     def names(self) -> frozenset[str]:
@@ -65,11 +67,14 @@ def node_profiles(cluster: ClusterSpec, node: NodeSpec) -> dict[Kind, Profile]:
     Common names have a prefix. After `auth enable`, etcd uses a client certificate's CN as the user name,
     and server certificates also work as client certificates. A node called `root` must not become a superuser.
     """
-    return {
+    found = {
         Kind.SERVER: _server(cluster, node),
         Kind.PEER: _peer(cluster, node),
         Kind.CLIENT: _client(cluster, node),
     }
+    if cluster.pki.external:  # it may choose another common name, which is then no sign of an adopted leaf
+        return {kind: replace(profile, needs=None) for kind, profile in found.items()}
+    return found
 
 
 def _server(cluster: ClusterSpec, node: NodeSpec) -> Profile:
@@ -79,7 +84,8 @@ def _server(cluster: ClusterSpec, node: NodeSpec) -> Profile:
     (etcd#9785). `host` is left out: only SSH uses it.
     """
     local = ("localhost", "127.0.0.1", "::1")
-    return _listener("etcd-server", cluster, node, (*local, *_reached(node), *cluster.pki.names))
+    reached = (*_reached(node), *cluster.pki.names)
+    return _listener("etcd-server", cluster, node, (*local, *reached), reached)
 
 
 def _peer(cluster: ClusterSpec, node: NodeSpec) -> Profile:
@@ -89,15 +95,20 @@ def _peer(cluster: ClusterSpec, node: NodeSpec) -> Profile:
     the DNS names, by reverse and forward lookup (etcd's `checkCertSAN`). So extra DNS names never harm, and
     they help a host with several addresses that the resolver knows.
     """
-    return _listener("etcd-peer", cluster, node, (*_reached(node), *cluster.pki.names))
+    return _listener(
+        "etcd-peer", cluster, node, (*_reached(node), *cluster.pki.names), (node.bind, node.advertised)
+    )
 
 
-def _listener(prefix: str, cluster: ClusterSpec, node: NodeSpec, names: Iterable[str]) -> Profile:
+def _listener(
+    prefix: str, cluster: ClusterSpec, node: NodeSpec, names: Iterable[str], needs: Iterable[str]
+) -> Profile:
     dns, addresses = split_names(names)
     if resolvable(node.name) and node.name.lower() not in dns:
         dns = (node.name.lower(), *dns)
+    pki, needed = cluster.pki, frozenset(str(name) for kind in split_names(needs) for name in kind)
     return Profile(
-        common_name(prefix, node.name), dns, addresses, _BOTH, cluster.pki.leaf_days, cluster.pki.key
+        common_name(prefix, node.name), dns, addresses, _BOTH, pki.leaf_days, pki.key, needs=needed
     )
 
 
@@ -109,7 +120,9 @@ def _client(cluster: ClusterSpec, node: NodeSpec) -> Profile:
     """
     uri = f"urn:etcdctl-remote:{quote(cluster.name, safe='')}:{quote(node.name, safe='')}"
     pki = cluster.pki
-    return Profile(common_name("etcdctl", node.name), (), (), ("client",), pki.leaf_days, pki.key, (uri,))
+    return Profile(
+        common_name("etcdctl", node.name), (), (), ("client",), pki.leaf_days, pki.key, (uri,), frozenset()
+    )
 
 
 def _reached(node: NodeSpec) -> tuple[str, ...]:

@@ -6,6 +6,7 @@ Whether a member may be disturbed is decided in `quorum_gate`.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from dataclasses import replace
 
 from ..codes import Coded
 from ..observed.auth import denial, denials
@@ -72,11 +73,16 @@ def none_runs(nodes: Collection[str]) -> Gate:
     return gate
 
 
-def would_start(node: str) -> Gate:
-    """Nothing would keep `node` from starting again. If it is unhealthy already, a restart takes nothing away."""
+def would_start(node: str, *, gets_data: bool = False) -> Gate:
+    """Nothing would keep `node` from starting again. If it is unhealthy already, a restart takes nothing away.
+
+    With `gets_data`, its user has no access to the data yet, but the restart gives it.
+    """
 
     def gate(now: ClusterState) -> str | None:
         host = now.hosts.get(node)
+        if host and gets_data and host.next_start.in_data:
+            host = replace(host, next_start=replace(host.next_start, denied=""))
         found = obstacles_to_stop(host) if host else ()
         return Coded("needs-repair", f"{node} would not start again: {found[0]}") if found else None
 
@@ -149,6 +155,8 @@ def not_shown(now: ClusterState, node: str, client: str, peer: str) -> str:
     if host is None or host.wire is None:
         return now.unreachable.get(node) or "its ports were not checked"
     for port, served, wanted in (("client", host.wire.client, client), ("peer", host.wire.peer, peer)):
+        if served.plain:
+            continue
         if not served.certificate:
             return f"cannot read the certificate on its {port} port: {served.error}"
         if served.fingerprint != wanted:

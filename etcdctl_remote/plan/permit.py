@@ -16,6 +16,7 @@ from ..observed.state import ClusterState
 from .quorum_gate import ABSENT, Act, Intent, Risk, judge, may
 from .quorum_view import QuorumView, quorum_view
 from .step import Gate, Plan, Step, Transient
+from .steps.adoption import GiveBack, TakeOver
 from .steps.leadership import MoveLeader
 from .steps.membership import MoveMember, PromoteMember, RemoveMember
 from .steps.node import RestartEtcd, StopEtcd
@@ -25,7 +26,7 @@ from .steps.upkeep import Defragment
 def disturbance(step: Step) -> Intent | None:
     """Return how a step disturbs which member; None if it disturbs none."""
     match step:
-        case RestartEtcd():
+        case RestartEtcd() | TakeOver() | GiveBack():
             return Intent(Act.RESTART, step.host)
         case StopEtcd():
             return Intent(Act.STOP, step.host)

@@ -25,7 +25,7 @@ from .names import names
 from .network import probe
 from .network_checks import CHECK as NETWORK
 from .network_checks import blocked, mistaken, reach
-from .release import obtainable
+from .release import obtainable, offered
 from .unit import lint
 
 Sent = Callable[[int], None]
@@ -78,7 +78,9 @@ def run(
         answering = {name: host for name, host in fleet.hosts.items() if name in hosts.facts}
         with scope.part("measure the disks", len(answering)) as sent:
             found += measure(cluster, replace(fleet, hosts=answering), counted(sent))
-    if scope.cache:
+    if scope.cache and cluster.release.distribution:
+        found += offered(cluster, fleet, hosts.facts)
+    elif scope.cache:
         found += obtainable(cluster, hosts.facts.values(), scope.cache)
     order = {node.name: number for number, node in enumerate(cluster.nodes)}
     return tuple(sorted(found, key=lambda finding: order.get(finding.node, len(order))))

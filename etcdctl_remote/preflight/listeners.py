@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from .. import scripts, untrusted
 from ..errors import Problem
 from ..observed.certificates.tls import Contexts, answer
+from ..observed.ports import running_tls
 from ..remote.host import Command, Held, Host, Listener, Tunnel
 from .facts import Facts
 
@@ -28,8 +29,8 @@ class Listeners:
 
     node: str
     open: dict[str, str] = field(default_factory=dict)
-    """By port kind: `tls` (ends at our TLS server), `plain` (TCP only), `etcd` (our running etcd), or `former` (our
-    running etcd, whose certificates do not have its new names yet)."""
+    """By port kind: `tls` (ends at our TLS server), `plain` (TCP only), `etcd` (our running etcd), `http` (the
+    same without TLS), or `former` (our running etcd, whose certificates do not have its new names yet)."""
     why: dict[str, str] = field(default_factory=dict)
     _held: list[Held | Listener | Tunnel] = field(default_factory=list)
     _over: threading.Event = field(default_factory=threading.Event)
@@ -50,8 +51,11 @@ def open_listeners(
     Without `contexts` no connection is answered.
     """
     listeners = Listeners(host.name)
+    tls = running_tls(facts.unit)
     for kind, port in ports.items():
-        if facts.serves(port, bind):
+        if facts.serves(port, bind) and tls and (tls.plain_peers if kind == "peer" else tls.plain_clients):
+            listeners.open[kind] = "http"
+        elif facts.serves(port, bind):
             listeners.open[kind] = "former" if facts.settled else "etcd"
         elif facts.other_listeners(port):
             listeners.why[kind] = "the port is in use"

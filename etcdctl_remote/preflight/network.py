@@ -200,8 +200,8 @@ def _try(conn: Connection, host: Host, listener: str, role: Contexts) -> Trial:
         return Trial(conn, "unknown", str(error))
     except OSError as error:
         return Trial(conn, "refused", str(error.strerror or error))
-    if listener == "plain":
-        return Trial(conn, "tcp", "", tunnel)
+    if listener in ("plain", "http"):
+        return Trial(conn, "tcp" if listener == "plain" else "connected", "", tunnel)
     try:
         call(tunnel, role.dial[conn.kind], conn.host, TLS_SECONDS)
     except ssl.SSLCertVerificationError as error:

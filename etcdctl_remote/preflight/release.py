@@ -1,19 +1,33 @@
-"""Check that the inventory's version is available to this computer, which uploads it to the hosts."""
+"""Check that the inventory's version is available: to this computer, which uploads it, or from the distribution."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from .. import acquire
 from ..desired.etcd.release import arch_of
 from ..desired.inventory.model import ClusterSpec
+from ..distribution import Offer, offer
 from ..errors import Problem
 from ..observed.findings import Finding, Grade
+from ..remote.fleet import Fleet
 from .facts import Facts
 
 LAPTOP = "laptop"
 """The `node` of findings that are about this computer."""
+
+
+def offered(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts]) -> list[Finding]:
+    """Say which etcd each host's package mirror offers. A host that has the version needs no package."""
+    hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
+    found = []
+    for name, each in fleet.spread(hosts, lambda host: offer(host, refresh=True)).items():
+        fits = isinstance(each, Offer) and each.version == str(cluster.version)
+        other = "" if fits else f", but the inventory asks for {cluster.version}"
+        grade = Grade.PASS if fits else Grade.WARN if facts[name].installed else Grade.FAIL
+        found.append(Finding(name, "release", grade, f"its distribution {each}{other}"))
+    return found
 
 
 def obtainable(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) -> list[Finding]:

@@ -7,10 +7,22 @@ from __future__ import annotations
 
 from invoke.collection import Collection
 
-from . import backups, certificates, deploy, lab, members, recovery, releases, rotate, status, upkeep
+from . import (
+    adoption,
+    backups,
+    certificates,
+    deploy,
+    lab,
+    members,
+    recovery,
+    releases,
+    rotate,
+    status,
+    upkeep,
+)
 
 namespace = Collection("etcdctl_remote")
-for _subject in (deploy, status, members, releases, rotate, recovery, upkeep):
+for _subject in (deploy, adoption, status, members, releases, rotate, recovery, upkeep):
     for _task in _subject.TASKS:
         namespace.add_task(_task)
 for _subject in (upkeep, backups, certificates, lab):

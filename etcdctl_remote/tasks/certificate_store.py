@@ -51,7 +51,7 @@ def certs_init(
 
     out = screen(output)
     ui = user_interface(out)
-    imports = Imports(import_, import_peer, _passphrase(passphrase, ui.password))
+    imports = Imports(import_, import_peer, passphrase_from(passphrase, ui.password))
     noted = {"import": bool(import_), "import_peer": bool(import_peer), "dry_run": dry_run}
     path = inventory_path(inventory)
     with offline(path, "certs.init", noted, ui) as (cluster, keys):
@@ -96,7 +96,7 @@ def certs_backup(
         raise UsageError("--recipient cannot be used with --passphrase", "leave out one of the two")
     screened = screen(output)
     ui = user_interface(screened)
-    phrase = _passphrase(passphrase or "ask", ui.password)
+    phrase = passphrase_from(passphrase or "ask", ui.password)
     with offline(inventory_path(inventory), "certs.backup", {"out": bool(out)}, ui) as (cluster, _):
         store = Store.beside(cluster)
         stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
@@ -151,7 +151,7 @@ def certs_restore(
     if from_hosts:
         _restore_from_hosts(inventory, out, ui)
         return
-    phrase = _passphrase(passphrase or "ask", ui.password)
+    phrase = passphrase_from(passphrase or "ask", ui.password)
     with offline(inventory_path(inventory), "certs.restore", {}, ui) as (cluster, keys):
         own = cluster.backup.identity if from_.endswith(PKI) else cluster.pki.ca_key.identity
         key = Path(identity).expanduser() if identity else own
@@ -179,7 +179,7 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
     out.result(done, {"restored": bool(found.done), "what": found.done, "notes": list(found.notes)})
 
 
-def _passphrase(source: str, ask: Ask | None) -> Passphrase:
+def passphrase_from(source: str, ask: Ask | None) -> Passphrase:
     """Parse the source of a passphrase. The passphrase itself is never an argument."""
     from ..desired.inventory import words
     from ..pki.keyring import Passphrase

@@ -35,7 +35,7 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
     found, release = look(
         "versions", lambda opened: (looked_up(opened), opened.cluster.release), inventory, output
     )
-    site = newer_patches.ask(release, found.unlisted)
+    site = newer_patches.Published("") if release.distribution else newer_patches.ask(release, found.unlisted)
     screen(output).result(versions_table(found, site), versions_document(found, site))
 
 

@@ -113,10 +113,12 @@ def change(
     partial: bool = False,
     noted: Mapping[str, object] | None = None,
     quiet: bool = False,
+    adopting: bool = False,
 ) -> None:
     """Run an operation that changes something: progress, consent, journal, a closing line.
 
-    With `quiet`, print nothing if there is nothing to do (for cron).
+    With `quiet`, print nothing if there is nothing to do (for cron). With `adopting`, hosts of another installation are
+    accepted.
     """
     from ..console.progress import progress
     from ..open_session import session
@@ -131,7 +133,9 @@ def change(
             ui = replace(ui, tell=lambda line: None)
         mode: Mode = "read" if asked.dry_run else "change"
         arguments = {**asked.noted, **(noted or {})}
-        with session(path, task, mode, partial=partial, ui=ui, arguments=arguments) as opened:
+        with session(
+            path, task, mode, partial=partial, adopting=adopting, ui=ui, arguments=arguments
+        ) as opened:
             refuse_task(opened, task)
             consent = replace(
                 consent_on(out, yes=asked.yes, dry_run=asked.dry_run, journal=opened.journal),

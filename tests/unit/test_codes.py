@@ -34,17 +34,18 @@ command-failed, compacted, connection-lost, failed, host-key, interrupted, inven
 no-terminal, not-ours, overdue, refused, sudo, timed-out, unreachable, usage
 """
 SENTENCES = """
-alarm, already-voter, apiserver, auth-denied, backup-damaged, backup-differs, backup-not-stored,
-backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished, certificate-expired,
-certificate-expiring, cloned-host, corrupt, data-lost, destroys, disk-unmounted, downgrade-unfinished,
-etcd-error, even-voters, few-inodes, frozen, healthy-voter, host-busy, hosts-blank, just-booted, known-bugs,
-learner, locks-out, loses-writes, masked, member-change-unfinished, members-differ, mixed-versions,
-needs-repair, never-started, new-address, newer-patch, no-other-leader, no-peer-link, no-quorum,
-no-response, no-spare, not-a-member, not-compared, not-in-inventory, not-installed, not-ours, not-running,
-only-voter, other-version, outage, quorum-unknown, quota-nearly-full, rebuilds, replaceable, restarting,
-restore-unfinished, revisions-go-back, security-holes, several-clusters, spare-in-use, start-unguarded,
-store-missing, too-few-voters, too-slow, unhealthy, unit-disabled, unknown-data, unknown-serial,
-unknown-version, unreachable, unsigned-backup, wrong-data, wrong-name
+adoption-unfinished, alarm, already-voter, apiserver, auth-denied, backup-damaged, backup-differs,
+backup-not-stored, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished,
+certificate-expired, certificate-expiring, cloned-host, corrupt, data-lost, destroys, disk-unmounted,
+downgrade-unfinished, etcd-error, even-voters, few-inodes, frozen, healthy-voter, host-busy, hosts-blank,
+just-booted, known-bugs, learner, locks-out, loses-writes, masked, member-change-unfinished, members-differ,
+mixed-versions, needs-repair, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
+no-quorum, no-response, no-spare, no-tls, not-a-member, not-adoptable, not-compared, not-in-inventory,
+not-installed, not-ours, not-running, only-voter, other-version, outage, plain-clients, quorum-unknown,
+quota-nearly-full, rebuilds, replaceable, restarting, restore-unfinished, revisions-go-back, security-holes,
+several-clusters, spare-in-use, start-unguarded, store-missing, tls-differs, too-few-voters, too-slow,
+unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreachable, unsigned-backup,
+wrong-data, wrong-name
 """
 CHECKS = """
 access, address, architecture, certificates, clock, commands, config, data, disk, facts, firewall, fsync,

@@ -37,7 +37,7 @@ def documents() -> tuple[Path, ...]:
 def keys(model: type[BaseModel], prefix: str = "") -> Iterator[str]:
     """Name every key of the inventory as the manual writes it: `ssh.user`, `nodes.<name>.address`."""
     for name, field in model.model_fields.items():
-        yield prefix + name
+        yield prefix + (field.alias or name)
         if prefix:
             continue
         inner = schema.Node if name == "nodes" else field.annotation
@@ -141,7 +141,9 @@ def test_the_manual_lists_no_unknown_key() -> None:
 def test_the_manual_stays_short():
     """The README fits a screen and a half, a symptom fits one, and the pages do not grow unnoticed."""
     assert len((ROOT / "README.md").read_text("utf-8").splitlines()) <= 70
-    assert sum(path.stat().st_size for path in ROOT.glob("docs/**/*.md")) <= 115_000
+    sizes = {path.name: path.stat().st_size for path in ROOT.glob("docs/**/*.md")}
+    assert sizes.pop("adoption.md") <= 7_000
+    assert sum(sizes.values()) <= 115_000
     symptoms = manual("troubleshooting.md").split("\n## ")[1:]
     assert [each.splitlines()[0] for each in symptoms if len(each.strip().splitlines()) > 30] == []
 

@@ -16,9 +16,9 @@ _DISCOVERY = (
     "discovery-user initial-cluster initial-cluster-state initial-cluster-token"
 )
 _CERTIFICATES = (
-    "cert-file key-file trusted-ca-file client-cert-file client-key-file client-cert-auth "
+    "cert-file key-file trusted-ca-file client-cert-file client-key-file "
     "peer-cert-file peer-key-file peer-trusted-ca-file peer-client-cert-file peer-client-key-file "
-    "peer-client-cert-auth auto-tls peer-auto-tls self-signed-cert-validity"
+    "auto-tls peer-auto-tls self-signed-cert-validity"
 )
 _PROXIES = (
     "proxy proxy-dial-timeout proxy-failure-wait proxy-read-timeout proxy-refresh-interval "
@@ -29,10 +29,10 @@ OWNED: dict[str, str] = {
     "name": "write the member's name as its key under `nodes` instead",
     "data-dir": "use `paths.data` instead",
     "wal-dir": "use `paths.wal` instead",
-    "listen-peer-urls": "use `nodes.<name>.address` and `ports.peer` instead",
-    "listen-client-urls": "use `nodes.<name>.address` and `ports.client` instead",
+    "listen-peer-urls": "use `nodes.<name>.address` and `ports.peer` instead, or `listen.peer`",
+    "listen-client-urls": "use `nodes.<name>.address` and `ports.client` instead, or `listen.client`",
     "listen-client-http-urls": f"{_NEVER}: gRPC and HTTP share `ports.client`",
-    "listen-metrics-urls": "use `ports.metrics` instead",
+    "listen-metrics-urls": "use `ports.metrics` instead, or `listen.metrics`",
     "initial-advertise-peer-urls": "use `nodes.<name>.advertise` instead",
     "advertise-client-urls": "use `nodes.<name>.advertise` instead",
     "client-crl-file": _CRL,

@@ -10,10 +10,9 @@ from typing import Literal
 
 from ...secret import Secret
 from ..etcd import logs, settings
-from ..inventory.model import ClusterSpec, NodeSpec, Version, url
-from ..inventory.words import is_loopback
+from ..inventory.model import ClusterSpec, NodeSpec, Version
 from ..layout import Layout
-from . import render, service
+from . import listeners, render, service
 from .spec import DirSpec, FileSpec, HostSpec, LinkSpec, Platform
 
 CONFIG_MODE = 0o750
@@ -45,7 +44,7 @@ class Membership:
 def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, platform: Platform) -> HostSpec:
     """Say what `node` should look like; the same input gives the same bytes."""
     everything, pki = flags(cluster, node, membership), membership.pki
-    stamp = digest(cluster, everything, pki, platform.dropins)
+    stamp = digest(cluster, everything, pki, platform.dropins, platform.build)
     text = render.unit(cluster, everything, stamp, platform)
     paths, group, current = cluster.paths, cluster.user, generation(pki)
     files = [
@@ -75,49 +74,45 @@ def customised(cluster: ClusterSpec, node: NodeSpec) -> bool:
 
 def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[str, str]:
     """Return every flag of etcd's command line: the node's settings and the ones we own."""
-    pki, ports = cluster.paths.certificates, cluster.ports
+    pki = cluster.paths.certificates
     owned = {
         "name": node.name,
         "data-dir": cluster.paths.data,
-        "listen-peer-urls": url(node.bind, ports.peer),
-        "listen-client-urls": ",".join(url(host, ports.client) for host in client_addresses(node)),
+        "listen-peer-urls": ",".join(listeners.peer_urls(cluster, node)),
+        "listen-client-urls": ",".join(listeners.client_urls(cluster, node)),
         "initial-advertise-peer-urls": cluster.peer_url(node),
         "advertise-client-urls": cluster.client_url(node),
         "initial-cluster": membership.initial_cluster or cluster.initial_cluster,
         "initial-cluster-state": membership.state,
         "initial-cluster-token": membership.token,
-        "cert-file": f"{pki}/server.crt",
-        "key-file": f"{pki}/server.key",
-        "trusted-ca-file": f"{pki}/ca.crt",
-        "client-cert-auth": "true",
-        "peer-cert-file": f"{pki}/peer.crt",
-        "peer-key-file": f"{pki}/peer.key",
-        "peer-trusted-ca-file": f"{pki}/peer-ca.crt",
-        "peer-client-cert-auth": "true",
     }
+    if cluster.tls.clients != "off":
+        owned |= _tls_flags("", f"{pki}/server", f"{pki}/ca.crt", node)
+    if cluster.tls.peers != "off":
+        owned |= _tls_flags("peer-", f"{pki}/peer", f"{pki}/peer-ca.crt", node)
     if cluster.paths.wal:
         owned["wal-dir"] = cluster.paths.log
-    if ports.metrics:
-        # https with the server's certificate: http would be open to everyone who can reach it.
-        # etcd checks here that a client's address is among its certificate's, if it names any.
-        owned["listen-metrics-urls"] = url(node.bind, ports.metrics)
+    if metrics := listeners.metrics_urls(cluster, node):
+        owned["listen-metrics-urls"] = ",".join(metrics)
     # etcd refuses all connections while a configured revocation list is missing. Only the flags are in
     # the digest, because etcd reads the list itself at each connection.
     owned |= {flag: f"{pki}/{name}" for flag, name in LISTS.items() if name in membership.pki}
     return dict(node.settings) | owned
 
 
-def client_addresses(node: NodeSpec) -> tuple[str, ...]:
-    """List what the client port binds: the node's address and the loopback of the same family.
+def _tls_flags(prefix: str, stem: str, ca: str, node: NodeSpec) -> dict[str, str]:
+    """Return the flags of one port. With a CA, etcd demands a certificate even if `client-cert-auth` is false."""
+    return {
+        f"{prefix}cert-file": f"{stem}.crt",
+        f"{prefix}key-file": f"{stem}.key",
+        f"{prefix}trusted-ca-file": ca,
+        f"{prefix}client-cert-auth": node.settings.get(f"{prefix}client-cert-auth", "true"),
+    }
 
-    The other family's loopback may not exist (IPv6 switched off), and etcd would not start.
-    """
-    if is_loopback(node.bind):
-        return (node.bind,)
-    return (node.bind, "::1" if ":" in node.bind else "127.0.0.1")
 
-
-def digest(cluster: ClusterSpec, everything: Mapping[str, str], pki: Pki, dropins: str) -> str:
+def digest(
+    cluster: ClusterSpec, everything: Mapping[str, str], pki: Pki, dropins: str, build: str = ""
+) -> str:
     """Hash everything that etcd reads only at start. A process with another digest needs a restart.
 
     CA bundles are included, because etcd reads them once. Node certificates are not: etcd reads them at
@@ -131,6 +126,7 @@ def digest(cluster: ClusterSpec, everything: Mapping[str, str], pki: Pki, dropin
         "user": cluster.user,
         "ca": {name: _sha256(_bytes(pki[name])) for name in ("ca.crt", "peer-ca.crt") if name in pki},
         "dropins": dropins,
+        **({"build": build} if build else {}),
     }
     return _sha256(json.dumps(read_at_start, sort_keys=True).encode())
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from ...untrusted import CONTROL
 from ..etcd import logs
-from ..inventory.model import ClusterSpec, NodeSpec, Version, url
+from ..inventory.model import ClusterSpec, NodeSpec, Version
 from ..layout import Layout
 from . import service
 from .spec import Platform
@@ -88,7 +88,7 @@ def etcdctl_env(cluster: ClusterSpec, node: NodeSpec) -> str:
     `snapshot save` refuses more than one endpoint, and a list of all members would change
     with every scale-out; `--cluster` asks all of them.
     """
-    paths, endpoint = cluster.paths, url(node.bind, cluster.ports.client)
+    paths, endpoint = cluster.paths, cluster.endpoint(node.bind)
     return _render("etcdctl.env.j2", bin=paths.bin, pki=paths.certificates, endpoint=endpoint)
 
 

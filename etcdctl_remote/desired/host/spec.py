@@ -18,6 +18,8 @@ class Platform:
     """Its version; 0 if unknown."""
     dropins: str = ""
     """A hash over the operator's own drop-ins: a change restarts."""
+    build: str = ""
+    """The version of the distribution's package that the programs come from: a rebuild restarts."""
 
 
 @dataclass(frozen=True)

@@ -136,7 +136,15 @@ def _release(data: object) -> Iterator[Finding]:
     url, sums = release.get("url"), _map(release, "sha256")
     plain = isinstance(url, str) and url.startswith("http://") and not release.get("archive")
     pinned = any(version and name.startswith(f"etcd-v{version}-linux-") for name in sums)
-    if plain and not pinned:
+    if release.get("from") == "distribution" and (
+        unused := sorted(release.keys() & {"url", "archive", "sha256"})
+    ):
+        yield (
+            ("release", unused[0]),
+            True,
+            f"`{unused[0]}` has no effect with `from: distribution`; keep only one",
+        )
+    elif plain and not pinned:
         text = "a download over plain http can be forged; use https, or put the archive's checksum under `release.sha256`"
         yield ("release", "url"), False, text
 

@@ -46,6 +46,7 @@ class SshFlags:
     key: str = ""
     ssh: Sequence[str] = ()
     """`NAME=[USER@]HOST[:PORT]` for each node that SSH does not reach at its address."""
+    known_hosts: str = ""
 
 
 def new_inventory(

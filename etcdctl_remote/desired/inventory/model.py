@@ -107,6 +107,8 @@ class ReleaseSpec:
     """A local path with `{version}` and `{arch}`, or None to download."""
     sha256: Mapping[str, str] = field(default_factory=dict)
     login: Login | None = None
+    distribution: bool = False
+    """Whether each host takes etcd from its own package mirror instead."""
 
     def __post_init__(self) -> None:
         """Separate the login from the URL."""
@@ -123,6 +125,39 @@ class PortsSpec:
     client: int = 2379
     peer: int = 2380
     metrics: int | None = None
+
+
+ClientTls = Literal["off", "both", "preferred", "on"]
+"""The steps from http to https, in their order."""
+
+
+@dataclass(frozen=True)
+class TlsSpec:
+    """Which ports use TLS. Only an adopted cluster can be without it."""
+
+    clients: ClientTls = "on"
+    """With `both` and `preferred` the port serves http and https. `both` advertises http, and `preferred` https."""
+    peers: Literal["off", "ready", "on"] = "on"
+    """`ready` is a state within a deploy: members listen on http, but have the files to connect by https."""
+
+    @property
+    def plain_clients(self) -> bool:
+        """Whether the client port serves only http."""
+        return self.clients == "off"
+
+    @property
+    def plain_peers(self) -> bool:
+        """Whether the peer port serves http."""
+        return self.peers != "on"
+
+
+@dataclass(frozen=True)
+class ListenSpec:
+    """What etcd listens on, each `[SCHEME://]HOST[:PORT]`: see `desired.host.listeners`. Empty: the default."""
+
+    client: tuple[str, ...] = ()
+    peer: tuple[str, ...] = ()
+    metrics: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -204,6 +239,8 @@ class ClusterSpec:
     """Options of the unit's [Service] section: defaults with the operator's merged over them."""
     paths: Layout = field(default_factory=Layout)
     ports: PortsSpec = PortsSpec()
+    listen: ListenSpec = ListenSpec()
+    tls: TlsSpec = TlsSpec()
     user: str = "etcd"
     pki: PkiSpec = PkiSpec()
     backup: BackupSpec = BackupSpec()
@@ -220,11 +257,15 @@ class ClusterSpec:
 
     def peer_url(self, node: NodeSpec) -> str:
         """The URL that other members connect to."""
-        return url(node.advertised, self.ports.peer)
+        return url(node.advertised, self.ports.peer, plain=self.tls.plain_peers)
 
     def client_url(self, node: NodeSpec) -> str:
         """The URL that clients connect to."""
-        return url(node.advertised, self.ports.client)
+        return url(node.advertised, self.ports.client, plain=self.tls.clients in ("off", "both"))
+
+    def endpoint(self, host: str) -> str:
+        """The URL by which our own tasks reach the client port at an address: https wherever it is served."""
+        return url(host, self.ports.client, plain=self.tls.plain_clients)
 
     @property
     def initial_cluster(self) -> str:
@@ -233,6 +274,6 @@ class ClusterSpec:
         return ",".join(f"{name}={peer}" for name, peer in pairs)
 
 
-def url(host: str, port: int) -> str:
-    """An https URL, with brackets around an IPv6 address."""
-    return f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
+def url(host: str, port: int, *, plain: bool = False) -> str:
+    """An https URL, or a `plain` http one, with brackets around an IPv6 address."""
+    return f"{'http' if plain else 'https'}://{f'[{host}]' if ':' in host else host}:{port}"

@@ -29,11 +29,13 @@ from .model import (
     ClusterSpec,
     ExternalSpec,
     KeepSpec,
+    ListenSpec,
     NodeSpec,
     PkiSpec,
     PortsSpec,
     ReleaseSpec,
     SshSpec,
+    TlsSpec,
     Version,
 )
 from .suggest import meant
@@ -168,7 +170,9 @@ def _place(tree: Tree, loc: tuple[str | int, ...]) -> tuple[str | int, ...]:
     return path
 
 
-_SECTIONS = tuple((name,) for name in ("nodes", "ssh", "release", "paths", "ports", "pki", "backup"))
+_SECTIONS = tuple(
+    (name,) for name in ("nodes", "ssh", "release", "paths", "ports", "listen", "tls", "pki", "backup")
+)
 _BRANCHES = frozenset({"str", "int", "float", "bool", "none"})
 
 
@@ -213,7 +217,7 @@ def _keys(model: type[Any], path: tuple[str | int, ...]) -> list[str]:
     """List the keys that exist at this place."""
     fields = model.model_fields
     if not path:
-        return list(fields)
+        return [field.alias or name for name, field in fields.items()]
     inner = _submodel(fields[str(path[0])].annotation) if path[0] in fields else None
     rest = path[2:] if path[0] == "nodes" else path[1:]
     return _keys(inner, rest) if inner else []
@@ -260,10 +264,17 @@ def _cluster(model: schema.Inventory, path: Path, warnings: tuple[str, ...]) -> 
         version=version,
         nodes=tuple(_node(model, name, home) for name in model.nodes),
         source=path,
-        release=ReleaseSpec(model.release.url, str(archive) if archive else None, model.release.sha256),
+        release=ReleaseSpec(
+            model.release.url,
+            str(archive) if archive else None,
+            model.release.sha256,
+            distribution=model.release.source == "distribution",
+        ),
         service=service.resolve(model.service),
         paths=Layout(**model.paths.model_dump()),
         ports=PortsSpec(**model.ports.model_dump()),
+        listen=ListenSpec(**{port: tuple(entries) for port, entries in model.listen}),
+        tls=TlsSpec(**model.tls.model_dump()),
         user=model.user,
         pki=_pki(model.pki, model.cluster, home),
         backup=_backup(model.backup, home),

@@ -6,121 +6,46 @@ by what reads an inventory or writes its JSON schema: pydantic is slow to load.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from functools import partial
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, WithJsonSchema
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field
 
-from ...errors import UsageError
-from ..etcd import versions
 from ..layout import Layout
-from . import places, words
-from .durations import FORMS, parse_duration
-from .model import CaKeySpec, KeepSpec, PkiSpec, PortsSpec, ReleaseSpec, SshSpec
-
-
-def _listed(value: object) -> object:
-    """Convert a comma-separated string of jump hosts, or `none`, to a list."""
-    if isinstance(value, str):
-        return [] if value == "none" else [part.strip() for part in value.split(",")]
-    return value
-
-
-def _release(text: str) -> str:
-    versions.wanted(text)
-    return text.removeprefix("v")
-
-
-def _mapped(value: object) -> object:
-    """Convert a bare address to a map with only `address`, and null to an empty map."""
-    if value is None or isinstance(value, Mapping):
-        return value or {}
-    return {"address": value}
-
-
-def _number(unit: str = "") -> BeforeValidator:
-    """Accept a number in quotes too, and a duration if the number counts a `unit`."""
-    return BeforeValidator(partial(words.number, unit=unit), json_schema_input_type=float | str)
-
-
-def _section(value: object) -> object:
-    """Treat a section whose keys are all commented out as empty."""
-    return {} if value is None else value
-
-
-def _several(value: object) -> object:
-    """Convert a single string to a list."""
-    return [value] if isinstance(value, str) else value
-
-
-def _with_unit(value: object) -> object:
-    """Ask for the unit of a bare number. The usual advice, to put it in quotes, would lead to a second error."""
-    if isinstance(value, int | float) and not isinstance(value, bool):
-        raise ValueError(f"{value} has no unit; expected {FORMS}")
-    return value
-
-
-def _span(text: str) -> str:
-    try:
-        if parse_duration(text, ""):
-            return text
-    except UsageError as error:
-        raise ValueError(f"{text!r} is not a duration; {error.hint}") from None
-    raise ValueError(f"the duration {text} is zero; expected at least 1 and a unit, such as 24h (hours)")
-
-
-def _pattern(regex: str) -> Any:
-    """Give editors the pattern. Our own check reports a mismatch, with its own message."""
-    return Field(json_schema_extra={"pattern": f"^({regex})$"})
-
-
-Name = Annotated[str, AfterValidator(words.name), _pattern(words.NAME.pattern)]
-Release_ = Annotated[str, AfterValidator(_release), _pattern(r"v?\d+\.\d+\.\d+")]
-SshHost = Annotated[str, AfterValidator(words.ssh_host)]
-Advertised = Annotated[str, AfterValidator(words.advertised)]
-Alternative = Annotated[str, AfterValidator(words.alternative)]
-Interface = Annotated[str, AfterValidator(words.interface), _pattern(words.INTERFACE.pattern)]
-Hop = Annotated[str, AfterValidator(words.hop)]
-User = Annotated[str, AfterValidator(words.user), _pattern(words.USER.pattern)]
-Login = Annotated[str, AfterValidator(words.login)]
-RemotePath = Annotated[str, AfterValidator(words.remote_path), _pattern("/.+")]
-OwnPath = Annotated[str, AfterValidator(words.own_path), _pattern("/.+")]
-Sha256 = Annotated[str, AfterValidator(words.sha256), _pattern(words.SHA256.pattern)]
-Url = Annotated[str, AfterValidator(words.release_url), _pattern("https?://.+")]
-Archive = Annotated[str, AfterValidator(words.archive)]
-LocalPath = Annotated[str, AfterValidator(words.local_path)]
-Source = Annotated[str, AfterValidator(words.source), _pattern(words.SOURCE.pattern)]
-Recipient = Annotated[str, AfterValidator(words.recipient), _pattern(words.RECIPIENT.pattern)]
-Span = Annotated[str, AfterValidator(_span), BeforeValidator(_with_unit), _pattern("([0-9.]+ ?[a-z]+ ?)+")]
-Place = Annotated[str, AfterValidator(places.place)]
-Places = Annotated[
-    list[Place], BeforeValidator(_several, json_schema_input_type=Place | list[Place]), Field(min_length=1)
-]
-Count = Annotated[int, Field(ge=0, le=10000), _number()]
-Argv = Annotated[list[LocalPath], Field(min_length=1)]
-Port = Annotated[int, Field(ge=1, le=65535), _number()]
-Days = Annotated[int, Field(ge=1, le=36500), _number("days")]
-Seconds = Annotated[float, Field(gt=0, le=600), _number("seconds")]
-Hops = Annotated[list[Hop], BeforeValidator(_listed, json_schema_input_type=str | list[str])]
-SCALAR = {"type": ["string", "number", "boolean", "null"]}
-LIST = {"type": "array", "items": SCALAR}
-GATES = {"type": "object", "additionalProperties": {"type": "boolean"}}
-# Any, because `settings.check` and `service.check` give better messages than a union would.
-Setting = Annotated[Any, WithJsonSchema({"anyOf": [SCALAR, LIST, GATES]})]
-Option = Annotated[Any, WithJsonSchema({"anyOf": [SCALAR, LIST]})]
-Settings = Annotated[
-    dict[str, Setting],
-    BeforeValidator(_section),
-    Field(description="etcd flags without the leading dashes; null resets a flag to etcd's own default"),
-]
-Service = Annotated[
-    dict[str, Option],
-    BeforeValidator(_section),
-    Field(
-        description="systemd [Service] options that override the defaults; null removes an option, a list repeats it"
-    ),
-]
+from .model import CaKeySpec, ClientTls, KeepSpec, PkiSpec, PortsSpec, ReleaseSpec, SshSpec
+from .schema_types import (
+    Advertised,
+    Alternative,
+    Archive,
+    Argv,
+    Count,
+    Days,
+    Hops,
+    Interface,
+    Listener,
+    Listeners,
+    LocalPath,
+    Login,
+    Name,
+    OwnPath,
+    Places,
+    Port,
+    Recipient,
+    Release_,
+    RemotePath,
+    Seconds,
+    Service,
+    Settings,
+    Sha256,
+    Source,
+    Span,
+    SshHost,
+    Url,
+    User,
+    mapped,
+    section,
+    switch,
+    with_port,
+)
 
 
 class Section(BaseModel):
@@ -148,6 +73,9 @@ class Ssh(Section):
 class Release(Section):
     """Where the etcd archive comes from; its checksum is always verified."""
 
+    source: Literal["archive", "distribution"] = Field(
+        "archive", alias="from", description="distribution: each host takes etcd from its own package mirror"
+    )
     url: Url = Field(
         ReleaseSpec().url,
         description="URL of the official downloads or of a mirror with the same layout; http needs `sha256`",
@@ -180,12 +108,12 @@ class Node(Section):
         default_factory=list, description="extra names and addresses for this node's certificates"
     )
     settings: Settings = Field(default_factory=dict)
-    ssh: Annotated[Ssh, BeforeValidator(_section)] = Field(
+    ssh: Annotated[Ssh, BeforeValidator(section)] = Field(
         default_factory=Ssh, description="overrides the cluster's `ssh` for this node, key by key"
     )
 
 
-Member = Annotated[Node, BeforeValidator(_mapped, json_schema_input_type=Advertised | Node)]
+Member = Annotated[Node, BeforeValidator(mapped, json_schema_input_type=Advertised | Node)]
 
 
 class Paths(Section):
@@ -207,6 +135,28 @@ class Ports(Section):
     metrics: Port | None = Field(
         None, description="extra https port for /metrics and /health; requires a client certificate"
     )
+
+
+class Listen(Section):
+    """What etcd listens on, if not the default: [http://]HOST[:PORT] each, where `address` is the node's own."""
+
+    client: Listeners = Field([], description="for clients; the default is the address and the loopback")
+    peer: Listeners = Field([], description="for members; the default is the address")
+    metrics: list[Annotated[Listener, AfterValidator(with_port)]] = Field(
+        [], description="for /metrics and /health, each with its port; replaces `ports.metrics`"
+    )
+
+
+class Tls(Section):
+    """Which ports use TLS. Only a cluster that was adopted without it can have it off."""
+
+    clients: Annotated[
+        ClientTls,
+        BeforeValidator(switch, json_schema_input_type=ClientTls | bool),
+    ] = Field("on", description="both and preferred serve http and https; preferred advertises https")
+    peers: Annotated[
+        Literal["off", "on"], BeforeValidator(switch, json_schema_input_type=Literal["off", "on"] | bool)
+    ] = Field("on", description="whether members use TLS with each other")
 
 
 class CaKey(Section):
@@ -264,7 +214,7 @@ class Pki(Section):
     names: list[Alternative] = Field(
         default_factory=list, description="extra names and addresses for every server and peer certificate"
     )
-    ca_key: Annotated[CaKey, BeforeValidator(_section)] = Field(default_factory=CaKey)
+    ca_key: Annotated[CaKey, BeforeValidator(section)] = Field(default_factory=CaKey)
     external: External | None = Field(
         None, description="an external CA that signs, so that no CA key is on this computer"
     )
@@ -293,7 +243,7 @@ class Backup(Section):
     identity: LocalPath | None = Field(
         None, description="file with an age identity or an SSH private key that decrypts the backups"
     )
-    keep: Annotated[Keep, BeforeValidator(_section)] = Field(default_factory=Keep)
+    keep: Annotated[Keep, BeforeValidator(section)] = Field(default_factory=Keep)
     max_age: Span = Field(
         "24h",
         description="maximum age of the newest backup that passed a drill (test restore), such as 90m, 24h or 7d",
@@ -308,12 +258,14 @@ class Inventory(Section):
     nodes: dict[Name, Member] = Field(
         description="the members by name, each with an address or a map", min_length=1, max_length=50
     )
-    ssh: Annotated[Ssh, BeforeValidator(_section)] = Field(default_factory=Ssh)
-    release: Annotated[Release, BeforeValidator(_section)] = Field(default_factory=Release)
+    ssh: Annotated[Ssh, BeforeValidator(section)] = Field(default_factory=Ssh)
+    release: Annotated[Release, BeforeValidator(section)] = Field(default_factory=Release)
     settings: Settings = Field(default_factory=dict)
     service: Service = Field(default_factory=dict)
-    paths: Annotated[Paths, BeforeValidator(_section)] = Field(default_factory=Paths)
-    ports: Annotated[Ports, BeforeValidator(_section)] = Field(default_factory=Ports)
+    paths: Annotated[Paths, BeforeValidator(section)] = Field(default_factory=Paths)
+    ports: Annotated[Ports, BeforeValidator(section)] = Field(default_factory=Ports)
+    listen: Annotated[Listen, BeforeValidator(section)] = Field(default_factory=Listen)
+    tls: Annotated[Tls, BeforeValidator(section)] = Field(default_factory=Tls)
     user: User = Field("etcd", description="system user and group that etcd runs as, created if missing")
-    pki: Annotated[Pki, BeforeValidator(_section)] = Field(default_factory=Pki)
-    backup: Annotated[Backup, BeforeValidator(_section)] = Field(default_factory=Backup)
+    pki: Annotated[Pki, BeforeValidator(section)] = Field(default_factory=Pki)
+    backup: Annotated[Backup, BeforeValidator(section)] = Field(default_factory=Backup)

@@ -47,6 +47,26 @@ VOLATILE = re.compile(r"/(dev|proc|run|sys|var/lock|var/run)(/|$)")
 """Directories that the kernel provides or that a reboot empties."""
 
 
+OWN_ADDRESS = "address"
+"""Stands for each node's own address under `listen`."""
+EVERYWHERE = ("0.0.0.0", "[::]")  # noqa: S104 (recognised, not bound)
+LISTENER = re.compile(
+    rf"(https?://)?(?P<host>{OWN_ADDRESS}|localhost|[0-9.]{{7,15}}|\[[0-9a-f:.]{{2,45}}\])(:(?P<port>[0-9]{{1,5}}))?"
+)
+
+
+def listener(text: str) -> str:
+    """Check an entry of `listen`."""
+    found = LISTENER.fullmatch(text)
+    named = found and (found["host"] in (OWN_ADDRESS, "localhost") or _is_address(found["host"].strip("[]")))
+    if not (found and named and 0 < int(found["port"] or 1) < 65536):
+        raise ValueError(
+            f"{text!r} is not something to listen on; expected [http://]HOST[:PORT], where HOST is `{OWN_ADDRESS}`, "
+            "`localhost` or an IP address (IPv6 in brackets)"
+        )
+    return text
+
+
 def _fits(pattern: re.Pattern[str], text: str, what: str) -> str:
     """Return the text if all of it matches; else raise ValueError with `what` it should be."""
     if not pattern.fullmatch(text):

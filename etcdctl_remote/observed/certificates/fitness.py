@@ -12,7 +12,7 @@ from cryptography.exceptions import UnsupportedAlgorithm
 
 from ...desired.inventory.durations import duration
 from ...pki import chain
-from ...pki.inspect import Leaf, read_leaf
+from ...pki.inspect import Leaf, adopted, lacking_names, read_leaf
 from ...pki.profiles import Kind, Profile, node_profiles
 from .verdicts import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Flaw, Survey, Validity
 
@@ -81,10 +81,11 @@ def faults(
     yield from dates(survey, node, leaf, ahead, survey.within or leaf.last_third, renew)
     yield from _issuer(survey, node, kind, leaf, fix)
     profile = _profile(survey, node, kind)
-    lacks = sorted(profile.names - leaf.names) if profile else []
+    lacks = lacking_names(leaf, profile) if profile else []
     if lacks:
         yield Flaw(Validity.WRONG_NAMES, f"it lacks {', '.join(lacks)}", fix)
-    if unfit := [usage for usage in (profile.usages if profile else ()) if usage not in leaf.usages]:
+    needed = profile.usages if profile and not adopted(leaf, profile) else ()
+    if unfit := [usage for usage in needed if usage not in leaf.usages]:
         yield Flaw(Validity.WRONG_USAGES, f"it cannot be used as a {' and '.join(unfit)} certificate", fix)
 
 

@@ -127,7 +127,8 @@ def _leaves(survey: Survey, node: str, kind: Kind) -> Iterator[Row]:
     if survey.held:
         yield _on_laptop(survey, node, kind)
     yield _on_disk(survey, node, kind)
-    if kind is not Kind.CLIENT:
+    seen = survey.nodes.get(node)
+    if kind is not Kind.CLIENT and not (seen and seen.served(kind).plain):
         yield _on_wire(survey, node, kind)
 
 

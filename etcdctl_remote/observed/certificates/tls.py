@@ -213,6 +213,42 @@ class Stream:
             self._in.write_eof()
 
 
+class PlainStream:
+    """One connection without TLS, for the http ports of an adopted cluster. It is used like a `Stream`."""
+
+    certificate = chain = None
+
+    def __init__(self, tunnel: Tunnel, timeout: float) -> None:
+        self.tunnel, self._timeout = tunnel, timeout
+        self.tunnel.settimeout(timeout)
+        self.begin()
+
+    def begin(self) -> None:
+        """Restart the deadline."""
+        self._end = time.monotonic() + DEADLINE_FACTOR * self._timeout
+
+    def handshake(self) -> None:
+        """There is none."""
+
+    def send(self, data: bytes) -> None:
+        """Send all of a short message."""
+        self.tunnel.send(data)
+
+    def receive(self) -> bytes:
+        """Receive what comes next; empty if the other side has closed."""
+        if time.monotonic() > self._end:
+            raise TimeoutError(errno.ETIMEDOUT, f"not finished after {DEADLINE_FACTOR * self._timeout:g} s")
+        return self.tunnel.recv(1 << 16)
+
+
+AnyStream = Stream | PlainStream
+
+
+def stream_over(tunnel: Tunnel, context: ssl.SSLContext | None, host: str, timeout: float) -> AnyStream:
+    """Be the client on a tunnel: by TLS, or by plain http if there is no context."""
+    return Stream(tunnel, context, host, timeout) if context else PlainStream(tunnel, timeout)
+
+
 def answer(tunnel: Tunnel, context: ssl.SSLContext, timeout: float) -> None:
     """Be the server for one connection: handshake, read the request, answer it."""
     stream = Stream(tunnel, context, None, timeout)
@@ -222,9 +258,9 @@ def answer(tunnel: Tunnel, context: ssl.SSLContext, timeout: float) -> None:
             stream.send(ANSWER)
 
 
-def call(tunnel: Tunnel, context: ssl.SSLContext, host: str, timeout: float) -> None:
+def call(tunnel: Tunnel, context: ssl.SSLContext | None, host: str, timeout: float) -> None:
     """Be the client: handshake for `host`, ask, get an answer. ConnectionError if there is none."""
-    stream = Stream(tunnel, context, host, timeout)
+    stream = stream_over(tunnel, context, host, timeout)
     stream.handshake()
     stream.send(REQUEST)
     if not stream.receive().startswith(b"HTTP/1."):

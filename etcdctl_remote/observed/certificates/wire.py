@@ -14,6 +14,7 @@ import zlib
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
+from urllib.parse import urlsplit
 
 from ...desired.inventory.model import ClusterSpec
 from ...pki.authority import Credential
@@ -21,7 +22,7 @@ from ...pki.generation import Generation, Slot
 from ...pki.profiles import Kind
 from ...remote.host import Host, Tunnel
 from ..member_state import Served, Wire
-from .tls import Stream, offering
+from .tls import AnyStream, offering, stream_over
 
 LINK_SECONDS = 1.2
 """Like DIAL_SECONDS, when only the links are needed: a gate uses no observation older than two seconds."""
@@ -44,8 +45,12 @@ def look(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wir
     """
     node = cluster.node(host.name)
     mine = {kind: own(generation, (node.name, kind)) for kind in (Kind.CLIENT, Kind.PEER)}
-    client, text = shown(host, node.bind, cluster.ports.client, mine[Kind.CLIENT], "/metrics")
-    peer, version = shown(host, node.bind, cluster.ports.peer, mine[Kind.PEER], "/version")
+    client, text = shown(
+        host, node.bind, cluster.ports.client, mine[Kind.CLIENT], "/metrics", plain=cluster.tls.plain_clients
+    )
+    peer, version = shown(
+        host, node.bind, cluster.ports.peer, mine[Kind.PEER], "/version", plain=cluster.tls.plain_peers
+    )
     return Wire(client, peer, active_peers(text), agreed(version))
 
 
@@ -53,7 +58,9 @@ def links(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wi
     """Ask a member for its links only: one connection, to its client port."""
     node = cluster.node(host.name)
     mine = own(generation, (node.name, Kind.CLIENT))
-    client, text = shown(host, node.bind, cluster.ports.client, mine, "/metrics", LINK_SECONDS)
+    client, text = shown(
+        host, node.bind, cluster.ports.client, mine, "/metrics", LINK_SECONDS, plain=cluster.tls.plain_clients
+    )
     return Wire(client, Served(error="no connection was tried"), active_peers(text))
 
 
@@ -65,7 +72,14 @@ def own(generation: Generation | None, slot: Slot) -> Credential | None:
 
 
 def shown(
-    host: Host, address: str, port: int, own: Credential | None, path: str, seconds: float | None = None
+    host: Host,
+    address: str,
+    port: int,
+    own: Credential | None,
+    path: str,
+    seconds: float | None = None,
+    *,
+    plain: bool = False,
 ) -> tuple[Served, str]:
     """Connect to a port from `host` with `own`; return its certificate and its response to a GET.
 
@@ -83,9 +97,9 @@ def shown(
     except OSError as failure:
         return Served(error=str(failure.strerror or failure) or type(failure).__name__), ""
     try:
-        stream = Stream(tunnel, offering(own), address, seconds)
+        stream = stream_over(tunnel, None if plain else offering(own), address, seconds)
         stream.handshake()
-        pem, carried = _pem(stream.certificate or b""), _behind(stream.chain)
+        pem, carried = b"" if plain else _pem(stream.certificate or b""), _behind(stream.chain)
         stream.begin()
         _ask(stream, path)
         text = _answer(stream)
@@ -102,7 +116,17 @@ def shown(
     finally:
         with suppress(OSError, EOFError):
             tunnel.close()
-    return Served(pem, not error, error, carried, closed), text
+    return Served(pem, not error, error, carried, closed, plain), text
+
+
+def shown_at(
+    host: Host, url: str, own: Credential | None, path: str, seconds: float | None = None
+) -> tuple[Served, str]:
+    """Like `shown`, for a peer URL."""
+    parts = urlsplit(url)
+    return shown(
+        host, parts.hostname or "", parts.port or 2380, own, path, seconds, plain=parts.scheme == "http"
+    )
 
 
 def _behind(chain: Sequence[bytes] | None) -> bytes | None:
@@ -113,12 +137,12 @@ def _pem(der: bytes) -> bytes:
     return ssl.DER_cert_to_PEM_cert(der).encode()
 
 
-def responds(host: Host, address: str, port: int, own: Credential | None, seconds: float) -> bool:
+def responds(host: Host, peer_url: str, own: Credential | None, seconds: float) -> bool:
     """Whether a server responds there. Without a certificate of ours: whether it does a handshake.
 
     An open port proves little: etcd binds its ports early, and does handshakes while it still loads its data.
     """
-    served, _ = shown(host, address, port, own, "/version", seconds)
+    served, _ = shown_at(host, peer_url, own, "/version", seconds)
     return served.accepted or (own is None and served.refused)
 
 
@@ -130,7 +154,7 @@ def reached(host: Host, address: str, port: int, seconds: float | None = None) -
         return host.relay(address, port)
 
 
-def _ask(stream: Stream, path: str) -> None:
+def _ask(stream: AnyStream, path: str) -> None:
     """Send a request. If the other side has already closed, what it sent before can still be read."""
     try:
         stream.send(_REQUEST.format(path=path).encode())
@@ -141,9 +165,9 @@ def _ask(stream: Stream, path: str) -> None:
 
 
 class Incoming(io.RawIOBase):
-    """A TLS stream as a file, so that the standard library can read HTTP from it."""
+    """A stream as a file, so that the standard library can read HTTP from it."""
 
-    def __init__(self, stream: Stream) -> None:
+    def __init__(self, stream: AnyStream) -> None:
         self._stream, self._rest = stream, b""
 
     def readable(self) -> bool:
@@ -160,7 +184,7 @@ class Incoming(io.RawIOBase):
         return io.BufferedReader(self)
 
 
-def _answer(stream: Stream) -> str:
+def _answer(stream: AnyStream) -> str:
     """Read the body of an HTTP response; ConnectionError if the other side closed instead."""
     response = begun(Incoming(stream))
     body = response.read(LIMIT)

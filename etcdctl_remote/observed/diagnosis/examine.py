@@ -47,7 +47,9 @@ def read_failure(seen: HostState, host: Host) -> Failure | None:
 def _own_members(cluster: ClusterSpec, held: Generation | None, host: Host) -> tuple[Member, ...]:
     """Ask on the peer port, which answers from memory, even before the member is ready."""
     own = wire.own(held, (host.name, Kind.PEER))
-    _, text = wire.shown(host, cluster.node(host.name).bind, cluster.ports.peer, own, "/members")
+    _, text = wire.shown(
+        host, cluster.node(host.name).bind, cluster.ports.peer, own, "/members", plain=cluster.tls.plain_peers
+    )
     with suppress(ValueError, LookupError, TypeError, AttributeError, RecursionError):
         return etcdctl.listed({"members": [{**each, "ID": each["id"]} for each in json.loads(text)]})
     return ()

@@ -40,7 +40,9 @@ def _enabled(session: Session) -> bool | None:
     held, cluster = session.held(), session.cluster
     for name, host in session.fleet.hosts.items():
         mine = own(held, (name, Kind.CLIENT))
-        served, text = shown(host, cluster.node(name).bind, cluster.ports.client, mine, STATUS)
+        served, text = shown(
+            host, cluster.node(name).bind, cluster.ports.client, mine, STATUS, plain=cluster.tls.plain_clients
+        )
         if served.accepted:
             return NO_USER in text
     return None

@@ -57,13 +57,32 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
     files, without = _read(session, hosts)
     with staged(store) as restored:
         write(StoreArchive(cluster.name, signing_key_file(store.root)), restored.root)
-        generation = from_nodes.save(restored, cluster, token, files)
+        generation = from_nodes.generation_of(cluster, token, files)
+        restored.save(generation)
         done = swap_in(store, restored.root, now)
     session.remember(generation, seen)
     return Recovered(
         f"{done} (certificates read from {' '.join(files)})",
         tuple(_notes(cluster, generation, files, {**seen.unreachable, **without})),
     )
+
+
+def read_generation(session: Session, hosts: Mapping[str, HostState]) -> Generation:
+    """Rebuild the certificates in memory, from all of these hosts."""
+    token, (files, without) = _token(session, hosts), _read(session, hosts)
+    if without:
+        raise Failed(
+            "the certificates cannot be read from every host", "fix that, then run the task again", without
+        )
+    return from_nodes.generation_of(session.cluster, token, files)
+
+
+def refuse_logged_output(host: Host) -> None:
+    """Refuse to read private keys on a host where sudo logs what commands print."""
+    kept = recording(host.run(LOOK).text.splitlines())
+    if kept and kept.printed:
+        said = "sudo logs the output of commands on this host, so the private keys would end up in its log"
+        raise Refused(f"{host.name}: {said}", kept.fix)
 
 
 def _token(session: Session, hosts: Mapping[str, HostState]) -> str:
@@ -97,13 +116,7 @@ def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str
     """Return each host's files, and the reason for each host that gave none. Raise if no host gave any."""
 
     def ask(host: Host) -> Files:
-        kept = recording(host.run(LOOK).text.splitlines())
-        if kept and kept.printed:
-            raise Refused(
-                f"{host.name}: sudo logs the output of commands on this host, "
-                "so the private keys would end up in its log",
-                kept.fix,
-            )
+        refuse_logged_output(host)
         config = hosts[host.name].installed
         place = (config.paths if config else Layout(config="")).certificates
         about = f"read the certificates in {place}"

@@ -77,7 +77,7 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
     """Create or import the CAs. If the store has CAs already, protect their keys as the inventory says."""
     _refuse_conflicting_flags(cluster, imports)
     now = datetime.now(UTC)
-    wanted, warnings = _imported(cluster, imports, now)
+    wanted, warnings = imported(cluster, imports, now)
     if held := store.load():
         _refuse_other(cluster, held, wanted)
         return InitResult(tuple(_resealed(cluster, store, dry_run=dry_run)), warnings, held.authorities)
@@ -103,7 +103,7 @@ def _refuse_conflicting_flags(cluster: ClusterSpec, imports: Imports) -> None:
         )
 
 
-def _imported(
+def imported(
     cluster: ClusterSpec, imports: Imports, now: datetime
 ) -> tuple[dict[Port, Authority], tuple[str, ...]]:
     """Read the CAs to import; UsageError lists all their problems."""

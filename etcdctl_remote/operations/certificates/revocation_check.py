@@ -55,6 +55,8 @@ def _wrong(session: Session, held: Generation, host: Host, port: Port, revoked: 
     cluster, node = session.running(host.name), session.cluster.node(host.name)
     number = cluster.ports.client if port == "client" else cluster.ports.peer
     good = held.credential(node.name, Kind.CLIENT if port == "client" else Kind.PEER)
+    if cluster.tls.plain_clients if port == "client" else cluster.tls.plain_peers:
+        return [f"port {number} serves http, where no certificate is asked for: see `tls` in the inventory"]
     wrong = []
     for protocol in PROTOCOLS[port]:
         where = f"port {number} ({_WORDS[protocol]})"

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
+from ...desired.layout import Layout
 from ...errors import NotOurs, answered
 from ...installed import page
 from ...observed.host_answer import parse
@@ -17,6 +18,7 @@ from ...observed.state import HostState
 from ...remote.host import Host
 from .. import ownership
 from ..rollout import lost_certificates
+from ..rollout.identity_checks import look_command, refuse_adoption
 from ..session import Session
 
 SECONDS = 10.0
@@ -24,7 +26,8 @@ SECONDS = 10.0
 
 UNUSED = f'{page("docs/troubleshooting.md")}, "An etcd package is installed"'
 LEAVE = (
-    "leave that etcd as it is; no task changes it. For a new cluster, put other hosts in `nodes` (or choose another "
+    "to take that cluster over, run {}. Otherwise leave that etcd as it is; no other task changes it. "
+    "For a new cluster, put other hosts in `nodes` (or choose another "
     "`paths.data`, if only its data is left). To copy its data to a new cluster on other hosts, save a snapshot with "
     "its own etcdctl, then run `restore --from FILE --foreign`. If it came with a package and was never used, "
     f"see {UNUSED}"
@@ -35,15 +38,22 @@ OTHER = (
 )
 
 
-def refuse_others(session: Session, *, partial: bool, by_name: bool = False) -> Session:
-    """Refuse hosts of another cluster or installation. With `partial`, leave them out if any hosts remain."""
+def refuse_others(
+    session: Session, *, partial: bool, by_name: bool = False, adopting: bool = False, changes: bool = False
+) -> Session:
+    """Refuse hosts of another cluster or installation. With `partial`, leave them out if any hosts remain.
+
+    Only `adopting` accepts another installation, or `changes` a host that is being adopted.
+    """
     cluster, held = session.cluster, session.readable()
     token = held.token if held and not by_name else None
     seen = _looked(session)
+    if changes and not adopting:
+        refuse_adoption(seen)
     installed = {
         name: what
         for name, host in seen.items()
-        if (what := ownership.other_installation_reason(cluster, host))
+        if not adopting and (what := ownership.other_installation_reason(cluster, host))
     }
     reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in seen.items()}
     others = {name: what for name, what in reasons.items() if what} | installed
@@ -57,7 +67,10 @@ def refuse_others(session: Session, *, partial: bool, by_name: bool = False) -> 
             f"{lost_certificates.advise_restore(cluster)}. A restore moves the current folder aside. If these hosts "
             "belong to another cluster with the same name, put the right hosts in `nodes` instead",
         )
-    hint = "; ".join([LEAVE] * bool(installed) + [OTHER] * (others.keys() != installed.keys()))
+    adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else look_command(cluster)
+    hint = "; ".join(
+        [LEAVE.replace("{}", adopt, 1)] * bool(installed) + [OTHER] * (others.keys() != installed.keys())
+    )
     if partial and others.keys() != seen.keys():
         return session.without({name: NotOurs(f"{name}: {what}", hint) for name, what in others.items()})
     rest = {

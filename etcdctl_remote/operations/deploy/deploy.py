@@ -23,15 +23,18 @@ from ..rollout import apply, planner
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..session import Session, resolved
+from . import enable_tls
 from .former_backups import backups_note
 
 
 def deploy(session: Session, consent: Consent) -> Plan:
     """Deploy, and return the plan that was carried out (or would be, in a dry run)."""
-    want = DesiredState(resolved(session.cluster), session.prepare(), defer_replacements=True)
+    want = DesiredState(
+        resolved(session.cluster), session.prepare(), defer_replacements=True, enables_tls=True
+    )
     now = apply.observe(session, want)
 
-    apply.refuse(want, now)
+    apply.refuse(enable_tls.first_state(want, now), now)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     todo = _plan(session, want, now)
@@ -42,21 +45,27 @@ def deploy(session: Session, consent: Consent) -> Plan:
         return todo
 
     def run(session: Session) -> None:
-        nonlocal want, todo
-        if want.generation.pending:  # the plan had placeholders: the CA's key is decrypted only after a yes
-            want = apply.signed(session, want)
-            todo = _plan(session, want, now)
-            apply.check_leaves(session, want, now, todo)
-        apply.execute_and_verify(session, want, now, todo)
+        signed = apply.signed(session, want)  # the CA's key is decrypted only after a yes
+        first = enable_tls.first_state(signed, now)
+        steps = planner.plan(first, now)
+        if want.generation.pending:  # the plan had placeholders
+            apply.check_leaves(session, first, now, steps)
+        apply.execute_and_verify(session, first, now, steps)
+        if first is not signed:
+            enable_tls.second_restart(session, replace(signed, generation=session.prepare()), todo)
 
-    apply.check(session, want, now, todo)
+    apply.check(session, enable_tls.first_state(want, now), now, todo)
+    if not consent.confirm:
+        enable_tls.refuse_plain_clients(session, want, now)
     carry_out(session, consent, todo, now, run)
     return todo
 
 
 def _plan(session: Session, want: DesiredState, now: ClusterState) -> Plan:
-    """Plan, with notes on distribution packages, unsigned certificates and backups of a former cluster."""
-    todo = with_unsigned(with_package_warnings(planner.plan(want, now), want.cluster, session.fleet), want)
+    """Plan, with notes on distribution packages, unsigned certificates, backups of a former cluster, and http."""
+    first = enable_tls.first_state(want, now)
+    todo = enable_tls.with_second_restart(planner.plan(first, now), first, want, now)
+    todo = with_unsigned(with_package_warnings(todo, want.cluster, session.fleet), want)
     if todo and not now.formed and (backups := backups_note(want.cluster)):
         return replace(todo, notes=(*todo.notes, backups))
-    return todo
+    return enable_tls.with_notes(todo, want, now)

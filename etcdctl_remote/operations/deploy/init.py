@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -14,27 +15,46 @@ from ...errors import UsageError
 def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: SshFlags) -> Path:
     """Write the inventory and return its path."""
     target = Path(path or "inventory.yaml").expanduser()
-    if login.key and not login.key.startswith("~") and target.parent != Path():
-        login = replace(
-            login, key=str(Path(login.key).absolute())
-        )  # the inventory's paths start at its folder
-    text = new_inventory(cluster, nodes, version or None, login)
+    text = new_inventory(cluster, nodes, version or None, anchored(login, target))
     try:
         reader.parse(text, target)
     except UsageError as error:
         raise UsageError(
             error.message, "nothing was written: correct the flags, and run the task again"
         ) from error
-    try:
-        _create(target, text)
-    except FileExistsError as error:
+    write_new(target, text)
+    return target
+
+
+def anchored(login: SshFlags, target: Path) -> SshFlags:
+    """Make the paths absolute if the inventory lies elsewhere, because its paths start at its folder."""
+
+    def path(text: str) -> str:
+        return (
+            str(Path(text).absolute())
+            if text and not text.startswith("~") and target.parent != Path()
+            else text
+        )
+
+    return replace(login, key=path(login.key), known_hosts=path(login.known_hosts))
+
+
+def refuse_existing(target: Path) -> None:
+    """Refuse to write an inventory where a file is."""
+    if os.path.lexists(target):
         raise UsageError(
             f"{target} already exists; nothing was written", "choose another path with --inventory"
-        ) from error
+        )
+
+
+def write_new(target: Path, text: str) -> None:
+    """Write an inventory that does not exist yet."""
+    refuse_existing(target)
+    try:
+        _create(target, text)
     except OSError as error:
         hint = "choose another path with --inventory, in a folder that exists and is writable"
         raise UsageError(f"{target} cannot be written: {error.strerror}", hint) from error
-    return target
 
 
 def _create(target: Path, text: str) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 
 from ...desired.host.spec import HostSpec
-from ...desired.inventory.model import ClusterSpec, NodeSpec, Version, url
+from ...desired.inventory.model import ClusterSpec, NodeSpec, Version
 from ...observed.health import LAG
 from ...observed.matching import at
 from ...observed.member_state import Member
@@ -130,7 +130,7 @@ def _add(joiner: Joiner, now: ClusterState) -> JoinAsLearner:
     cluster = joiner.want.cluster
     nodes = membership.nodes_by_id(cluster, now)
     serve = [node for member in now.voters if (node := nodes.get(member.id)) and node.name in now.serving]
-    endpoints = ",".join(url(node.advertised, cluster.ports.client) for node in serve)
+    endpoints = ",".join(cluster.endpoint(node.advertised) for node in serve)
     etcdctl = cluster.paths.argv(endpoints)
     return JoinAsLearner(joiner.node.name, joiner.url, cluster.name, cluster.paths.identity, etcdctl)
 

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import product
-from urllib.parse import urlsplit
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...observed.certificates.wire import own, shown
+from ...observed.certificates.wire import own, shown_at
 from ...observed.matching import peer_url
 from ...observed.state import ClusterState, Data
 from ...pki.profiles import Kind
@@ -54,10 +53,7 @@ def _running(session: Session, cluster: ClusterSpec, now: ClusterState) -> dict[
 
     def ask(pair: tuple[str, str]) -> str:
         name, url = pair
-        place = urlsplit(url)
-        mine = own(held, (name, Kind.PEER))
-        host = session.fleet.hosts[name]
-        return shown(host, place.hostname or "", place.port or cluster.ports.peer, mine, "/members")[1]
+        return shown_at(session.fleet.hosts[name], url, own(held, (name, Kind.PEER)), "/members")[1]
 
     known = _unlisted(cluster, now)
     hosts = [name for name, host in now.hosts.items() if host.data is Data.MEMBER]

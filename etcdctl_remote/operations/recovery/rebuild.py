@@ -21,7 +21,7 @@ from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.permit import over
 from ...plan.step import Gate, Plan, Stage, Step
-from ...plan.steps.node import CreateUser, InstallRelease, InstallUnit, Remove
+from ...plan.steps.node import CreateUser, InstallRelease, InstallUnit, Remove, UnpackPackage
 from ...plan.steps.restore import Places, PrepareData, SwapData
 from ..deploy.start_stop import DEADLINE
 from ..rollout import pending_change
@@ -150,7 +150,7 @@ def _install(job: Rebuild, node: NodeSpec) -> list[Step]:
 
 def _harmless(step: Step) -> bool:
     """Whether a step may run while the old member serves."""
-    return isinstance(step, CreateUser | InstallRelease)
+    return isinstance(step, CreateUser | InstallRelease | UnpackPackage)
 
 
 def _all_serve(job: Rebuild) -> Gate:

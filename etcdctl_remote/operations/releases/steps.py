@@ -7,11 +7,11 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from ...acquire import Archive
 from ...desired.etcd import settings
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
+from ...distribution import Source
 from ...errors import Failed, Refused, unchanged
 from ...observed import rows
 from ...observed.state import ClusterState
@@ -19,11 +19,11 @@ from ...pki.generation import Generation
 from ...plan import conditions, version_conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.node import InstallRelease
 from ...plan.steps.release import CheckV2Store, SaveSnapshot
 from ..rollout.check_settings import trial_starts
 from ..rollout.data_checks import left_out, refuse_hash_mismatch, refuse_list_mismatch
 from ..rollout.desired_state import DesiredState
+from ..rollout.install import release_steps
 from ..rollout.quorum_refusals import denied
 from ..rollout.release_checks import version_of
 from ..rollout.safety_checks import refuse_unsafe
@@ -45,7 +45,7 @@ class ReleaseChange:
     generation: Generation
     releases: tuple[Version, ...] = ()
     """The releases that all members run one after the other, the target last."""
-    archives: Mapping[tuple[str, Version], Archive] = field(default_factory=dict)
+    archives: Mapping[tuple[str, Version], Source] = field(default_factory=dict)
     """By architecture and release, where some host lacks it."""
     agreed: tuple[Risk, ...] = ()
     """The risks that the operator saw in the plan and accepted."""
@@ -187,10 +187,8 @@ def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Pl
 def _installs(change: ReleaseChange, now: ClusterState) -> Iterator[Step]:
     """Upload all versions to every host first, so that nothing is downloaded while a member is down."""
     for version in change.releases:
-        for name, host in now.hosts.items():
-            if str(version) not in host.releases:
-                archive = change.archives[host.arch, version]
-                yield InstallRelease(name, str(version), archive.path, archive.sha256, archive.size)
+        for host in now.hosts.values():
+            yield from release_steps(change.desired(version), host)
 
 
 def _v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator[Step]:

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from ...acquire import Archive, acquire, look
 from ...desired.inventory.model import Version
+from ...distribution import Source, packages
 from ...errors import Problem, UsageError, refuse_mistakes
 from ...observed.state import ClusterState
 from ...plan.execute import AllLinks
@@ -117,12 +118,12 @@ def all_archives(
     now: ClusterState,
     dry_run: bool,
     why: Mapping[Version, str] | None = None,
-) -> dict[tuple[str, Version], Archive]:
+) -> dict[tuple[str, Version], Source]:
     """Get the archive of each version for every architecture that needs it. UsageError names all missing ones.
 
     `why` explains each intermediate version, which the operator did not ask for.
     """
-    found: dict[tuple[str, Version], Archive] = {}
+    found: dict[tuple[str, Version], Source] = {}
     absent: list[UsageError] = []
     for version in releases:
         try:
@@ -133,7 +134,7 @@ def all_archives(
                 if why and why.get(version)
                 else ""
             )
-            absent.append(UsageError(f"{about}{error.message}", error.hint))
+            absent.append(UsageError(f"{about}{error.message}", error.hint, error.hosts))
         else:
             found |= {(arch, version): archive for arch, archive in there.items()}
     refuse_mistakes(absent)
@@ -151,8 +152,15 @@ def _unpublished(session: Session, version: Version, arch: str) -> UsageError | 
     return None
 
 
-def archives(session: Session, version: Version, now: ClusterState, dry_run: bool) -> Mapping[str, Archive]:
-    """Get a release for every architecture that some host still lacks it for."""
+def archives(session: Session, version: Version, now: ClusterState, dry_run: bool) -> Mapping[str, Source]:
+    """Get a release for every architecture that some host still lacks it for, or ask the hosts for their packages."""
+    if session.cluster.release.distribution:
+        has = {
+            name: host.builds.get(str(version), "") if str(version) in host.releases else None
+            for name, host in now.hosts.items()
+        }
+        offered = packages(session.fleet, version, has, refresh=not dry_run)
+        return {host.arch: offered for host in now.hosts.values()}
     lacking = {host.arch for host in now.hosts.values() if str(version) not in host.releases}
     if dry_run:
         refuse_mistakes(filter(None, (_unpublished(session, version, arch) for arch in sorted(lacking))))

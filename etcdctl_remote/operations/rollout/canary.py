@@ -18,11 +18,12 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Literal
 
-from ...desired.host.hostspec import client_addresses
+from ...desired.host.listeners import loopback
 from ...desired.inventory.model import ClusterSpec
 from ...errors import ConnectionLost, in_full
 from ...observed.gateway import ERRORS, STATUS, Gateway, decoded, encoded
 from ...observed.state import clock
+from ...pki.profiles import Kind
 from ...plan.canary import CanaryReport, Tally
 from ...plan.events import Watched
 from ...plan.permit import disturbance
@@ -284,11 +285,15 @@ class Canary:
 def connect(session: Session, name: str) -> Gateway:
     """Connect to a member from its own host, with the current certificates on this computer.
 
-    Use the loopback address, because the plan may change the member's other address.
+    Use the loopback address, because the plan may change the member's other address. An adopted member may not listen
+    there, or lack it in its certificate.
     """
+    node, held = session.cluster.node(name), session.held()
+    leaf = held.leaves.get((name, Kind.SERVER)) if held else None
+    local = not session.cluster.listen.client and (leaf is None or loopback(node) in leaf.names)
     return Gateway.to(
         session.fleet.hosts[name],
-        client_addresses(session.cluster.node(name))[-1],
+        loopback(node) if local else session.running(name).node(name).bind,
         session.running(name).ports.client,
         partial(session.tls_context, name),
     )

@@ -16,7 +16,7 @@ from ...observed.state import ClusterState, HostState
 from ...pki import chain
 from ...pki.authority import Credential
 from ...pki.generation import Generation
-from ...pki.inspect import Leaf, key_matches
+from ...pki.inspect import Leaf, key_matches, lacking_names
 from ...pki.profiles import Kind, node_profiles
 from ...remote.host import Host
 from ..laptop_clock import refuse_wrong_clock
@@ -75,7 +75,7 @@ def _unfit(want: DesiredState, name: str, host: HostState) -> Iterator[str]:
     for kind in Kind:
         leaf, credential = want.generation.leaf(name, kind), want.generation.credential(name, kind)
         yield from (f"{kind.value}: {what}" for what in _wrong(leaf, credential, clock))
-        if lacking := sorted(profiles[kind].names - leaf.names):
+        if lacking := lacking_names(leaf, profiles[kind]):
             yield f"{kind.value}: the certificate is not valid for {', '.join(lacking)}"
         bundle = want.generation.peer_ca_bundle if kind is Kind.PEER else want.generation.ca_bundle
         if not chain.leads_to(leaf.certificate, credential.carried, chain.load(bundle)):
@@ -130,11 +130,13 @@ def _shown_already(want: DesiredState, now: ClusterState, host: Host) -> bool:
     """Whether a member already serves its desired certificates on both ports."""
     own = as_running(want.cluster, now.hosts[host.name])
     ports = {Kind.SERVER: own.ports.client, Kind.PEER: own.ports.peer}
+    plain = {Kind.SERVER: own.tls.plain_clients, Kind.PEER: own.tls.plain_peers}
     bind = own.node(host.name).bind
     return all(
         shown(host, bind, port, want.generation.credential(host.name, kind), "/version")[0].fingerprint
         == want.generation.leaf(host.name, kind).fingerprint
         for kind, port in ports.items()
+        if not plain[kind]
     )
 
 
@@ -145,8 +147,8 @@ def _connections(want: DesiredState, now: ClusterState, name: str) -> Iterator[t
             continue
         there = as_running(want.cluster, host)
         node, ports = there.node(other), there.ports
-        if other == name:
+        if other == name and not there.tls.plain_clients:
             yield node.bind, ports.client, Kind.SERVER, "its own gateway"
             yield node.bind, ports.client, Kind.CLIENT, "its own client port"
-        else:
+        elif other != name and not there.tls.plain_peers:
             yield node.advertised, ports.peer, Kind.PEER, other

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ...desired.etcd import logs, settings
 from ...desired.host import hostspec
 from ...desired.host.spec import FileSpec, HostSpec
-from ...desired.inventory.model import NodeSpec, Version, url
+from ...desired.inventory.model import NodeSpec, TlsSpec, Version, url
 from ...desired.layout import Layout
 from ...observed.data_location import directory
-from ...observed.ports import ports_of
+from ...observed.ports import as_running
 from ...observed.state import ClusterState, HostState
 from ...plan.steps.trial_start import PKI, TrialStart
 from ...remote.host import Host
@@ -85,7 +85,8 @@ def refuse_unstartable(
 
 
 def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHost) -> TrialStart:
-    cluster, there = want.cluster, place.node
+    """Plan one trial. It always uses TLS: every host has certificates, even if its member does not use them yet."""
+    cluster, there = replace(want.cluster, tls=TlsSpec()), place.node
     node = cluster.node(spec.node)
     flags, current = hostspec.flags(cluster, node, want.membership(node)), cluster.paths.certificates
     pki, own = PKI if place.certificates else current, spec.node == there.name
@@ -108,6 +109,7 @@ def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHo
         writes=(*(f"{path}/." for path in dirs if path not in given), *logs.files(flags)) if own else (),
         peers=() if want.generation.pending else tuple(_serving(want, now, there.name)),
         first=place.first,
+        adopting=bool(now.hosts[there.name].old_unit),
     )
 
 
@@ -177,7 +179,8 @@ def _trusting(want: DesiredState, file: str, content: bytes | Secret) -> bytes |
 
 
 def _serving(want: DesiredState, now: ClusterState, but: str) -> Iterator[str]:
-    """List the peer URLs of the other healthy members."""
+    """List the peer URLs of the other healthy members that use TLS."""
     for node in want.cluster.nodes:
-        if (host := now.serving.get(node.name)) and node.name != but:
-            yield url(node.advertised, ports_of(host, want.cluster.ports).peer)
+        host = now.serving.get(node.name)
+        if host and node.name != but and not (there := as_running(want.cluster, host)).tls.plain_peers:
+            yield url(node.advertised, there.ports.peer)

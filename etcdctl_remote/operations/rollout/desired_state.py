@@ -6,13 +6,13 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
-from ...acquire import Archive
 from ...desired.host.hostspec import BOOTSTRAP_ONLY, Membership, host_spec
 from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.host.render import FOUNDING
 from ...desired.host.spec import HostSpec, Platform
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
+from ...distribution import Packages, Source
 from ...observed.file_state import PathState
 from ...observed.state import ClusterState, HostState
 from ...observed.unit_state import UnitState
@@ -25,12 +25,14 @@ class DesiredState:
 
     cluster: ClusterSpec
     generation: Generation
-    archives: Mapping[str, Archive] = field(default_factory=dict)
-    """The release archive by architecture; only where a host lacks it."""
+    archives: Mapping[str, Source] = field(default_factory=dict)
+    """Where the release comes from, by architecture; only where a host lacks it."""
     moving: frozenset[str] = frozenset()
     """Nodes whose members may move to another address. Any member may move to another port."""
     defer_replacements: bool = False
     """Whether to leave members that must be replaced untouched until the others are back."""
+    enables_tls: bool = False
+    """Whether members may move towards TLS. Only `deploy` takes the steps that this needs."""
 
     def spec(self, node: NodeSpec, now: HostState, *, formed: bool) -> HostSpec:
         """Say what the host should look like: before its member's first start, or from then on."""
@@ -44,7 +46,15 @@ class DesiredState:
 
     def spec_as(self, node: NodeSpec, now: HostState, membership: Membership) -> HostSpec:
         """Say what the host should look like with this membership."""
-        return host_spec(self.cluster, node, membership, Platform(now.arch, now.systemd, now.dropins_hash))
+        build = self.package(now) or now.builds.get(str(self.cluster.version), "")
+        return host_spec(
+            self.cluster, node, membership, Platform(now.arch, now.systemd, now.dropins_hash, build)
+        )
+
+    def package(self, now: HostState) -> str:
+        """Return the version of the distribution's package that a host is to get; empty if it gets none."""
+        source = self.archives.get(now.arch)
+        return source.builds.get(now.node, "") if isinstance(source, Packages) else ""
 
     def _founded(self, now: HostState) -> bool:
         """Whether the host keeps the unit of its first start. With the marker, that unit means `existing`."""
@@ -102,7 +112,12 @@ def as_deployed(want: DesiredState, now: ClusterState) -> ClusterState:
     for name, host in now.hosts.items():
         spec = want.spec(want.cluster.node(name), host, formed=True)
         restarted = replace(host.unit, digest=spec.digest, flags=tuple(spec.flags))
-        hosts[name] = as_written(replace(host, unit=restarted), spec)
+        builds = (
+            {**host.builds, str(want.cluster.version): build}
+            if (build := want.package(host))
+            else host.builds
+        )
+        hosts[name] = as_written(replace(host, unit=restarted, builds=builds), spec)
     return replace(now, hosts=hosts)
 
 

@@ -5,17 +5,50 @@ Each check returns a sentence for every host that fails it. `ownership` decides 
 
 from __future__ import annotations
 
-from collections.abc import Collection
+import shlex
+from collections.abc import Collection, Mapping
 
-from ...codes import reports
+from ...codes import Coded, reports
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Refused, unchanged
 from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.other_clusters import advise_other_clusters, describe_other_data
 from ...observed.disk import unmounted
 from ...observed.matching import at, member_of
-from ...observed.state import ClusterState, Data
+from ...observed.state import ClusterState, Data, HostState
 from .. import ownership
 from .desired_state import DesiredState
 from .membership import lost_data
+
+CONTINUE = "run `adopt` to finish it, or `adopt --undo` to give the members back"
+
+
+def look_command(cluster: ClusterSpec) -> str:
+    """Return the command that writes a new inventory from what runs on this inventory's hosts."""
+    ssh = cluster.nodes[0].ssh
+    login = {"--user": ssh.user, "--key": ssh.key, "--known-hosts": ssh.known_hosts}
+    words = [word for flag, value in login.items() if value for word in (flag, str(value))]
+    words += [word for node in cluster.nodes for word in ("--host", node.host)]
+    target = cluster.source.with_name(f"{cluster.source.stem}-adopted.yaml")
+    return f"`adopt --cluster {cluster.name} {shlex.join(words)} -i {shlex.quote(str(target))}`"
+
+
+def describe_adoption(hosts: Mapping[str, HostState]) -> Coded | None:
+    """Say who manages each member while an adoption is unfinished; None if there is none."""
+    if not any(host.old_unit for host in hosts.values()):
+        return None
+    ours = [name for name, host in hosts.items() if host.installed and not host.old_unit]
+    theirs = [
+        f"{name} ({host.old_unit or 'its own unit'})" for name, host in hosts.items() if name not in ours
+    ]
+    said = f"the old installation manages {', '.join(theirs)}, and etcdctl-remote {', '.join(ours) or 'no member'}"
+    return Coded("adoption-unfinished", f"an adoption has not finished: {said}")
+
+
+def refuse_adoption(hosts: Mapping[str, HostState]) -> None:
+    """Refuse any other change while an adoption is unfinished: it would act on the wrong unit."""
+    if said := describe_adoption(hosts):
+        raise unchanged(Refused(said, CONTINUE))
 
 
 @reports("not-installed")

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ...acquire import Archive
 from ...desired.host.spec import HostSpec
 from ...observed.state import HostState
 from ...plan.reconcile import files
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.node import CreateUser, InstallRelease, RestartEtcd, StartEtcd
+from ...plan.steps.node import CreateUser, InstallRelease, RestartEtcd, StartEtcd, UnpackPackage
 from .desired_state import DesiredState, stale
 
 
@@ -17,11 +18,17 @@ def installing(want: DesiredState, spec: HostSpec, host: HostState) -> list[Step
     steps: list[Step] = []
     if not host.user_exists:
         steps.append(CreateUser(spec.node, want.cluster.user, want.cluster.paths.data))
-    version = str(want.cluster.version)
-    if version not in host.releases:
-        archive = want.archives[host.arch]
-        steps.append(InstallRelease(spec.node, version, archive.path, archive.sha256, archive.size))
-    return steps + files(spec, host)
+    return steps + release_steps(want, host) + files(spec, host)
+
+
+def release_steps(want: DesiredState, host: HostState) -> list[Step]:
+    """Return the step that gives a host the wanted version, or a newer build of it; none if it has that."""
+    version, build = str(want.cluster.version), want.package(host)
+    if build and (version not in host.releases or build != host.builds.get(version)):
+        return [UnpackPackage(host.node, version, build)]
+    if version not in host.releases and isinstance(archive := want.archives[host.arch], Archive):
+        return [InstallRelease(host.node, version, archive.path, archive.sha256, archive.size)]
+    return []
 
 
 def start_or_restart(spec: HostSpec, host: HostState) -> list[Step]:

@@ -115,8 +115,8 @@ def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Itera
     paths, used, unit = cluster.paths, host.installed, host.paths.get(Layout.UNIT)
     user = re.search(r"^User=(\S+)$", unit.text or "", re.M) if unit else None
     place = directory(host, used.data)
-    if place and place.owner == cluster.user:
-        user = None  # the owner of the data counts: a deploy fixes an edited unit
+    if (place and place.owner == cluster.user) or (user and user[1] == "root"):
+        user = None  # the owner of the data counts: a deploy fixes an edited unit, and hands root's data over
     differences = [
         ("paths.data", used.data, paths.data),
         ("paths.wal", used.wal, paths.wal or ""),

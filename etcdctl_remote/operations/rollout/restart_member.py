@@ -20,7 +20,7 @@ from ...plan.quorum_view import quorum_view
 from ...plan.step import Gate, Stage, Step
 from ...plan.steps.leadership import MoveLeader
 from ...plan.steps.membership import MoveMember
-from ...plan.steps.node import RestartEtcd, StartEtcd, StopEtcd
+from ...plan.steps.node import RestartAsUser, RestartEtcd, StartEtcd, StopEtcd
 from . import membership
 
 HAND_OVER = 15.0
@@ -39,7 +39,7 @@ def start_steps(
     cluster: ClusterSpec, nodes: Collection[str], held: Generation | None = None
 ) -> tuple[StartEtcd, ...]:
     """Start members that have data, each once the earlier ones respond. They are asked with the `held` certificates."""
-    peers = [(cluster.node(name).advertised, cluster.ports.peer) for name in nodes]
+    peers = [cluster.peer_url(cluster.node(name)) for name in nodes]
     return tuple(
         StartEtcd(name, after=tuple(peers[:place]), own=wire.own(held, (name, Kind.PEER)))
         for place, name in enumerate(nodes)
@@ -53,12 +53,14 @@ def restart_stages(
     stayed: Gate,
     back: Gate,
     repaired: Collection[str] = (),
+    step: RestartAsUser | None = None,
 ) -> list[Stage]:
     """Prepare one member, then ask the gate again, transfer leadership and restart it.
 
     Preparing takes time, so the member itself checks whether it is the leader right before it restarts.
     `stayed` checks that the member can come back, and `back` that it has. `repaired` are the nodes that will be
-    healthy by then. Raises Refused if the member has an obstacle that `prepare` does not remove.
+    healthy by then. A `step` replaces the plain restart.
+    Raises Refused if the member has an obstacle that `prepare` does not remove.
     """
     prepare = tuple(prepare)
     refuse_obstacles(now, [name] if now.hosts[name].health.ok else [], rewritten=bool(prepare))
@@ -70,9 +72,11 @@ def restart_stages(
         Stage(f"Prepare {name}", prepare, gate=gate),
         Stage(
             f"Restart {name}",
-            (*move, RestartEtcd(name)),
+            (*move, step or RestartEtcd(name)),
             gate=replace(
-                gate, intents=(restart, *moves), also=conditions.every(stayed, conditions.would_start(name))
+                gate,
+                intents=(restart, *moves),
+                also=conditions.every(stayed, conditions.would_start(name, gets_data=bool(step))),
             ),
             until=conditions.every(back, conditions.linked(name)),
             deadline=RESTART_DEADLINE,
@@ -103,7 +107,7 @@ def stop_all_stages(
 
     If their data is `replaced` next, all stop at once.
     """
-    others = [(cluster.node(name).advertised, cluster.ports.peer) for name in up if name != now.leader]
+    others = [cluster.peer_url(cluster.node(name)) for name in up if name != now.leader]
     after = {now.leader: tuple(others)} if not replaced else {}
     if steps := tuple(StopEtcd(name, after=after.get(name, ()), replaced=replaced) for name in up):
         yield Stage("Stop all members", steps, gate=stopping(now), until=conditions.none_runs(tuple(up)))

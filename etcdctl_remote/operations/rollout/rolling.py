@@ -7,12 +7,14 @@ from dataclasses import replace
 from functools import partial
 
 from ...desired.host.spec import HostSpec
+from ...observed.data_location import directory
 from ...observed.etcdctl import argv
 from ...observed.member_state import Member
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.membership import MoveMember
+from ...plan.steps.node import RestartAsUser
 from . import membership, switch_certificates
 from .data_stayed import data_stayed
 from .desired_state import DesiredState, stale
@@ -81,14 +83,27 @@ def _one_by_one(
     away = moving(want, now)
     repaired = [*fixed, *turns, *away]
     for number, name in enumerate(turns, 1):
-        writes, stayed = installing(want, specs[name], now.hosts[name]), data_stayed(want, now, [name])
-        back = conditions.restarted(name, partial(stale, specs[name]))
-        prepare, restarting = restart_stages(name, now, writes, stayed, back, repaired)
+        spec, as_user = _handing_over(want, specs[name], now.hosts[name])
+        writes, stayed = installing(want, spec, now.hosts[name]), data_stayed(want, now, [name])
+        back = conditions.restarted(name, partial(stale, spec))
+        prepare, restarting = restart_stages(name, now, writes, stayed, back, repaired, as_user)
         yield prepare
         if name in away:
             step = _moving(want, now, away[name], turns[:number])
             yield from _update_peer_url(step, now, away, turns[:number], repaired)
         yield restarting
+
+
+def _handing_over(
+    want: DesiredState, spec: HostSpec, host: HostState
+) -> tuple[HostSpec, RestartAsUser | None]:
+    """If a running member's data is root's and is to be a user's, leave its directories to the restart."""
+    user, places = want.cluster.user, want.cluster.paths.directories
+    data = directory(host, want.cluster.paths.data)
+    if user == "root" or data is None or data.owner != "root":
+        return spec, None
+    others = tuple(each for each in spec.dirs if each.path not in places)
+    return replace(spec, dirs=others), RestartAsUser(host.node, user=user, directories=places)
 
 
 def _peer_urls_first(want: DesiredState, now: ClusterState, names: Collection[str]) -> Iterator[Stage]:

@@ -20,6 +20,7 @@ from .identity_checks import (
     former_member,
     other_cluster,
     other_members_data,
+    refuse_adoption,
     two_clusters,
     undeployed,
     wiped,
@@ -29,6 +30,7 @@ from .misplaced_data import misplaced
 from .quota_checks import quota_too_small
 from .release_checks import during_downgrade, other_minor, other_release, unreleased
 from .restore_state import read_note, refuse_unfinished
+from .tls_checks import new_without_tls, tls_differs, tls_differs_everywhere, two_schemes
 
 Check = Callable[[DesiredState, ClusterState], Mapping[str, str]]
 """Returns a sentence for every host that fails it: what was seen, and what to do. An empty one passes."""
@@ -40,6 +42,7 @@ def refuse_unsafe(want: DesiredState, now: ClusterState, *, any_release: bool = 
     A task that changes versions passes `any_release`. It then cannot move a member to another port.
     """
     refuse_unreachable(now)
+    refuse_adoption(now.hosts)
     lost_certificates.refuse_lost(want, now)
     refuse_vanished(want, now)
     refuse_unfinished(want.cluster, read_note(want.cluster, now))
@@ -56,6 +59,9 @@ def refuse_unsafe(want: DesiredState, now: ClusterState, *, any_release: bool = 
         host_checks.first_start_cleared,
         host_checks.user_missing,
         quota_too_small,
+        new_without_tls,
+        tls_differs,
+        two_schemes,
         unreleased,
         *(() if any_release else (other_release,)),
         differences if any_release else unexplained,
@@ -78,7 +84,7 @@ def refuse_unfit_hosts(want: DesiredState, now: ClusterState, names: Collection[
     own = (foreign_process, foreign_data, other_cluster, misplaced, *host_checks.SETUP)
     checks = [partial(_among, check, names) for check in own]
     known = partial(former_member, names), partial(other_minor, names), partial(during_downgrade, names)
-    _refuse(title, (*checks, *known, two_clusters, unreleased), want, now)
+    _refuse(title, (*checks, *known, two_clusters, unreleased, tls_differs_everywhere), want, now)
 
 
 def refuse_wiped(want: DesiredState, now: ClusterState) -> None:

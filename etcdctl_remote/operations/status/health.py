@@ -8,7 +8,7 @@ from functools import partial
 
 from ... import scripts
 from ...codes import Coded
-from ...desired.inventory.model import NodeSpec, url
+from ...desired.inventory.model import NodeSpec
 from ...errors import Problem, Unreachable, answered, bare, none_reached
 from ...observed import etcdctl
 from ...observed.etcdctl import argv
@@ -87,14 +87,12 @@ def _read(session: Session, node: NodeSpec, answer: str, stderr: str) -> Endpoin
         return EndpointHealth(node.name, endpoint, False, None, said)
     if not healthy and error in etcdctl.VAGUE:
         error = etcdctl.error_line(f"{stderr}\n{error}")
-    if there not in ("", url(node.bind, session.cluster.ports.client)):
+    if there not in ("", session.cluster.endpoint(node.bind)):
         endpoint = there
     return EndpointHealth(node.name, endpoint, healthy, took, error and Coded("unhealthy", error))
 
 
 def _lost(session: Session, node: NodeSpec, problem: Problem | None) -> EndpointHealth:
-    endpoint = (
-        session.cluster.client_url(node) if node.address else url(node.host, session.cluster.ports.client)
-    )
+    endpoint = session.cluster.client_url(node) if node.address else session.cluster.endpoint(node.host)
     why = bare(node.name, problem) if problem else Coded("unreachable", "unreachable")
     return EndpointHealth(node.name, endpoint, False, None, why, asked=False)

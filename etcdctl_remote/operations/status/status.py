@@ -7,6 +7,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...codes import Coded, coded
+from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import NotOurs
 from ...observed.certificates.fitness import bundle
@@ -26,6 +27,7 @@ from ...preflight import checks
 from ..deploy.former_backups import backups_note
 from ..rollout import lost_certificates, pending_change, restore_state
 from ..rollout.host_checks import unguarded
+from ..rollout.identity_checks import CONTINUE, describe_adoption
 from ..rollout.membership_checks import misnamed
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
@@ -58,7 +60,24 @@ def status(session: Session) -> Status:
     _mention_old_ca(session, held)
     network = coded("no-peer-link", (*_apart(session, now), *_blocked(session, held, now)))
     waiting = coded("ca-replacement-unfinished", _waiting(held))
-    return replace(found, advice=(*_first(session, now), *network, *advice, *waiting))
+    return replace(
+        found, advice=(*_first(session, now), *network, *advice, *waiting, *_without_tls(session.cluster))
+    )
+
+
+def _without_tls(cluster: ClusterSpec) -> Iterator[Coded]:
+    """Warn of an adopted cluster's plain ports, and name the next step."""
+    if cluster.tls.plain_peers:
+        said = "members talk without TLS, so anything that reaches the peer port can read and change the data"
+        yield Coded("no-tls", f"{said}: set `tls.peers: on` in the inventory, then run `deploy`")
+    if cluster.tls.clients != "on":
+        step = (
+            "`tls.clients: both`"
+            if cluster.tls.plain_clients
+            else "`tls.clients: on`, once all clients use https,"
+        )
+        said = "clients can connect without TLS, so anything that reaches the client port can read and change the data"
+        yield Coded("no-tls", f"{said}: set {step} in the inventory, then run `deploy`")
 
 
 def _waiting(held: Generation | None) -> tuple[str, ...]:
@@ -109,6 +128,8 @@ def _blocked(session: Session, held: Generation | None, now: ClusterState) -> It
 
 def _first(session: Session, now: ClusterState) -> Iterator[Coded]:
     """Yield the most urgent advice: an unfinished restore, wrong names, lost certificates, blank hosts with backups."""
+    if adoption := describe_adoption(now.hosts):
+        yield Coded("adoption-unfinished", f"{adoption}: {CONTINUE}")
     if note := restore_state.unfinished(session.cluster, now):
         fix = restore_state.advice(session.cluster, note)
         yield Coded("restore-unfinished", f"{note} has not finished: {fix}")
@@ -122,8 +143,8 @@ def _first(session: Session, now: ClusterState) -> Iterator[Coded]:
         said = f"the certificates of {session.cluster.name} are missing on this computer"
         yield Coded("store-missing", f"{said}: {fix}")
     if now.has_quorum and lost_certificates.keyless(session):
-        fix = lost_certificates.NEW_KEYS
-        yield Coded("ca-keys-lost", f"the CA keys are lost, so no certificate can be issued: {fix}")
+        said = "the CA keys are lost, or were never imported, so no certificate can be issued"
+        yield Coded("ca-keys-lost", f"{said}: {lost_certificates.NEW_KEYS}")
     blank = now.hosts and len(never_deployed(now)) == len(now.hosts)
     if blank and (backups := backups_note(session.cluster)):
         yield Coded("backups-exist", backups)

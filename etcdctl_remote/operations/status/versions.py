@@ -9,7 +9,8 @@ from ...codes import Coded, coded
 from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.etcd.advisories import Hit
 from ...desired.inventory.model import ClusterSpec, Version
-from ...errors import Refused
+from ...distribution import Offer, offer
+from ...errors import Refused, answered
 from ...observed.diagnosis.advice import advise_one_version, downgrade_notes
 from ...observed.state import ClusterState
 from ..rollout.release_checks import release_of, unreleased_advice, version_of
@@ -27,6 +28,8 @@ class NodeVersion:
     error: str = ""
     odd: str = ""
     """The running version if it is not of the form X.Y.Z, such as a release candidate."""
+    offer: Offer | None = None
+    """What its package mirror has, if etcd comes from the distribution."""
 
 
 @dataclass(frozen=True)
@@ -60,6 +63,7 @@ def looked_up(session: Session) -> Versions:
     now = session.observe({node.name: (link,) for node in cluster.nodes})
     if not now.hosts:
         refuse_unreachable(now)
+    offers = _offers(session, now) if cluster.release.distribution else {}
     nodes = []
     for node in cluster.nodes:
         host = now.hosts.get(node.name)
@@ -67,7 +71,11 @@ def looked_up(session: Session) -> Versions:
             nodes.append(NodeVersion(node.name, None, now.unreachable.get(node.name, "")))
             continue
         runs = version_of(link, host)
-        nodes.append(NodeVersion(node.name, runs, odd="" if runs else release_of(link, host) or ""))
+        nodes.append(
+            NodeVersion(
+                node.name, runs, odd="" if runs else release_of(link, host) or "", offer=offers.get(node.name)
+            )
+        )
     running = {node.name: node.runs for node in nodes if node.runs}
     odd = {node.name: node.odd for node in nodes if node.odd}
     concerned = running or dict.fromkeys(now.hosts.keys() - odd.keys(), cluster.version)
@@ -79,10 +87,38 @@ def looked_up(session: Session) -> Versions:
         newest,
         advisories.affecting(concerned),
         tuple(Coded("unknown-version", f"{name} {unreleased_advice(link, odd[name])}") for name in odd)
-        or _advice(running, now, cluster),
+        or (tuple(_from_distribution(running, offers)) if offers else _advice(running, now, cluster)),
         tuple(sorted(each for each in {*running.values(), cluster.version} if not versions.listed(each))),
         versions.date(),
     )
+
+
+def _offers(session: Session, now: ClusterState) -> dict[str, Offer]:
+    """Ask the hosts by the package lists that they have."""
+    version = str(session.cluster.version)
+    hosts = {name: session.fleet.hosts[name] for name in now.hosts}
+    found = session.fleet.spread(
+        hosts, lambda host: offer(host, now.hosts[host.name].builds.get(version, ""))
+    )
+    return answered(found, "look for etcd packages")[0]
+
+
+def _from_distribution(running: dict[str, Version], offers: dict[str, Offer]) -> Iterator[Coded]:
+    """Advise only what the hosts can get. A distribution fixes bugs in rebuilds, which the advisories do not know."""
+    offered = {each.version for each in offers.values()}
+    if (
+        running
+        and len(offered) == 1
+        and all(offered)
+        and (target := Version.parse(min(offered))) > min(running.values())
+    ):
+        yield Coded("newer-patch", f"the distribution offers etcd {target}: {_to(running, target)}")
+    elif rebuilt := [
+        name for name, each in offers.items() if each.newer and each.version == str(running.get(name))
+    ]:
+        yield Coded(
+            "newer-patch", f"the distribution has a newer build for {', '.join(rebuilt)}: run `deploy`"
+        )
 
 
 def _advice(running: dict[str, Version], now: ClusterState, cluster: ClusterSpec) -> tuple[Coded, ...]:

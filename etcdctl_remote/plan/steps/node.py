@@ -89,6 +89,28 @@ class InstallRelease:
 
 
 @dataclass(frozen=True)
+class UnpackPackage:
+    """Have the host download its distribution's etcd, and unpack the programs into the version's directory."""
+
+    host: str
+    version: str
+    build: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"unpack the distribution's etcd {self.build} into {Layout.release(self.version)}"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        words = (Layout.release(self.version), self.build)
+        try:
+            host.run(Command(scripts.load("install/package"), words, about=str(self), timeout=900))
+        except CommandFailed as error:
+            hint = f"check that `apt-get download etcd-server={self.build} etcd-client={self.build}` works on that host"
+            error.hint = files.explained(error).hint if error.exit_status == files.NO_SPACE else hint
+            raise
+
+
+@dataclass(frozen=True)
 class WriteFiles:
     """Create directories, write files and switch links, each atomically, in one round trip."""
 
@@ -148,8 +170,8 @@ class StartEtcd:
 
     host: str
     diff: str = ""
-    after: tuple[tuple[str, int], ...] = ()
-    """Addresses and peer ports of members that start before it, each of which gets a `HEAD_START`.
+    after: tuple[str, ...] = ()
+    """Peer URLs of members that start before it, each of which gets a `HEAD_START`.
 
     A member with data asks the others for the hash of their data before it responds itself. Members that start at
     the same instant wait for each other until etcd gives up, after seven seconds each (`InitialCorruptCheck`).
@@ -167,8 +189,8 @@ class StartEtcd:
         from ...observed.certificates.wire import responds
 
         end = time.monotonic() + HEAD_START * len(self.after)
-        for address, port in self.after:
-            while not responds(host, address, port, self.own, HEAD_START) and time.monotonic() < end:
+        for url in self.after:
+            while not responds(host, url, self.own, HEAD_START) and time.monotonic() < end:
                 time.sleep(0.1)
         host.run(units.start())
         if self.wait:
@@ -190,13 +212,31 @@ class RestartEtcd:
 
 
 @dataclass(frozen=True)
+class RestartAsUser(RestartEtcd):
+    """Restart a member whose data is root's, and give the data to its user while it is stopped.
+
+    Not earlier: in our sandbox, root has no access to another user's files.
+    """
+
+    user: str = ""
+    directories: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        return f"restart etcd, and give {' and '.join(self.directories)} to the user {self.user} meanwhile"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        words = (self.user, *self.directories)
+        host.run(Command(scripts.load("systemd/restart_as"), words, about=str(self), timeout=180))
+
+
+@dataclass(frozen=True)
 class StopEtcd:
     """Stop etcd and keep it enabled. Only a gated or confirmed stage may carry it."""
 
     host: str
     diff: str = ""
-    after: tuple[tuple[str, int], ...] = ()
-    """Addresses and peer ports of members that stop before it. It waits for them for `HEAD_START` at most."""
+    after: tuple[str, ...] = ()
+    """Peer URLs of members that stop before it. It waits for them for `HEAD_START` at most."""
     replaced: bool = False
     """Whether its data is replaced next. Then it is killed after a second, since clients' watch streams would delay
     it for seven more. As after a power loss, all that it has acknowledged is in its log."""
@@ -208,8 +248,8 @@ class StopEtcd:
         from ...observed.certificates.wire import responds
 
         end = time.monotonic() + HEAD_START
-        for address, port in self.after:
-            while time.monotonic() < end and responds(host, address, port, None, 1.0):
+        for url in self.after:
+            while time.monotonic() < end and responds(host, url, None, 1.0):
                 time.sleep(0.05)
         host.run(units.end() if self.replaced else units.stop())
 

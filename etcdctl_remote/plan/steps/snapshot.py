@@ -191,4 +191,4 @@ def _error(line: str) -> str:
         return ""
     if not isinstance(entry, dict) or entry.get("level") == "info":
         return ""
-    return str(entry.get("error") or "")
+    return str(entry.get("error") or (entry.get("level") == "fatal" and entry.get("msg")) or "")

@@ -100,13 +100,19 @@ class TrialStart:
     """Peer URLs of healthy members."""
     first: bool = False
     """Whether no etcd runs there."""
+    adopting: bool = False
+    """Whether etcd.service and its drop-ins are still another installation's."""
     diff: str = ""
 
     def __str__(self) -> str:
         return f"check that etcd {self.version} accepts its settings"
 
     def run(self, host: Host, progress: Progress) -> None:
-        trial = Command(scripts.load("install/rehearse"), (Layout.TRIAL, UNIT, Layout.UNIT), timeout=90.0)
+        trial = Command(
+            scripts.load("install/rehearse"),
+            (Layout.TRIAL, UNIT, "" if self.adopting else Layout.UNIT),
+            timeout=90.0,
+        )
         command, payload = files.written(self._files(), self._dirs(), (), secrets.token_hex(6), trial)
         try:
             host.run(replace(command, about=str(self)), payload)

@@ -8,7 +8,8 @@
 #
 # Exit 28: no room. Exit 65: etcd refuses the snapshot. Any other failure says nothing about the snapshot. A run
 # locks `held` in its directory as long as its shell lives, and the file gets that name only once it is locked.
-# Process ids would not do: another container may share the place.
+# Process ids would not do: another container may share the place. The socket is in our own directory, so the
+# server's certificate is not checked: an adopted one may lack the name `localhost`.
 
 . lib/client.sh
 . lib/etcd_log.sh
@@ -63,7 +64,8 @@ alone ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
   --cert-file="$pki/server.crt" --key-file="$pki/server.key" --trusted-ca-file="$pki/ca.crt"
 ) >log 2>&1 &
 etcd=$!
-ask() { as_client "$pki" alone "$programs/etcdctl" --endpoints=unixs://localhost:0 --command-timeout=600s "$@"; }
+ask() { as_client "$pki" alone "$programs/etcdctl" --endpoints=unixs://localhost:0 --insecure-skip-tls-verify \
+  --command-timeout=600s "$@"; }
 until [ -S localhost:0 ] && ask --command-timeout=5s get etcdctl-remote --limit=1 >/dev/null 2>said; do
   kill -0 "$etcd" 2>/dev/null || { exit_reason >said; wait "$etcd"; failed; }
   ! rejection >&2 || exit 1

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Start a temporary unit with the [Service] section of etcd's unit and of its drop-ins. It runs
 # `install/trial_etcd.sh`.
-# Arguments: $1 the trial's directory, $2 its unit, $3 the file of etcd's unit.
+# Arguments: $1 the trial's directory, $2 its unit, $3 the file of etcd's unit; nothing if the unit there is
+# another installation's, whose drop-ins will not apply.
 # Writes: that unit, and a tmpfs in the directory; all is removed at the end.
 #
 # Other sections of a drop-in could stop or start units, so they are left out. Specifiers of the unit's name are
@@ -27,6 +28,7 @@ seen=
   service <"$place/unit"
   for f in $(systemctl show -p DropInPaths --value etcd.service) "$3".d/*.conf /run/systemd/system/etcd.service.d/*.conf; do
     case " $seen " in *" $f "*) continue ;; esac
+    [ -n "$3" ] || case $f in */service.d/*) ;; *) continue ;; esac
     seen="$seen $f"
     [ ! -f "$f" ] || service <"$f"
   done

@@ -23,9 +23,9 @@ each_line() {
   handle=$1; shift
   for line do "$handle" "$line"; done
 }
-# Sets `unit` to what systemd says of etcd, `pid` to its process or 0, and `program` and `digest` to that process's.
+# Sets `unit` to what systemd says of etcd, or of `$service`; `pid` to its process or 0, and `program` and `digest` to that process's.
 ask_systemd() {
-  unit=$(systemctl show etcd.service -p ActiveState -p SubState -p MainPID -p UnitFileState \
+  unit=$(systemctl show "${service:-etcd.service}" -p ActiveState -p SubState -p MainPID -p UnitFileState \
     -p FragmentPath -p DropInPaths -p NeedDaemonReload -p Result -p Job -p NRestarts -p ExecMainStartTimestampMonotonic \
     -p LoadState -p FreezerState -p User -p Group -p SupplementaryGroups -p AmbientCapabilities -p EnvironmentFiles \
     -p ExecStartPre -p ExecStartPost)
@@ -40,7 +40,11 @@ basics() {
   section host; uname -m; date +%s.%N
   section unit; each_line "$unit" property
   [ "$pid" = 0 ] || { section process; print_safe "$program$nl$digest"; }
-  section releases; for f in "$releases"/v*/.complete; do unpacked "${f%/.complete}" && echo "$f"; done
+  section releases
+  for f in "$releases"/v*/.complete; do
+    build=''; [ ! -s "${f%/*}/.build" ] || read -r build <"${f%/*}/.build"
+    unpacked "${f%/*}" && printf '%s\n' "$f${build:+|$build}"
+  done
   section data; data_holds
   [ -e "$config/$marker" ] || [ -L "$config/$marker" ] || return 0
   section marker; cat "$config/$marker" 2>/dev/null || echo '{}'

@@ -5,13 +5,8 @@
 # `--version` only. k3s and rke2 contain an etcd. Our own drills keep their data in `$own`. A
 # container with its own network has a port of the host only if something listens there for it.
 
-# $1 a binary on the host; prints its version. A script is not run: it might do anything.
-version_of() {
-  case $1 in /*/etcd) ;; *) return ;; esac
-  [ "$(head -c 4 -- "$1" 2>/dev/null)" = "$(printf '\177ELF')" ] || return
-  setpriv --reuid=65534 --regid=65534 --clear-groups --no-new-privs timeout 2 /proc/self/fd/8 --version \
-    8<"$1" 2>/dev/null </dev/null | sed -n 's/^etcd Version: /version=/p'
-}
+. lib/version_of.sh
+
 running_others() {
   for d in /proc/[0-9]*; do
     name=; read -r name 2>/dev/null <"$d/comm"

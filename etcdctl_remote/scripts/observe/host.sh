@@ -9,6 +9,8 @@
 # the process, which may not have been restarted yet. An intruder in etcd could forge what the process says, so
 # that never names what root runs or removes, and it goes through `print_safe`.
 #
+# During an adoption our unit waits in `$own/adoption`, and the member runs from the old unit that is named there.
+#
 # etcd answers nothing before it is ready, so only a ready one is asked, in parallel with the rest. The first call
 # has standard error to itself, and the others wait in a pipe: output written at once would mix. etcd 3.4 lists
 # members from memory, so there, and if the version is unknown, `endpoint health` makes a linearizable read too; a
@@ -38,6 +40,8 @@ call() {
   case $nl$out in *"$nl@@"*) out= ;; esac
   printf '\n@@%s\n%s\n%s\n' "$name" "$code" "$out"
 }
+service=
+[ ! -f "$own/adoption/staged.service" ] || { unit_file=$own/adoption/staged.service; read -r service <"$own/adoption/unit"; }
 ask_systemd
 installed=$(cat -- "$unit_file" 2>/dev/null)
 case $installed in *ETCDCTL_REMOTE_DIGEST=*--data-dir=*) wal= ;; *) installed= ;; esac
@@ -49,7 +53,7 @@ setting() {
     --data-dir=*) data=${line#*=} data=${data%/} ;;
     --wal-dir=*) wal=${line#*=} wal=${wal%/wal} ;;
     --cert-file=*/"$pki"/*) config=${line#*=} config=${config%/"$pki"/*} ;;
-    --listen-client-urls=*) endpoint=${line#*=} endpoint=${endpoint%%,*} ;;
+    --listen-client-urls=*) first_url "${line#*=}" "$endpoint" ;;
     --initial-cluster-token=*) token=${line#*=} ;;
     --initial-cluster=*|\"--initial-cluster=*) members=${line#*=} ;;
     ExecStart=/*/etcd) etcdctl=${line#ExecStart=}ctl ;;
@@ -62,6 +66,7 @@ config=${marked:-$config}
 after "$unit" DropInPaths=
 dropins=
 for f in $rest "$unit_file".d/*.conf /run/systemd/system/etcd.service.d/*.conf; do
+  [ -z "$service" ] || case $f in */service.d/*) ;; *) continue ;; esac
   [ -e "$f" ] && case $nl$dropins in *"$nl$f$nl"*) ;; *) dropins=$dropins$f$nl ;; esac
 done
 places='' by=''
@@ -75,7 +80,8 @@ if [ -n "$installed" ]; then
   esac
 fi
 case $places in *"$nl"*) ;; *) places= ;; esac
-where_it_listens "$pid" "$endpoint"
+flags=''
+[ -n "$service" ] || where_it_listens "$pid" "$endpoint"
 asked() {
   case $program in "$releases"/v3.4.*) ;; "$releases"/v*) call members member list; return ;; esac
   call read endpoint health | { call members member list; cat; }
@@ -90,7 +96,7 @@ case $installed in '') section foreign; others_etcd 2>/dev/null ;; *)
   for f in ca.crt peer-ca.crt server.crt server.key peer.crt peer.key etcdctl.crt etcdctl.key; do
     [ -s "$config/$current/$f" ] || printf '%s\n' "$config/$current/$f"
   done
-  section start; next_start 2>/dev/null ;;
+  if [ -n "$service" ]; then section 'old unit'; print_safe "$service"; else section start; next_start 2>/dev/null; fi ;;
 esac
 section around; host_activity 2>/dev/null
 [ -z "$places" ] || (number=0; each_line "$places" place_holds)

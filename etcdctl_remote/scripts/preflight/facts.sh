@@ -18,6 +18,7 @@ others() {
   [ -z "$found" ] || echo "$(stat -L -c '%04a %U:%G' -- "$1") $1//$found"
 }
 ask_systemd 2>/dev/null; basics
+[ "$pid" = 0 ] || { section flags; print_safe "$(tr '\0' '\n' 2>/dev/null <"/proc/$pid/cmdline")"; }
 section id; id -u; id -u "$user" 2>/dev/null
 section recorded; recorded
 section packaged; packaged "$data"

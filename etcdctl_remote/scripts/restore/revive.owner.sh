@@ -27,7 +27,8 @@ env -i PATH="$PATH" ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' 
   --initial-cluster=copy=http://copy:1 --initial-advertise-peer-urls=http://copy:1 --client-cert-auth \
   --cert-file="$pki/server.crt" --key-file="$pki/server.key" --trusted-ca-file="$pki/ca.crt" >log 2>&1 &
 etcd=$!
-ask() { as_client "$pki" env -i PATH="$PATH" "$programs/etcdctl" --endpoints=unixs://localhost:0 "$@"; }
+ask() { as_client "$pki" env -i PATH="$PATH" "$programs/etcdctl" --endpoints=unixs://localhost:0 \
+  --insecure-skip-tls-verify "$@"; }
 until [ -S localhost:0 ] && ask get etcdctl-remote --limit=1 >/dev/null 2>said; do
   kill -0 "$etcd" 2>/dev/null || { exit_reason >&2; exit 1; }
   ! rejection >&2 || exit 1

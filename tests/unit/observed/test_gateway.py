@@ -25,7 +25,7 @@ def test_one_slow_handshake_does_not_inflate_the_timeout(
     answer = SimpleNamespace(status=200, read=lambda most: b"{}")
     stream = SimpleNamespace(handshake=lambda: takes(0.7), send=lambda data: None, begin=lambda: None)
     monkeypatch.setattr(gateway, "time", SimpleNamespace(monotonic=lambda: clock[0]))
-    monkeypatch.setattr(gateway, "Stream", lambda *given: stream)
+    monkeypatch.setattr(gateway, "stream_over", lambda *given: stream)
     monkeypatch.setattr(gateway, "Incoming", lambda stream: stream)
     monkeypatch.setattr(gateway, "begun", lambda incoming: takes(answers, answer))
     tunnel: Any = SimpleNamespace(settimeout=given.append)

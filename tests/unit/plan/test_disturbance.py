@@ -19,6 +19,10 @@ from etcdctl_remote.plan.permit import disturbance
 HARMLESS = {
     "RaiseCorruptAlarm": "there is an alarm already",
     "AwaitSnapshot": "reads",
+    "BeginRecord": "copies into a directory of its own",
+    "CopyRelease": "into a directory of its own",
+    "RestorePrograms": "a process that runs goes on with the program that it has",
+    "UnpackPackage": "a process that runs goes on with the program that it has",
     "CancelDowngrade": "tells etcd which binaries it is to take; nobody restarts for it",
     "CheckV2Store": "reads",
     "Compact": "history only; members serve meanwhile",

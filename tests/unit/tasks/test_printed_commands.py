@@ -17,6 +17,7 @@ from etcdctl_remote import open_session
 from etcdctl_remote.console.commands import Commands
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.operations.backups import fetch
+from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.tasks import lab, namespace
 from tests.unit import program
 
@@ -46,6 +47,7 @@ SAMPLES = {
 }
 OWN_SAMPLES = {
     "init": {"--node": "n1=10.0.0.1", "-i": "new.yaml", "--inventory": "new.yaml"},
+    "adopt": {"--host": "n1", "-i": "new.yaml", "demo": "--host=n1"},
     "move-leader": {"--to": "n2"},
     "certs.issue": {"--name": "billing"},
 }
@@ -111,6 +113,7 @@ def offline(tmp_path, monkeypatch):
     for module, name in (
         (open_session, "_connected"),
         (open_session, "_run"),
+        (Fleet, "connect"),
         (fetch, "located"),
         (lab, "_lab_nodes"),
     ):
@@ -133,7 +136,7 @@ def test_every_printed_command_passes_the_parser_and_its_tasks_checks(capsys):
     for command, places in found.items():
         try:
             words = filled_in(command)
-            if words[0] == "init" and "new.yaml" not in words:
+            if (words[0] == "init" or "--cluster" in words) and "new.yaml" not in words:
                 words += ["-i", "new.yaml"]
             said = capsys.readouterr().err if exit_code(words) == 2 else ""
         except Exception as error:

@@ -13,10 +13,11 @@ from hypothesis import strategies as st
 from syrupy.assertion import SnapshotAssertion
 
 from etcdctl_remote.desired.host import render
-from etcdctl_remote.desired.host.hostspec import Membership, client_addresses, host_spec
+from etcdctl_remote.desired.host.hostspec import Membership, host_spec
+from etcdctl_remote.desired.host.listeners import client_urls
 from etcdctl_remote.desired.host.render import environment
 from etcdctl_remote.desired.host.spec import Platform
-from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, Version, url
 from tests.unit.desired.inventories import fake_pki, parse_inventory
 from tests.waiting import PATIENCE
 
@@ -161,7 +162,7 @@ def test_proxies_are_taken_out_in_both_spellings() -> None:
 def test_the_client_port_binds_the_loopback_of_its_family(address: str, bound: tuple[str, ...]) -> None:
     """The other family may be switched off; no address twice."""
     cluster = parse_inventory(f'cluster: one\nversion: "3.6.14"\nnodes: {{n1: "{address}"}}\n')
-    assert client_addresses(cluster.nodes[0]) == bound
+    assert client_urls(cluster, cluster.nodes[0]) == tuple(url(host, 2379) for host in bound)
 
 
 @pytest.mark.parametrize(

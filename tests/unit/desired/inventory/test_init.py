@@ -42,7 +42,7 @@ def test_commented_alternatives_of_the_example_load(without: str) -> None:
 def _every_key(model: Any, where: str = "") -> list[str]:
     found = []
     for name, field in model.model_fields.items():
-        found.append(f"{where}{name}")
+        found.append(f"{where}{field.alias or name}")
         inner = reader._submodel(field.annotation)
         if inner:
             found += _every_key(inner, f"{where}{name}.")

@@ -34,7 +34,7 @@ def lost(deployment: Deployment, *nodes: str) -> None:
     held, all = deployment.held, holding(deployment)
     files = {node: all[node] for node in nodes or all}
     shutil.rmtree(deployment.store.root)
-    from_nodes.save(deployment.store, deployment.cluster, held.token, files)
+    deployment.store.save(from_nodes.generation_of(deployment.cluster, held.token, files))
 
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
@@ -159,7 +159,7 @@ def test_ca_trusted_by_only_one_host_is_reported_and_not_imported(make_deploymen
         "server.key": leaf.key_pem.reveal,
     }
     shutil.rmtree(deployment.store.root)
-    from_nodes.save(deployment.store, deployment.cluster, held.token, files)
+    deployment.store.save(from_nodes.generation_of(deployment.cluster, held.token, files))
     assert deployment.held.ca_bundle == held.ca_bundle
     assert deployment.held.authorities.client.certificate == held.authorities.client.certificate
     assert from_nodes.minority_cas(files) == {strange.common_name: ("n1",)}

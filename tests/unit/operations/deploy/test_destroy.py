@@ -80,7 +80,7 @@ def test_stops_everywhere_before_anything_is_taken(tmp_path: Path) -> None:
     """A stage of their own, the leader after the others; the world refuses to take data from under a running member."""
     todo = planned(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path)))
     stopping, taking = todo.stages
-    others = (("10.0.0.2", 2380), ("10.0.0.3", 2380))
+    others = ("https://10.0.0.2:2380", "https://10.0.0.3:2380")
     assert stopping.steps == (StopEtcd("n1", after=others), StopEtcd("n2"), StopEtcd("n3"))
     assert taking.hosts == ("n1", "n2", "n3")
 

@@ -129,7 +129,7 @@ def test_all_are_started_together(tmp_path: Path) -> None:
     world = deployed_world(want)
     run(stopping(want, world), world)
     (stage,) = starting(want, world).stages
-    peers = [(node.advertised, 2380) for node in want.cluster.nodes]
+    peers = [f"https://{node.advertised}:2380" for node in want.cluster.nodes]
     assert stage.steps == tuple(StartEtcd(f"n{n + 1}", after=tuple(peers[:n])) for n in range(3))
 
 

@@ -396,18 +396,18 @@ def test_running_member_outside_the_inventory_is_refused(
     now = replace(now, hosts={"n1": now.hosts["n1"]})
     theirs = '[{"id":1,"peerURLs":["https://10.0.0.1:2380"],"name":"n1"}]'
     for answer in ("", theirs.replace("0.1:", "0.11:")):
-        monkeypatch.setattr(other_members, "shown", lambda *asked, answer=answer: (Served(), answer))
+        monkeypatch.setattr(other_members, "shown_at", lambda *asked, answer=answer: (Served(), answer))
         other_members.refuse_running(found.session(), alone, now)
-    asked: list[tuple[str, int]] = []
+    asked: list[str] = []
 
-    def shown(host: Host, address: str, port: int, own: Credential, path: str) -> tuple[Served, str]:
-        asked.append((address, port))
-        return Served(), theirs if address == "10.0.0.3" else ""
+    def shown(host: Host, url: str, own: Credential, path: str) -> tuple[Served, str]:
+        asked.append(url)
+        return Served(), theirs if "10.0.0.3" in url else ""
 
-    monkeypatch.setattr(other_members, "shown", shown)
+    monkeypatch.setattr(other_members, "shown_at", shown)
     with pytest.raises(Refused, match=r"not in the inventory would keep running as a second demo: n3;"):
         other_members.refuse_running(found.session(), alone, now)
-    assert sorted(asked) == [("10.0.0.2", 2380), ("10.0.0.3", 2380)]
+    assert sorted(asked) == ["https://10.0.0.2:2380", "https://10.0.0.3:2380"]
 
 
 @pytest.mark.parametrize("apart", [False, True])

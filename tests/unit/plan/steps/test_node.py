@@ -438,16 +438,18 @@ def test_start_waits_a_limited_time_for_earlier_members(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each of them is waited for until it speaks; one that never does keeps nobody from starting."""
-    answers = {"10.0.0.1": iter([False, True]), "10.0.0.2": repeat(False)}
+    answers = {"10.0.0.1:2380": iter([False, True]), "10.0.0.2:2380": repeat(False)}
     asked: list[str] = []
 
-    def speaks(host: Host, address: str, port: int, own: object, seconds: float) -> bool:
-        asked.append(f"{address}:{port}")
-        return next(answers[address])
+    def speaks(host: Host, url: str, own: object, seconds: float) -> bool:
+        asked.append(url.removeprefix("https://"))
+        return next(answers[asked[-1]])
 
     monkeypatch.setattr(wire, "responds", speaks)
     monkeypatch.setattr(node, "HEAD_START", 0.2)
-    StartEtcd("n3", after=(("10.0.0.1", 2380), ("10.0.0.2", 2380))).run(host(tmp_path, systemctl=""), quiet)
+    StartEtcd("n3", after=("https://10.0.0.1:2380", "https://10.0.0.2:2380")).run(
+        host(tmp_path, systemctl=""), quiet
+    )
     assert asked[:3] == ["10.0.0.1:2380"] * 2 + ["10.0.0.2:2380"]
     assert set(asked[3:]) <= {"10.0.0.2:2380"}
     assert calls(tmp_path)[1:] == ["systemctl start --no-block etcd.service"]

@@ -1,0 +1,139 @@
+"""The types of the values in `inventory.yaml`, each with its check and its conversions. See `schema`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from typing import Annotated, Any
+
+from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
+
+from ...errors import UsageError
+from ..etcd import versions
+from . import places, words
+from .durations import FORMS, parse_duration
+
+
+def _listed(value: object) -> object:
+    """Convert a comma-separated string of jump hosts, or `none`, to a list."""
+    if isinstance(value, str):
+        return [] if value == "none" else [part.strip() for part in value.split(",")]
+    return value
+
+
+def _release(text: str) -> str:
+    versions.wanted(text)
+    return text.removeprefix("v")
+
+
+def mapped(value: object) -> object:
+    """Convert a bare address to a map with only `address`, and null to an empty map."""
+    if value is None or isinstance(value, Mapping):
+        return value or {}
+    return {"address": value}
+
+
+def _number(unit: str = "") -> BeforeValidator:
+    """Accept a number in quotes too, and a duration if the number counts a `unit`."""
+    return BeforeValidator(partial(words.number, unit=unit), json_schema_input_type=float | str)
+
+
+def section(value: object) -> object:
+    """Treat a section whose keys are all commented out as empty."""
+    return {} if value is None else value
+
+
+def _several(value: object) -> object:
+    """Convert a single string to a list."""
+    return [value] if isinstance(value, str) else value
+
+
+def _with_unit(value: object) -> object:
+    """Ask for the unit of a bare number. The usual advice, to put it in quotes, would lead to a second error."""
+    if isinstance(value, int | float) and not isinstance(value, bool):
+        raise ValueError(f"{value} has no unit; expected {FORMS}")
+    return value
+
+
+def _span(text: str) -> str:
+    try:
+        if parse_duration(text, ""):
+            return text
+    except UsageError as error:
+        raise ValueError(f"{text!r} is not a duration; {error.hint}") from None
+    raise ValueError(f"the duration {text} is zero; expected at least 1 and a unit, such as 24h (hours)")
+
+
+def switch(value: object) -> object:
+    """YAML reads a bare `on` or `off` as true or false."""
+    return ("on" if value else "off") if isinstance(value, bool) else value
+
+
+def _own_first(entries: list[str]) -> list[str]:
+    if entries and entries[0] not in (words.OWN_ADDRESS, *words.EVERYWHERE):
+        raise ValueError(
+            f"the first entry is {entries[0]!r}; expected `{words.OWN_ADDRESS}`, {' or '.join(words.EVERYWHERE)}, "
+            "without scheme and port"
+        )
+    return entries
+
+
+def with_port(entry: str) -> str:
+    if not entry.rpartition(":")[2].isdecimal():
+        raise ValueError(f"{entry!r} has no port; expected, for example, http://127.0.0.1:2381")
+    return entry
+
+
+def _pattern(regex: str) -> Any:
+    """Give editors the pattern. Our own check reports a mismatch, with its own message."""
+    return Field(json_schema_extra={"pattern": f"^({regex})$"})
+
+
+Name = Annotated[str, AfterValidator(words.name), _pattern(words.NAME.pattern)]
+Release_ = Annotated[str, AfterValidator(_release), _pattern(r"v?\d+\.\d+\.\d+")]
+SshHost = Annotated[str, AfterValidator(words.ssh_host)]
+Advertised = Annotated[str, AfterValidator(words.advertised)]
+Alternative = Annotated[str, AfterValidator(words.alternative)]
+Interface = Annotated[str, AfterValidator(words.interface), _pattern(words.INTERFACE.pattern)]
+Hop = Annotated[str, AfterValidator(words.hop)]
+User = Annotated[str, AfterValidator(words.user), _pattern(words.USER.pattern)]
+Login = Annotated[str, AfterValidator(words.login)]
+RemotePath = Annotated[str, AfterValidator(words.remote_path), _pattern("/.+")]
+OwnPath = Annotated[str, AfterValidator(words.own_path), _pattern("/.+")]
+Sha256 = Annotated[str, AfterValidator(words.sha256), _pattern(words.SHA256.pattern)]
+Url = Annotated[str, AfterValidator(words.release_url), _pattern("https?://.+")]
+Archive = Annotated[str, AfterValidator(words.archive)]
+LocalPath = Annotated[str, AfterValidator(words.local_path)]
+Source = Annotated[str, AfterValidator(words.source), _pattern(words.SOURCE.pattern)]
+Recipient = Annotated[str, AfterValidator(words.recipient), _pattern(words.RECIPIENT.pattern)]
+Span = Annotated[str, AfterValidator(_span), BeforeValidator(_with_unit), _pattern("([0-9.]+ ?[a-z]+ ?)+")]
+Place = Annotated[str, AfterValidator(places.place)]
+Places = Annotated[
+    list[Place], BeforeValidator(_several, json_schema_input_type=Place | list[Place]), Field(min_length=1)
+]
+Listener = Annotated[str, AfterValidator(words.listener)]
+Listeners = Annotated[list[Listener], AfterValidator(_own_first)]
+Count = Annotated[int, Field(ge=0, le=10000), _number()]
+Argv = Annotated[list[LocalPath], Field(min_length=1)]
+Port = Annotated[int, Field(ge=1, le=65535), _number()]
+Days = Annotated[int, Field(ge=1, le=36500), _number("days")]
+Seconds = Annotated[float, Field(gt=0, le=600), _number("seconds")]
+Hops = Annotated[list[Hop], BeforeValidator(_listed, json_schema_input_type=str | list[str])]
+SCALAR = {"type": ["string", "number", "boolean", "null"]}
+LIST = {"type": "array", "items": SCALAR}
+GATES = {"type": "object", "additionalProperties": {"type": "boolean"}}
+# Any, because `settings.check` and `service.check` give better messages than a union would.
+Setting = Annotated[Any, WithJsonSchema({"anyOf": [SCALAR, LIST, GATES]})]
+Option = Annotated[Any, WithJsonSchema({"anyOf": [SCALAR, LIST]})]
+Settings = Annotated[
+    dict[str, Setting],
+    BeforeValidator(section),
+    Field(description="etcd flags without the leading dashes; null resets a flag to etcd's own default"),
+]
+Service = Annotated[
+    dict[str, Option],
+    BeforeValidator(section),
+    Field(
+        description="systemd [Service] options that override the defaults; null removes an option, a list repeats it"
+    ),
+]

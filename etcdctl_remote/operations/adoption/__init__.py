@@ -1,0 +1,1 @@
+"""Take over a cluster that another tool installed: look at it, take over, undo, finish."""

@@ -1,0 +1,130 @@
+"""The certificate store of an adopted cluster: the members' own certificates, and no key of a CA unless it is imported.
+
+A port without TLS gets a CA of our own. Its certificates lie unused on the hosts until `tls` is turned on.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from ...errors import Refused, UsageError
+from ...observed.state import ClusterState
+from ...pki import from_nodes
+from ...pki.archive import StoreArchive, write
+from ...pki.authority import Authority, Credential, key_pem, load_key
+from ...pki.crl import Port
+from ...pki.generation import Authorities, Generation, from_cas, renewed
+from ...pki.inspect import read_leaf
+from ...pki.profiles import Kind
+from ...remote.host import Host
+from ...secret import Secret
+from ..certificates import from_hosts
+from ..certificates.backup import signing_key_file, staged, swap_in
+from ..certificates.init import Imports, imported
+from ..session import Session
+from .installation import Installation, read_files
+from .survey import Found, refusing
+
+TAKEN = ("the certificates of the adopted members",)
+
+
+def certificates(session: Session, now: ClusterState, found: Found, imports: Imports) -> Generation:
+    """Work out the store in memory. Once all hosts have our copies, these count, so any computer can continue."""
+    cluster, held, clock = session.cluster, session.held(), datetime.now(UTC)
+    if held and held.formed and held.formed.cluster_id not in now.cluster_ids and now.cluster_ids:
+        raise Refused(
+            f"certs/{cluster.name} belongs to another {held.formed}; nothing was changed",
+            "use another `cluster:` name, or put this inventory into its own folder",
+        )
+    keys = imported(cluster, imports, clock)[0]
+    if not all(host.token for host in now.hosts.values()):
+        return _from_installations(
+            session, found, {**(held.authorities.by_port if held else {}), **keys}, keys
+        )
+    if held is None or any(host.token != held.token for host in now.hosts.values()):
+        held = from_hosts.read_generation(session, now.hosts)
+    cas = {port: _with_key(port, ca, keys, keys) for port, ca in held.authorities.distinct.items()}
+    if cas == held.authorities.distinct:
+        return held
+    return replace(
+        held, authorities=Authorities(cas["client"], cas.get("peer")), issued=("the key of the CA",)
+    )
+
+
+def _from_installations(
+    session: Session, found: Found, known: Mapping[Port, Authority], given: Mapping[Port, Authority]
+) -> Generation:
+    """`known` are the CAs whose keys may be here: from an earlier run, or `given` with --import."""
+    cluster, clock = session.cluster, datetime.now(UTC)
+    trusted = next(iter(found.values())).certificates.trusted
+    with refusing("issue new certificates with the tool that installed the cluster, then run the task again"):
+        read = session.fleet.each(
+            lambda host: _credentials(host, found[host.name]), doing="read the members' keys"
+        )
+        credentials = {(node, kind): each for node, own in read.items() for kind, each in own.items()}
+        leaves = {slot: read_leaf(each.certificate_pem, each.key_pem) for slot, each in credentials.items()}
+        cas: dict[Port, Authority] = {}
+        for port, kind in _PORTS.items():
+            if port in trusted:
+                signed = [
+                    leaf for slot, leaf in leaves.items() if slot[1] is kind or cluster.pki.peer_ca == "same"
+                ]
+                cas[port] = _with_key(port, from_nodes.authority_of(signed, trusted[port]), known, given)
+            else:
+                name = f"{cluster.name} etcd{' peer' * (port == 'peer')} CA"
+                cas[port] = given.get(port) or Authority.create(
+                    name, cluster.pki.key, cluster.pki.ca_days, clock
+                )
+        if not all(ca.trust for ca in cas.values()):
+            raise ValueError("the members trust an intermediate CA without its root")
+    begun = from_cas(Authorities(cas["client"], None if cluster.pki.peer_ca == "same" else cas["peer"]))
+    bundles = trusted.get("client", begun.ca_bundle), trusted.get("peer", begun.peer_ca_bundle)
+    taken = replace(
+        begun, ca_bundle=bundles[0], peer_ca_bundle=bundles[1], credentials=credentials, leaves=leaves
+    )
+    return renewed(replace(taken, issued=TAKEN, seen=("-",)), cluster, clock)
+
+
+_PORTS: Mapping[Port, Kind] = {"client": Kind.SERVER, "peer": Kind.PEER}
+
+
+def _credentials(host: Host, found: Installation) -> dict[Kind, Credential]:
+    """Read the keys of a member's own certificates."""
+    files = found.certificates.leaves
+    if files:
+        from_hosts.refuse_logged_output(host)
+    with refusing():
+        keys = read_files(host, found.pid, [file.key_path for file in files.values()])
+    try:
+        pems = [key_pem(load_key(Secret(key))) for key in keys]
+    except (ValueError, TypeError):  # its text could contain a key
+        raise Refused(f"{host.name}: a key of the member is encrypted, or is neither RSA nor ECDSA") from None
+    return {kind: Credential(file.pem, pem) for (kind, file), pem in zip(files.items(), pems, strict=True)}
+
+
+def _with_key(
+    port: Port, ca: Authority, known: Mapping[Port, Authority], given: Mapping[Port, Authority]
+) -> Authority:
+    """Add the CA's key if it is known. UsageError if another CA was given to be imported."""
+    if port in known and known[port].parsed == ca.parsed:
+        return replace(ca, key=known[port].key)
+    if port in given:
+        raise UsageError(
+            f"{given[port].common_name!r} did not sign the members' {port} certificates; nothing was changed",
+            f"import {ca.common_name!r} instead, or leave the flag out",
+        )
+    return ca
+
+
+def save(session: Session, generation: Generation) -> None:
+    """Make these the certificates on this computer. A store with other ones is moved aside."""
+    store, held = session.store(), session.held()
+    if held and held.token == generation.token:
+        session.save(generation)
+        return
+    with staged(store) as new:
+        write(StoreArchive(session.cluster.name, signing_key_file(store.root)), new.root)
+        new.save(generation)
+        swap_in(store, new.root, datetime.now(UTC))

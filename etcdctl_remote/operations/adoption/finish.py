@@ -1,0 +1,48 @@
+"""Remove what the old installation no longer needs. After that, the adoption cannot be undone.
+
+Certificate folders stay, because others may read them. So do etcdctl, which old scripts use, and all files of packages.
+"""
+
+from __future__ import annotations
+
+from ...codes import Coded
+from ...desired.layout import Layout
+from ...errors import Refused
+from ...plan import conditions
+from ...plan.step import Plan, Stage
+from ...plan.steps.node import Remove
+from ...preflight.packages import with_package_warnings
+from ..carry_out import carry_out
+from ..consent import Consent
+from ..rollout.safety_checks import refuse_unreachable
+from ..session import Session
+from . import state
+
+NOTE = "afterwards `adopt --undo` is no longer possible. The old certificate folders and etcdctl stay"
+
+
+def finish(session: Session, consent: Consent) -> Plan:
+    """Remove the old program and configuration, and what was kept for an undo; return the plan."""
+    cluster, now = session.cluster, state.observe(session)
+    refuse_unreachable(now)
+    if old := [
+        name for name, host in now.hosts.items() if not state.taken_over(host) or not host.unit.digest
+    ]:
+        said = (
+            f"{', '.join(old)} {'does' if len(old) == 1 else 'do'} not run from our unit; nothing was changed"
+        )
+        raise Refused(Coded("adoption-unfinished", said), "run `adopt` first")
+    recorded = [name for name, host in now.hosts.items() if state.old_unit(host)]
+    files = session.fleet.each(
+        lambda host: state.old_files(host, now.hosts[host.name]).unowned, recorded, doing="list old files"
+    )
+    steps = tuple(
+        Remove(name, f"remove {', '.join((*files[name], Layout.ADOPTION))}", (*files[name], Layout.ADOPTION))
+        for name in recorded
+    )
+    todo = Plan(f"finish the adoption of {cluster.name}")
+    if steps:
+        stage = Stage("Remove the old installation", steps, gate=conditions.all_serve(now.hosts))
+        todo = with_package_warnings(Plan(todo.title, (stage,), (NOTE,)), cluster, session.fleet)
+        carry_out(session, consent, todo, now)
+    return todo

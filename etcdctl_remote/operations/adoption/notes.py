@@ -1,0 +1,66 @@
+"""What the operator should know of an adoption: before it, and the next steps after it. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...desired.etcd import versions
+from ...desired.inventory.model import ClusterSpec
+from ...pki.generation import Generation
+from .installation import Installation
+from .survey import Found
+
+HOOKS = ("ExecStartPre", "ExecStartPost", "ExecStop", "ExecStopPost")
+
+
+def findings(found: Found) -> Iterator[str]:
+    """Say what the old installation has that our unit will not, or that stays. Hosts share a line."""
+    hosts: dict[str, list[str]] = {}
+    for name, each in sorted(found.items()):
+        for line in _findings(each):
+            hosts.setdefault(line, []).append(name)
+    return (f"{', '.join(names)}: {line}" for line, names in hosts.items())
+
+
+def _findings(found: Installation) -> Iterator[str]:
+    for key in found.ca_keys:
+        yield (
+            f"{key} is probably the key of the CA. It is not taken: it may sign for Kubernetes or PostgreSQL too. To "
+            "use it, copy it and the CA's certificate here, and give `--import CERT,KEY`"
+        )
+    if found.timers:
+        yield f"scheduled jobs of the old installation stay as they are: {', '.join(found.timers)}"
+    if found.flags.get("enable-v2") == "true":
+        yield "`enable-v2` stays on, but backups hold no keys of the v2 API"
+    if hooks := [name for name in HOOKS if found.shown(name)]:
+        yield f"{found.unit} has {' and '.join(hooks)}, which our unit will not run unless you add that under `service`"
+    dropins = [
+        path for value in found.shown("DropInPaths") for path in value.split() if "/service.d/" not in path
+    ]
+    if dropins:
+        yield f"drop-ins no longer apply, except for the etcd settings in them: {', '.join(dropins)}"
+    if needing := " ".join((*found.shown("RequiredBy"), *found.shown("BoundBy"))).split():
+        yield f"systemd restarts {', '.join(needing)} whenever etcd restarts, because of `Requires=` or `BindsTo=`"
+
+
+def next_steps(cluster: ClusterSpec, held: Generation) -> Iterator[str]:
+    """List what can be improved now, each with one command or one line of the inventory."""
+    if cluster.tls.plain_peers:
+        yield "TLS between members: set `tls.peers: on`, then run `deploy`"
+    if cluster.tls.plain_clients:
+        yield "TLS for clients: set `tls.clients: both`, then run `deploy`"
+    if pinned := sorted(
+        {name for node in cluster.nodes for name in node.settings if "-cert-allowed-" in name}
+    ):
+        yield f"our certificates have other names, so first remove {', '.join(pinned)} from `settings`, and run `deploy`"
+    if cluster.pki.peer_ca == "same":
+        yield "a CA for peers, so that no client can act as a member: set `pki.peer_ca: separate` before the next step"
+    if cluster.pki.peer_ca == "same" or any(ca.key_lost for ca in held.authorities.distinct.values()):
+        yield "CAs of our own, so that certificates can be issued and renewed: run `rotate-certs --ca`"
+    if cluster.user == "root":
+        yield "a user of its own instead of root: set `user: etcd`, then run `deploy`"
+    line = cluster.version.line if cluster.version.line in versions.SAFE else min(versions.SAFE)
+    if (newest := versions.newest(line)) > cluster.version:
+        first = "remove `release` from the inventory, then " * cluster.release.distribution
+        yield f"a newer version: {first}run `upgrade --to {newest}`"
+    yield "once you no longer want `adopt --undo`: run `adopt --finish`"

@@ -1,0 +1,43 @@
+"""One member's turn in an adoption, in either direction. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+from functools import partial
+
+from ...desired.host.spec import HostSpec
+from ...observed.state import ClusterState
+from ...plan import conditions
+from ...plan.permit import planned
+from ...plan.quorum_gate import Act, Intent
+from ...plan.step import Gate, Stage, Step
+from ...plan.steps.adoption import GiveBack, TakeOver
+from ..rollout.desired_state import stale
+from ..rollout.restart_member import RESTART_DEADLINE, move_leader_steps
+
+
+def take_over_stage(spec: HostSpec, unit: str, now: ClusterState, repaired: Collection[str] = ()) -> Stage:
+    """Restart a member from our unit. It is done once it runs as `spec` says, and has caught up."""
+    back = conditions.restarted(spec.node, partial(stale, spec))
+    return _stage(f"Take over {spec.node}", TakeOver(spec.node, unit), back, now, repaired)
+
+
+def give_back_stage(name: str, unit: str, now: ClusterState, repaired: Collection[str] = ()) -> Stage:
+    """Restart a member from its old unit. It is done once a process without our digest has caught up."""
+    back = conditions.restarted(name, lambda running: running.digest is not None)
+    return _stage(f"Give {name} back", GiveBack(name, unit), back, now, repaired)
+
+
+def _stage(title: str, step: Step, back: Gate, now: ClusterState, repaired: Collection[str]) -> Stage:
+    name = step.host
+    move = move_leader_steps(name, now) if name in now.serving else ()
+    gate = planned(Intent(Act.RESTART, name), now=now, repaired=repaired)
+    return Stage(
+        title,
+        (*move, step),
+        gate=replace(gate, intents=(*gate.intents, *(Intent(Act.MOVE_LEADER, name) for _ in move))),
+        until=conditions.every(back, conditions.linked(name)),
+        deadline=RESTART_DEADLINE,
+        dials=(name,),
+    )

@@ -1,0 +1,88 @@
+"""How far an adoption has come on each host. It is observed there, so any computer can continue or undo it."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+from ... import scripts, untrusted
+from ...desired.host import schedule
+from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.words import REMOTE_PATH
+from ...desired.layout import Layout
+from ...observed.state import ClusterState, HostState
+from ...plan.execute import AllLinks
+from ...remote.host import Command, Host
+from ..rollout import verify
+from ..rollout.desired_state import DesiredState
+from ..rollout.stability import settled
+from ..session import Session
+
+RECORD = (
+    Layout.UNIT,
+    Layout.STAGED_UNIT,
+    Layout.ADOPTED_UNIT,
+    Layout.OLD_UNIT_NAME,
+    Layout.OBSOLETE,
+    *schedule.UNITS,
+)
+
+
+def observe(session: Session, want: DesiredState | None = None) -> ClusterState:
+    """Observe the hosts with their records and links, once their state is stable; with `want`, its paths too."""
+    ours, release = verify.paths(want) if want else {}, Layout.release(session.cluster.version)
+    asked = {name: (*RECORD, release, *ours.get(name, ())) for name in session.fleet.hosts}
+    return session.examined(
+        settled(lambda: session.observe(asked, AllLinks(session.fleet.hosts)), len(asked))
+    )
+
+
+def text(host: HostState, path: str) -> str:
+    """Return the content of an observed file; empty if there is none."""
+    return (host.paths[path].text or "") if path in host.paths else ""
+
+
+def old_unit(host: HostState) -> str:
+    """Return the name of the old unit by the host's record; empty if it has no record."""
+    return untrusted.matching(untrusted.SERVICE, text(host, Layout.OLD_UNIT_NAME).strip())
+
+
+def digest(host: HostState, path: str) -> str:
+    """Return the digest in a unit file; empty if it is not ours."""
+    found = re.search(r"^Environment=ETCDCTL_REMOTE_DIGEST=(\w+)$", text(host, path), re.M)
+    return found[1] if found else ""
+
+
+def taken_over(host: HostState) -> bool:
+    """Whether our unit is in place, so that the old one no longer manages the member."""
+    return host.installed is not None and not host.old_unit
+
+
+@dataclass(frozen=True)
+class OldFiles:
+    """What has become of the files that only the old unit needs."""
+
+    missing: tuple[str, ...]
+    unowned: tuple[str, ...]
+    """Those that are there, and that no package owns."""
+    version: str
+    """Of the old etcd program, if that is among them and says it."""
+
+
+def old_files(host: Host, seen: HostState) -> OldFiles:
+    """Look at the files in a host's record."""
+    paths = [line for line in text(seen, Layout.OBSOLETE).splitlines() if REMOTE_PATH.fullmatch(line)]
+    command = Command(
+        scripts.load("adoption/old_files"), tuple(paths), about="look at the old files", writes=False
+    )
+    said = host.run(command).text.splitlines()
+    missing, unowned = (
+        tuple(path for path in paths if f"{key}={path}" in said) for key in ("missing", "unowned")
+    )
+    version = next((line[8:] for line in said if line.startswith("version=")), "")
+    return OldFiles(missing, unowned, untrusted.matching(untrusted.RELEASE, version))
+
+
+def programs(cluster: ClusterSpec) -> tuple[str, ...]:
+    """The paths at which our links and our wrapper may replace files of the old installation."""
+    return tuple(f"{cluster.paths.bin}/{name}" for name in ("etcd", "etcdctl", "etcdutl", "etcdctl.sh"))

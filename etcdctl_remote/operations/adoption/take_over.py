@@ -1,0 +1,204 @@
+"""Take a running cluster over from another installation. Only the manager changes.
+
+First every host gets all our files, with our unit staged beside the old one. From then on every observation sees the
+members that are not ours yet. After a drilled backup the members restart from our unit, one at a time, the leader last.
+Dangers, and what is done about them:
+
+- The inventory differs from what runs, for example by our default compaction: refused, with the difference.
+- A member does not start in our sandbox: a trial start comes first. One that still does not come back is given back to
+  its old unit, and the run stops.
+- The run is killed: each host records how far it is (`state`), and the next run continues or undoes it.
+- Data is never copied, moved or deleted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+
+from ...desired.host.spec import FileSpec, HostSpec
+from ...desired.layout import Layout
+from ...errors import Failed, Problem
+from ...observed.state import ClusterState, HostState
+from ...observed.unit_state import UnitConfig
+from ...plan.permit import ROUTINE, risks, within
+from ...plan.reconcile import writing
+from ...plan.step import Plan, Stage, Step
+from ...plan.steps.adoption import BeginRecord, CopyRelease
+from ...plan.steps.node import CreateUser
+from ...preflight.packages import with_package_warnings
+from ..carry_out import carry_out
+from ..certificates.init import Imports
+from ..consent import Consent
+from ..rollout import apply
+from ..rollout.check_settings import refuse_unstartable
+from ..rollout.desired_state import DesiredState, stale
+from ..rollout.restart_member import order
+from ..rollout.safety_checks import refuse_unreachable
+from ..session import Session, resolved
+from . import certificates, notes, refusals, state
+from .installation import Installation
+from .restarts import give_back_stage, take_over_stage
+from .survey import Found, survey
+
+BACKUP = "a backup with a test restore is taken before the first member restarts"
+WARNING = "never run the old playbook or installer on these hosts again: it would overwrite our unit and restart members"
+
+
+def take_over(
+    session: Session, consent: Consent, imports: Imports, backup: Callable[[Session], None]
+) -> Plan:
+    """Adopt the cluster, or continue where an earlier run stopped; return the plan."""
+    cluster, first = resolved(session.cluster), state.observe(session)
+    refuse_unreachable(first)
+    old = [name for name, host in first.hosts.items() if not host.installed or _runs_old(host)]
+    found = survey(session.fleet, old)
+    first = _with_old_members(session, first, found)
+    refusals.refuse(cluster, first, found)
+
+    held = certificates.certificates(session, first, found, imports)
+    want = DesiredState(cluster, held)
+    now = _with_old_members(session, state.observe(session, want), found)
+    refusals.refuse_shared_directories(want, now)
+    todo = plan(want, now, found)
+    if todo:
+        todo = with_package_warnings(todo, cluster, session.fleet)
+
+    def run(session: Session) -> None:
+        certificates.save(session, held)
+        session.remember(held, now)
+        session.execute(Plan(todo.title, tuple(_preparation(want, now, found))))
+        backup(session)
+        prepared = state.observe(session, want)
+        refuse_unstartable(session, want, prepared, _pending(want, prepared))
+        for _ in cluster.nodes:
+            _next_member(session, want, todo)
+        apply.verify(session, want, todo)
+
+    if todo and carry_out(session, consent, todo, now, run):
+        for line in (WARNING, *notes.next_steps(cluster, held)):
+            session.ui.tell(f"→ {line}")
+    elif held.issued and not consent.dry_run:
+        certificates.save(session, held)
+    return todo
+
+
+def plan(want: DesiredState, now: ClusterState, found: Found) -> Plan:
+    """Plan the whole adoption. It is a forecast: each member's turn is planned again."""
+    cluster, names = want.cluster, order(_pending(want, now), now)
+    turns = (
+        take_over_stage(
+            _spec(want, now.hosts[name]),
+            now.hosts[name].old_unit or state.old_unit(now.hosts[name]),
+            now,
+            names,
+        )
+        for name in names
+    )
+    title = f"adopt {cluster.name}: etcd {cluster.version} on {len(cluster.nodes)} nodes"
+    if not names:
+        return Plan(title)
+    return Plan(title, (*_preparation(want, now, found), *turns), (*notes.findings(found), BACKUP))
+
+
+def _runs_old(host: HostState) -> bool:
+    return (
+        bool(host.old_unit)
+        and host.unit.running
+        and host.unit.digest is None
+        and not state.digest(host, Layout.UNIT)
+    )
+
+
+def _pending(want: DesiredState, now: ClusterState) -> list[str]:
+    """Name the members that do not run from our unit yet. One that was adopted and has changed since is `deploy`'s."""
+
+    def done(host: HostState) -> bool:
+        spec = _spec(want, host)
+        as_staged = state.digest(host, Layout.ADOPTED_UNIT) == spec.digest
+        return state.taken_over(host) and not (as_staged and (stale(spec, host.unit) or not host.health.ok))
+
+    return [name for name, host in now.hosts.items() if not done(host)]
+
+
+def _spec(want: DesiredState, host: HostState) -> HostSpec:
+    return want.spec(want.cluster.node(host.node), host, formed=True)
+
+
+def _with_old_members(session: Session, now: ClusterState, found: Found) -> ClusterState:
+    """Describe the hosts that have none of our files yet as if they had: with their member, and the unit to come."""
+    paths, hosts = session.cluster.paths, dict(now.hosts)
+    for name, each in found.items():
+        if hosts[name].installed is None:
+            endpoint = session.cluster.endpoint(session.cluster.node(name).bind)
+            member, version = each.member, str(each.version)
+            hosts[name] = replace(
+                hosts[name],
+                **{key: getattr(member, key) for key in _ANSWERS},
+                installed=UnitConfig(paths.data, "", paths.config, paths.etcdctl, endpoint),
+                old_unit=each.unit,
+                builds={version: each.build} if each.build else {},
+            )
+    return replace(now, hosts=hosts)
+
+
+_ANSWERS = ("unit", "endpoint", "endpoint_error", "members", "members_error", "listed_by")
+
+
+def _preparation(want: DesiredState, now: ClusterState, found: Found) -> Iterator[Stage]:
+    """Give the hosts our files, all at once. No member notices."""
+    hosts = [host for _, host in sorted(now.hosts.items()) if host.old_unit]
+    if steps := tuple(step for host in hosts for step in _preparing(want, host, found.get(host.node))):
+        yield Stage("Write our files beside the old installation", steps)
+
+
+def _preparing(want: DesiredState, host: HostState, found: Installation | None) -> Iterator[Step]:
+    """The staged unit comes after all that it names, and before the marker, which other tasks take as proof."""
+    cluster, name, spec = want.cluster, host.node, _spec(want, host)
+    if found and not host.token:
+        yield BeginRecord(
+            name, found.unit, _obsolete(found, state.programs(cluster)), state.programs(cluster)
+        )
+        tools = found.tools["etcdctl"], found.tools.get("etcdutl", "")
+        yield CopyRelease(name, str(cluster.version), found.build, found.pid, *tools)
+    if not host.user_exists:
+        yield CreateUser(name, cluster.user, cluster.paths.data)
+    files, links = {each.path: each for each in spec.files}, {each.path: each for each in spec.links}
+    unit, identity, marker = (
+        files.pop(Layout.UNIT),
+        files.pop(cluster.paths.identity),
+        links.pop(cluster.paths.marker),
+    )
+    yield from writing(name, host, files.values(), spec.dirs, links.values())
+    yield from writing(name, host, [FileSpec(Layout.STAGED_UNIT, unit.data)])
+    yield from writing(name, host, [identity], links=[marker])
+
+
+def _obsolete(found: Installation, ours: tuple[str, ...]) -> tuple[str, ...]:
+    """List the files that only the old unit needs. One without etcd in its path, such as /etc/environment, may be shared."""
+    units = [path for path in found.shown("FragmentPath") if not path.startswith(f"{Layout.UNITS}/")]
+    files = (found.program, found.config_file, *found.environment_files(), *units)
+    return tuple(path for path in files if "etcd" in path and path not in ours)
+
+
+def _next_member(session: Session, want: DesiredState, agreed: Plan) -> None:
+    """Take over the next member, if one is left. If it does not come back, give it back and raise."""
+    now = state.observe(session, want)
+    refuse_unreachable(now)
+    for name in order(_pending(want, now), now)[:1]:
+        host, accepted = now.hosts[name], (*risks(agreed), *ROUTINE)
+        stages = (*_preparation(want, now, {}), take_over_stage(_spec(want, host), state.old_unit(host), now))
+        try:
+            session.execute(within(Plan(agreed.title, stages), accepted), now)
+        except Problem as problem:
+            now = state.observe(session, want)
+            if name not in now.hosts or not state.taken_over(now.hosts[name]) or now.hosts[name].health.ok:
+                raise
+            session.execute(
+                within(Plan(agreed.title, (give_back_stage(name, state.old_unit(host), now),)), accepted)
+            )
+            raise Failed(
+                f"{name} did not come back from our unit, so it runs from its old unit again: {problem.message}",
+                f"see `logs --node {name}`. Fix the cause and run `adopt` again, or run `adopt --undo`",
+                problem.hosts,
+            ) from problem

@@ -1,0 +1,110 @@
+"""Give the members back to their old units, one at a time, and remove our files.
+
+The old unit knows only the old version, settings, user and CAs. With others, its member might not start, or be cut off.
+So an undo is refused once any of them has changed, or the old files have, as after an update of the package.
+The data is not touched.
+"""
+
+from __future__ import annotations
+
+from ...codes import Coded
+from ...desired.host import schedule
+from ...desired.inventory.model import ClusterSpec, Version
+from ...desired.layout import Layout
+from ...errors import Refused
+from ...observed.state import ClusterState, HostState
+from ...plan.permit import ROUTINE, risks, within
+from ...plan.step import Plan, Stage, Step
+from ...plan.steps.adoption import RestorePrograms
+from ...plan.steps.node import Remove
+from ..carry_out import carry_out
+from ..consent import Consent
+from ..rollout.restart_member import order
+from ..rollout.safety_checks import refuse_unreachable
+from ..session import Session
+from . import state
+from .restarts import give_back_stage
+
+
+def undo(session: Session, consent: Consent) -> Plan:
+    """Undo an adoption, whether it was finished or interrupted; return the plan."""
+    cluster, now = session.cluster, state.observe(session)
+    refuse_unreachable(now)
+    _refuse_changed(session, now)
+    turns = _turns(now)
+    removal = tuple(
+        step
+        for _, host in sorted(now.hosts.items())
+        if state.old_unit(host)
+        for step in _removal(cluster, host)
+    )
+    cleaning = (Stage("Remove our files", removal),) if removal else ()
+    todo = Plan(f"undo the adoption of {cluster.name}", (*turns, *cleaning))
+
+    def run(session: Session) -> None:
+        for _ in turns:
+            seen = state.observe(session)
+            refuse_unreachable(seen)
+            session.execute(within(Plan(todo.title, _turns(seen)[:1]), (*risks(todo), *ROUTINE)), seen)
+        session.execute(Plan(todo.title, cleaning))
+
+    if todo:
+        carry_out(session, consent, todo, now, run)
+    return todo
+
+
+def _turns(now: ClusterState) -> tuple[Stage, ...]:
+    names = order((name for name, host in now.hosts.items() if _pending(host)), now)
+    return tuple(give_back_stage(name, state.old_unit(now.hosts[name]), now, names) for name in names)
+
+
+def _pending(host: HostState) -> bool:
+    """Whether our unit or our process is there, or an interrupted run has left the old unit stopped."""
+    ours = Layout.ADOPTED_UNIT in host.paths or state.digest(host, Layout.UNIT) or host.unit.digest
+    return bool(ours or (host.old_unit and not host.unit.running))
+
+
+def _refuse_changed(session: Session, now: ClusterState) -> None:
+    cluster, ours = session.cluster, [name for name, host in now.hosts.items() if state.taken_over(host)]
+    files = session.fleet.each(
+        lambda host: state.old_files(host, now.hosts[host.name]), ours, doing="look at the old files"
+    )
+    if reasons := {name: why for name in ours if (why := _changed(cluster, now.hosts[name], files[name]))}:
+        raise Refused(
+            Coded("not-adoptable", f"{cluster.name} cannot be given back; nothing was changed"),
+            "if only the inventory was changed, put back what `adopt` wrote, run `deploy`, then run the task again",
+            reasons,
+        )
+
+
+def _changed(cluster: ClusterSpec, host: HostState, files: state.OldFiles) -> str:
+    if not state.old_unit(host):
+        return "has no old installation: it was never adopted, or `adopt --finish` has run"
+    if any(path in host.paths for path in schedule.UNITS if "etcdctl-remote" in state.text(host, path)):
+        return "takes scheduled backups with our files: run `backup.schedule --remove` first"
+    adopted = state.digest(host, Layout.ADOPTED_UNIT)
+    if {state.digest(host, Layout.UNIT), host.unit.digest or ""} - {"", adopted}:
+        return "its version, settings, user or CAs have changed since the adoption"
+    if files.missing:
+        return f"the old unit would not start, because {files.missing[0]} is gone"
+    if files.version and Version.leading(files.version) != cluster.version:
+        return f"the old unit would now start etcd {files.version} instead of {cluster.version}"
+    return ""
+
+
+def _removal(cluster: ClusterSpec, host: HostState) -> tuple[Step, ...]:
+    """The marker goes first and the record last, so that a killed run leaves a host that the next one recognises."""
+    paths, name = cluster.paths, host.node
+    files = (
+        paths.marker,
+        paths.identity,
+        paths.etcdctl_env,
+        Layout.STAGED_UNIT,
+        Layout.release(cluster.version),
+        Layout.ADOPTION,
+    )
+    parents = (paths.pki, paths.config, Layout.RELEASES, Layout.OWN)
+    title = f"remove {paths.config}, {Layout.release(cluster.version)} and {Layout.ADOPTION}"
+    return RestorePrograms(name, state.programs(cluster)), Remove(
+        name, title, files, parents, certificates=paths.pki
+    )

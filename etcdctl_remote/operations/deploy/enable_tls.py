@@ -1,0 +1,110 @@
+"""Lead an adopted cluster to TLS without an outage: the parts of `deploy` that a change of `tls` adds.
+
+Dangers, and what is done about them:
+
+- A member that listens on https is cut off from members that have no peer certificate. So a first rolling restart gives
+  all members their files. Only the second changes each peer URL, one member at a time.
+- Ending http locks out the clients that still use it. They are looked for first, and only `--confirm` overrules that.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import get_args
+from urllib.parse import urlsplit
+
+from ...codes import Coded
+from ...desired.host.listeners import client_urls
+from ...desired.inventory.model import ClientTls
+from ...errors import Refused
+from ...observed.plain_clients import SECONDS, plain_clients
+from ...observed.ports import ports_of, running_tls
+from ...observed.state import ClusterState
+from ...plan.permit import ROUTINE, risks, within
+from ...plan.step import Plan
+from ...remote.host import Host
+from ..rollout import apply, planner
+from ..rollout.desired_state import DesiredState, as_deployed
+from ..session import Session
+
+
+def first_state(want: DesiredState, now: ClusterState) -> DesiredState:
+    """Return the state that has to be reached first: `want` itself, unless peers are about to get TLS."""
+    tls = want.cluster.tls
+    urls = [url for member in now.members for url in member.peer_urls]
+    if tls.peers == "on" and urls and all(url.startswith("http://") for url in urls):
+        return replace(want, cluster=replace(want.cluster, tls=replace(tls, peers="ready")))
+    return want
+
+
+def with_second_restart(todo: Plan, first: DesiredState, want: DesiredState, now: ClusterState) -> Plan:
+    """Add the restarts that move the peers to https, as if the `first` state were reached."""
+    if first.cluster == want.cluster:
+        return todo
+    later = planner.plan(want, as_deployed(first, now)).stages
+    stages = (replace(stage, title=f"Peers to https: {stage.title}") for stage in later)
+    return replace(todo, stages=(*todo.stages, *stages))
+
+
+def second_restart(session: Session, want: DesiredState, agreed: Plan) -> None:
+    """Move the peers to https, by a fresh plan within the agreed risks."""
+    now = apply.observe(session, want)
+    apply.execute_and_verify(session, want, now, within(planner.plan(want, now), (*risks(agreed), *ROUTINE)))
+
+
+def ending_http(want: DesiredState, now: ClusterState) -> list[str]:
+    """Name the members that serve http to clients now, and will not afterwards."""
+    modes = {name: running_tls(host.unit) for name, host in now.hosts.items()}
+    return [
+        name
+        for name, tls in modes.items()
+        if tls and tls.clients != "on" and want.cluster.tls.clients == "on"
+    ]
+
+
+def with_notes(todo: Plan, want: DesiredState, now: ClusterState) -> Plan:
+    """Say what changes for clients. A step back from TLS needs the cluster's name: the inventory may be an old copy."""
+    order, wanted = get_args(ClientTls), want.cluster.tls.clients
+    runs = [tls.clients for host in now.hosts.values() if (tls := running_tls(host.unit))]
+    if any(order.index(mode) > order.index(wanted) for mode in runs):
+        what = (
+            "serve only http, so clients with https are locked out"
+            if wanted == "off"
+            else "serve http to all that reach it"
+        )
+        danger = Coded("no-tls", f"`tls.clients: {wanted}` is a step back: the client port will {what}")
+        return replace(todo, notes=(*todo.notes, danger), dangers=(*todo.dangers, danger))
+    if ending_http(want, now):
+        return replace(
+            todo,
+            notes=(*todo.notes, "the client port stops serving http: clients without TLS are locked out"),
+        )
+    return todo
+
+
+def refuse_plain_clients(session: Session, want: DesiredState, now: ClusterState) -> None:
+    """Refuse to end http while clients are seen to use it."""
+    cluster, names = want.cluster, ending_http(want, now)
+    if not names:
+        return
+
+    def watch(host: Host) -> list[str]:
+        seen = now.hosts[host.name]
+        port, stay = ports_of(seen, cluster.ports).client, client_urls(cluster, cluster.node(host.name))
+        kept = {
+            urlsplit(url.replace("localhost", "127.0.0.1")).hostname or ""
+            for url in stay
+            if url.startswith("http:")
+        }
+        return plain_clients(host, port, seen.unit.pid, kept)
+
+    session.ui.tell(f"watching for clients without TLS, for {SECONDS} s")
+    found = session.fleet.each(watch, names, doing="watch for clients without TLS")
+    if using := {name: f"http from {', '.join(clients)}" for name, clients in found.items() if clients}:
+        raise Refused(
+            Coded("plain-clients", f"clients still use {cluster.name} without TLS; nothing was changed"),
+            "set `tls.clients: both` and run `deploy`; then give each client a certificate and https. Patroni follows "
+            "the advertised URLs, so it leaves http only after a deploy with `tls.clients: preferred`. To lock these "
+            f"clients out, run `deploy --confirm {cluster.name}`",
+            using,
+        )

@@ -1,0 +1,96 @@
+"""Steps that take a member over from another installation, and give it back. None touches its data."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ... import scripts
+from ...desired.layout import Layout
+from ...remote.host import Command, Host
+from ..step import Progress
+
+
+@dataclass(frozen=True)
+class BeginRecord:
+    """Record the old unit's name, and keep the programs that our links will replace."""
+
+    host: str
+    unit: str
+    obsolete: tuple[str, ...]
+    programs: tuple[str, ...]
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"keep what `adopt --undo` needs in {Layout.ADOPTION}"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        words = (Layout.ADOPTION, self.unit, "\n".join(self.obsolete), *self.programs)
+        host.run(Command(scripts.load("adoption/record"), words, about=str(self), timeout=300))
+
+
+@dataclass(frozen=True)
+class CopyRelease:
+    """Copy the running etcd and its tools into the version's directory."""
+
+    host: str
+    version: str
+    build: str
+    pid: int
+    etcdctl: str
+    etcdutl: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"copy the running etcd {self.version} and its tools to {Layout.release(self.version)}"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        words = (Layout.release(self.version), self.build, str(self.pid), self.etcdctl, self.etcdutl)
+        host.run(Command(scripts.load("adoption/copy_release"), words, about=str(self), timeout=300))
+
+
+@dataclass(frozen=True)
+class TakeOver:
+    """Replace the old unit by ours, and restart the member. Only a gated stage may carry it."""
+
+    host: str
+    unit: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"move the old {self.unit} aside, and restart etcd from our unit"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        words = (Layout.ADOPTION, Layout.UNIT)
+        host.run(Command(scripts.load("adoption/take_over"), words, about=str(self), timeout=300))
+
+
+@dataclass(frozen=True)
+class GiveBack:
+    """Put the old unit back, and restart the member. Only a gated stage may carry it."""
+
+    host: str
+    unit: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"put the old {self.unit} back, and restart etcd from it"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        words = (Layout.ADOPTION, Layout.UNIT)
+        host.run(Command(scripts.load("adoption/give_back"), words, about=str(self), timeout=300))
+
+
+@dataclass(frozen=True)
+class RestorePrograms:
+    """Remove our links and wrapper, and put back the files that they replaced."""
+
+    host: str
+    programs: tuple[str, ...]
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"put the old programs back into {self.programs[0].rpartition('/')[0]}"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        words = (Layout.ADOPTION, Layout.RELEASES, *self.programs)
+        host.run(Command(scripts.load("adoption/forget"), words, about=str(self), timeout=300))

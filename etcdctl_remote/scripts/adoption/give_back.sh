@@ -1,0 +1,26 @@
+#!/bin/sh
+# Put the old unit and programs back, and restart the member without waiting. Safe to repeat from any point.
+# Arguments: $1 the record, $2 the path of our unit.
+# Writes: removes our unit; puts back what the record has; enables the old unit if it was enabled.
+
+. lib/adoption.sh
+
+set -eu
+trap '' HUP INT TERM PIPE
+record=$1 ours=$2
+read -r old <"$record/unit"
+theirs=${ours%/*}/$old
+if is_ours "$ours"; then
+  [ "$old" = etcd.service ] || systemctl stop etcd.service
+  systemctl disable --quiet --no-reload etcd.service
+  rm -- "$ours"
+fi
+[ "$(readlink -- "$theirs")" != /dev/null ] || rm -- "$theirs"
+put_back "$record/programs"
+put_back "$record/units"
+rm -rf -- "$record/units"
+[ ! -e "$record/adopted.service" ] || mv -T -- "$record/adopted.service" "$record/staged.service"
+systemctl daemon-reload
+[ ! -e "$record/enabled" ] || systemctl enable --quiet --no-reload -- "$old"
+systemctl reset-failed -- "$old" 2>/dev/null || :
+systemctl restart --no-block -- "$old"

@@ -1,0 +1,38 @@
+#!/bin/sh
+# Functions for the record of an adoption, the directory `$record`, which only root can enter:
+#
+#   unit             the name of the old unit             enabled    exists if that unit started at boot
+#   obsolete         what only the old unit needs         programs/  the files that our links and wrapper replaced
+#   staged.service   our unit, while the old one runs     units/     the unit files and drop-ins that ours replaced
+#   adopted.service  the same file, once ours runs
+#
+# A kept file's name is its path, with `|` for each `/`.
+
+# $1 a folder of the record; then paths. Copies those that exist, unless the folder has them.
+keep() {
+  folder=$1; shift
+  mkdir -p -- "$folder" || return
+  for path do
+    copy=$folder/$(printf %s "$path" | tr / '|')
+    [ -e "$path" ] || [ -L "$path" ] || continue
+    if [ -e "$copy" ] || [ -L "$copy" ]; then continue; fi
+    rm -rf -- "$folder/.new" && cp -aT -- "$path" "$folder/.new" && mv -T -- "$folder/.new" "$copy" || return
+  done
+  sync -f -- "$folder"
+}
+
+# $1 a folder of the record. Puts its files back, each by a rename. A directory's files join those that are there.
+put_back() {
+  for copy in "$1"/\|*; do
+    [ -e "$copy" ] || [ -L "$copy" ] || continue
+    path=$(printf %s "${copy##*/}" | tr '|' /)
+    if [ -d "$copy" ] && [ ! -L "$copy" ]; then
+      mkdir -p -- "${path%/*}" && cp -aT -- "$copy" "$path"
+    else
+      cp -aT --remove-destination -- "$copy" "$path.etcdctl-remote" && mv -fT -- "$path.etcdctl-remote" "$path"
+    fi && sync -f -- "${path%/*}" || return
+  done
+}
+
+# $1 a unit file: whether we wrote it
+is_ours() { grep -qs ETCDCTL_REMOTE_DIGEST= -- "$1"; }

@@ -1,0 +1,124 @@
+"""The task that takes over a cluster which another tool installed."""
+
+from __future__ import annotations
+
+import functools
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from invoke.context import Context
+
+from ..errors import Failed, UsageError
+from .certificate_store import passphrase_from
+from .flags import helps
+from .inventory_choice import DEFAULT
+from .printed_commands import naming
+from .running import ChangeFlags, change, changing, screen, user_interface
+
+if TYPE_CHECKING:
+    from ..desired.inventory.init import SshFlags
+    from ..operations.session import Session
+
+
+@changing
+@helps(
+    cluster="the name for the cluster; with --host, looks at it and writes the inventory",
+    host="a host with a member, as SSH reaches it; repeat the flag for each member",
+    user="with --host: the SSH user (default: from your OpenSSH configuration)",
+    key="with --host: the SSH private key file (default: from your OpenSSH configuration)",
+    known_hosts="with --host: the file of known host keys (default: from your OpenSSH configuration)",
+    import_="also take the key of the members' CA, from these files on this computer: CERT,KEY",
+    import_peer="the same for the peer CA, if it is another one: CERT,KEY",
+    passphrase="where to read the passphrase of an encrypted key: ask, env:NAME or fd:NUMBER (default: ask)",  # noqa: S106 (help)
+    undo="give the members back to their old units",
+    finish="remove what the old installation no longer needs; --undo is then impossible",
+)
+def adopt(
+    context: Context,
+    asked: ChangeFlags,
+    cluster: str = "",
+    host: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
+    user: str = "",
+    key: str = "",
+    known_hosts: str = "",
+    import_: str = "",
+    import_peer: str = "",
+    passphrase: str = "ask",  # noqa: S107 (where it comes from)
+    undo: bool = False,
+    finish: bool = False,
+) -> None:
+    """Take over a running cluster that another tool installed.
+
+    With --cluster and --host it only looks, and writes an inventory for you to
+    review. Without them it takes a backup, then restarts the members from our
+    unit, one at a time. Version, settings, certificates and data stay as they
+    are. After an interruption, run it again, or give --undo.
+
+    Example: `etcdctl-remote adopt --cluster prod --host 10.0.0.11`
+    """
+    from ..desired.inventory.init import SshFlags
+    from ..operations.adoption.finish import finish as finishing
+    from ..operations.adoption.take_over import take_over
+    from ..operations.adoption.undo import undo as undoing
+    from ..operations.certificates.init import Imports
+
+    looks, imports = bool(cluster or host or user or key or known_hosts), bool(import_ or import_peer)
+    if looks + imports + undo + finish > 1:
+        raise UsageError(
+            "--host, --import, --undo and --finish belong to different steps",
+            "first look with --cluster and --host; then take over, with --import if you want",
+        )
+    if looks:
+        _look(asked, cluster, host, SshFlags(user, key, known_hosts=known_hosts))
+    elif undo:
+        change(
+            "adopt",
+            undoing,
+            asked,
+            "every member runs from its old unit",
+            noted={"undo": True},
+            adopting=True,
+        )
+    elif finish:
+        change("adopt", finishing, asked, "done", noted={"finish": True}, adopting=True)
+    else:
+        given = Imports(
+            import_, import_peer, passphrase_from(passphrase, user_interface(screen(asked.output)).password)
+        )
+        run = functools.partial(take_over, imports=given, backup=_backup)
+        change(
+            "adopt", run, asked, "every member runs from our unit", noted={"import": imports}, adopting=True
+        )
+
+
+def _look(asked: ChangeFlags, cluster: str, hosts: list[str], login: SshFlags) -> None:
+    from ..console.adoption import survey_document, survey_table
+    from ..operations.adoption.look import look
+
+    path, written = Path(asked.inventory or DEFAULT).expanduser(), not asked.dry_run
+    with naming(str(path)):  # no variable chooses the file to write
+        out = screen(asked.output)
+    found = look(path, cluster, hosts, login, user_interface(out), dry_run=asked.dry_run)
+    out.result(survey_table(found, written=written), survey_document(found, written=written))
+
+
+def _backup(session: Session) -> None:
+    """Take the backup that comes before the first restart, as `backup` does."""
+    from ..backups.open import opened
+    from ..backups.spool import spool
+    from ..console.backup_results import saved
+    from ..operations.backups.save import backup, refuse_locked_out
+    from ..operations.session import spool_dir
+
+    refuse_locked_out(session.cluster)
+    with spool(spool_dir()) as folder:
+        found = backup(session, opened(session.cluster, session.ui.password), folder)
+    session.ui.tell(saved(found))
+    if found.problems:
+        raise Failed(
+            f"{'; '.join(found.problems)}; no further member was restarted",
+            "fix that and run `adopt` again, or run `adopt --undo`",
+        )
+
+
+TASKS = (adopt,)

@@ -1,0 +1,57 @@
+"""`listen` and `tls` decide which URLs a member binds and advertises."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.desired.host.hostspec import Membership, flags
+from etcdctl_remote.desired.inventory.model import TlsSpec
+from etcdctl_remote.errors import UsageError
+from etcdctl_remote.observed.ports import running_tls
+from etcdctl_remote.observed.unit_state import UnitState
+from tests.unit.desired.inventories import parse_inventory
+
+
+def member(extra):
+    cluster = parse_inventory(f'cluster: one\nversion: "3.6.14"\nnodes: {{n1: 10.0.0.1}}\n{extra}\n')
+    return cluster, flags(cluster, cluster.nodes[0], Membership("token", "existing", {}))
+
+
+@pytest.mark.parametrize(
+    ("clients", "served", "advertised"),
+    [
+        ("off", ["http"], "http"),
+        ("both", ["https", "http"], "http"),
+        ("preferred", ["https", "http"], "https"),
+        ("on", ["https"], "https"),
+    ],
+)
+def test_each_mode_has_its_urls_and_is_read_back_from_the_process(clients, served, advertised):
+    """An entry with its own scheme keeps it."""
+    cluster, given = member(
+        f"tls: {{clients: {clients}, peers: off}}\nlisten: {{client: [0.0.0.0, 'http://[::1]:4001']}}"
+    )
+    urls = given["listen-client-urls"].split(",")
+    assert urls.pop(1) == "http://[::1]:4001"
+    assert urls == [f"{scheme}://0.0.0.0:2379" for scheme in served]
+    assert given["advertise-client-urls"] == f"{advertised}://10.0.0.1:2379"
+    assert ("cert-file" in given, "peer-cert-file" in given) == (clients != "off", False)
+    process = UnitState(flags=tuple(f"--{name}={value}" for name, value in given.items()))
+    assert running_tls(process) == cluster.tls == TlsSpec(clients, "off")
+
+
+@pytest.mark.parametrize(
+    ("extra", "said"),
+    [
+        ("listen: {client: [127.0.0.1]}", "the first entry is"),
+        ("listen: {client: [address, example.org]}", "not something to listen on"),
+        ("listen: {peer: [address, '10.0.0.999']}", "not something to listen on"),
+        ("listen: {metrics: ['http://address']}", "has no port"),
+        ("tls: {peers: both}", "expected off or on"),
+        ("release: {from: distribution, archive: etcd.tar.gz}", "has no effect"),
+        ("release: {form: distribution}", "`from`"),
+    ],
+)
+def test_a_mistake_is_explained(extra, said):
+    with pytest.raises(UsageError, match=said):
+        member(extra)

@@ -1,0 +1,47 @@
+"""Foreign installations as `adopt` finds them, without hosts."""
+
+from __future__ import annotations
+
+import base64
+from dataclasses import replace
+
+from etcdctl_remote.observed.member_state import Member
+from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.operations.adoption.installation import read_process
+
+SHOW = "MainPID=7\nFragmentPath=/etc/systemd/system/etcd.service\nExecStart={ path=/usr/bin/etcd }\n"
+
+
+def output(**changed):
+    """What `adoption/find.sh` prints for one plain member."""
+    facts = {
+        "program": "/usr/bin/etcd",
+        "unit": "etcd.service",
+        "cwd": "/",
+        "user": "etcd\n",
+        "parent": "1\n",
+        "files": "1024\n",
+        "words": "/usr/bin/etcd\0",
+        "version": "3.5.37\n",
+        "tools": "/usr/bin/etcdctl etcdctl version: 3.5.37\n",
+        "show": SHOW,
+    } | changed
+    encoded = (
+        f"{key}={base64.b64encode(value.encode(errors='replace')).decode()}" for key, value in facts.items()
+    )
+    return "\n".join(("@@process 7", *encoded, "@@host", ""))
+
+
+def installation(number=1, version="3.5.37", advertised="", **flags):
+    """Member nN at 10.0.0.N, without TLS. Underscores in `flags` stand for dashes."""
+    address, name = f"10.0.0.{number}", f"n{number}"
+    member = Member(number, name, *((f"http://{advertised or address}:{port}",) for port in (2380, 2379)))
+    given = {
+        "name": name,
+        "data-dir": "/var/lib/etcd",
+        "listen-peer-urls": f"http://{address}:2380",
+        "listen-client-urls": f"http://127.0.0.1:2379,http://{address}:2379",
+    } | {key.replace("_", "-"): value for key, value in flags.items()}
+    tools = "".join(f"/usr/bin/{tool} {tool} version: {version}\n" for tool in ("etcdctl", "etcdutl"))
+    found = read_process(output(version=version, tools=tools))
+    return replace(found, flags=given, member=HostState(name, members=(member,), listed_by=(9, number)))

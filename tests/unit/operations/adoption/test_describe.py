@@ -1,0 +1,118 @@
+"""The inventory that `adopt` writes runs each member exactly as it runs now."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+
+from etcdctl_remote.desired.host.hostspec import Membership, flags
+from etcdctl_remote.desired.inventory.init import SshFlags
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.operations.adoption.describe import describe, merged
+from etcdctl_remote.operations.adoption.look import inventory_text, parsed
+from tests.unit import untrusted_input
+
+from .installations import installation
+
+ADDED = ("initial-", "advertise-client-urls")
+
+
+def cluster_of(*found):
+    data = merged({f"10.0.0.{number}": each for number, each in enumerate(found, 1)})
+    return parsed(inventory_text("prod", data, SshFlags()), Path("inventory.yaml"))
+
+
+def command_line(cluster, name="n1"):
+    """The flags that our unit gives the member, with lists in any order."""
+    given = flags(cluster, cluster.node(name), Membership("token", "existing", {}))
+    return as_sets({key: value for key, value in given.items() if not key.startswith(ADDED)})
+
+
+def as_sets(given):
+    return {key: {*value.split(",")} for key, value in given.items()}
+
+
+@pytest.mark.parametrize("version", ["3.4.23", "3.5.37", "3.6.18", "3.7.5"])
+@pytest.mark.parametrize(
+    "given",
+    [
+        {},
+        {"auto_compaction_retention": "8", "quota_backend_bytes": "0", "cors": "010"},
+        {"listen_client_urls": "http://0.0.0.0:2379", "listen_peer_urls": "http://[::]:2380"},
+        {"listen_client_urls": "http://localhost:2379,http://10.0.0.1:2379,http://10.0.0.1:4001"},
+        {"listen_metrics_urls": "http://10.0.0.1:2381,http://127.0.0.1:2381"},
+    ],
+)
+def test_our_unit_has_the_same_flags_and_none_of_our_defaults(version, given):
+    found = installation(version=version, **given)
+    assert command_line(cluster_of(found)) == as_sets(found.flags)
+
+
+def test_our_feature_gates_stay_off_beside_theirs():
+    found = installation(version="3.6.18", feature_gates="InitialCorruptCheck=true")
+    assert command_line(cluster_of(found))["feature-gates"] == {
+        "InitialCorruptCheck=true",
+        "CompactHashCheck=false",
+    }
+
+
+def test_settings_that_differ_go_to_their_nodes():
+    members = [installation(1, max_wals="7"), installation(2, auto_compaction_retention="1"), installation(3)]
+    cluster = cluster_of(*members)
+    assert [command_line(cluster, node.name) for node in cluster.nodes] == [
+        as_sets(each.flags) for each in members
+    ]
+
+
+@pytest.mark.parametrize(
+    ("advertised", "listens", "node"),
+    [
+        ("a.example.org", "10.0.0.1", {"address": "10.0.0.1", "advertise": "a.example.org"}),
+        ("a.example.org", "0.0.0.0", {"address": "a.example.org"}),  # noqa: S104
+        ("localhost", "localhost", {"address": "127.0.0.1", "advertise": "localhost"}),
+    ],
+)
+def test_the_advertised_name_stays(advertised, listens, node):
+    urls = {"listen_client_urls": f"http://{listens}:2379", "listen_peer_urls": f"http://{listens}:2380"}
+    assert describe(installation(advertised=advertised, **urls))["nodes"] == {"n1": node}
+
+
+@pytest.mark.parametrize(
+    ("given", "said"),
+    [
+        ({"wal_dir": "/wal"}, "`wal-dir`"),
+        ({"force_new_cluster": "true"}, "`force-new-cluster`"),
+        ({"name": "other"}, "another member answers"),
+        ({"listen_client_urls": "http://127.0.0.1:2379"}, "does not listen on 10.0.0.1"),
+        ({"listen_client_urls": "unix://socket:0"}, "not an http or https URL"),
+        ({"listen_client_urls": "http://10.0.0.1:2379,https://10.0.0.1:2379"}, "just the scheme"),
+    ],
+)
+def test_a_layout_that_an_inventory_cannot_express_is_refused(given, said):
+    with pytest.raises(ValueError, match=said):
+        describe(installation(**given))
+
+
+def test_hosts_with_different_users_are_refused():
+    with pytest.raises(ValueError, match="differ in `user`"):
+        cluster_of(installation(1), replace(installation(2), user="root"))
+
+
+def test_a_system_directory_as_data_directory_is_refused():
+    """It would be given to etcd's user."""
+    with pytest.raises(Refused, match="/var/lib is a system directory"):
+        cluster_of(installation(data_dir="/var/lib"))
+
+
+@untrusted_input.few_examples
+@given(untrusted_input.TEXT.filter(lambda text: text and text.isprintable()))
+def test_any_value_reaches_our_flags_unchanged_or_is_refused(value):
+    try:
+        cluster = cluster_of(installation(cors=value))
+    except Refused as refusal:
+        assert refusal.code == "not-adoptable"  # noqa: PT017
+    else:
+        assert cluster.nodes[0].settings["cors"] == value

@@ -1,0 +1,95 @@
+"""What a host says of its etcd is checked where it enters."""
+
+from __future__ import annotations
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdctl_remote import untrusted
+from etcdctl_remote.operations.adoption.installation import read_process
+from tests.unit import untrusted_input
+
+from .installations import SHOW, output
+
+
+def test_etcd_behind_a_shell_with_a_replaced_program_is_found():
+    found = read_process(
+        output(
+            program="/usr/bin/etcd (deleted)",
+            parent="6\n",
+            show=SHOW.replace("=7", "=6") + "EnvironmentFiles=/etc/etcd.env (ignore_errors=no)\n",
+            cwd="/srv",
+            environment="ETCD_CONFIG_FILE=etcd.yaml\0GOMAXPROCS=2\0GOGC=$(id)\0",
+        )
+    )
+    assert (found.program, found.config_file, found.runtime) == (
+        "/usr/bin/etcd",
+        "/srv/etcd.yaml",
+        ("GOMAXPROCS=2",),
+    )
+    assert found.environment_files() == ["/etc/etcd.env"]
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("@@host\n", "no etcd is running"),
+        (output() + output().replace("process 7", "process 8"), "2 etcd processes"),
+        (output(ours="yes"), "manages this etcd already"),
+        (output(contained="yes"), "restore --from FILE --foreign"),
+        (output(version="3.3.25"), "older than 3.4"),
+        (output(unit="session-4.scope"), "service of its own"),
+        (
+            output(unit="supervisor.service", parent="6", show="MainPID=6\nExecStart=/bin/supervisord"),
+            "service of its own",
+        ),
+        (output(unit="ssh.service", show=SHOW.replace("=7", "=3")), "service of its own"),
+        (
+            output(unit="etcd3.service", show=SHOW + "RequiredBy=patroni.service\n"),
+            "patroni.service requires",
+        ),
+        (output(tools="/usr/bin/etcdctl etcdctl version: 3.4.23\n"), "no etcdctl 3.5"),
+        (output(version="3.6.18", tools="/usr/bin/etcdctl etcdctl version: 3.6.1\n"), "no etcdutl 3.6"),
+        (output(words="etcd\0--frob\0"), "--frob is unknown"),
+    ],
+    ids=lambda value: value if "@@" not in value else "",
+)
+def test_a_host_that_cannot_be_adopted_is_refused_with_its_reason(text, said):
+    with pytest.raises(ValueError, match=said):
+        read_process(text)
+
+
+KEYS = (
+    "program",
+    "unit",
+    "cwd",
+    "user",
+    "parent",
+    "files",
+    "words",
+    "environment",
+    "version",
+    "tools",
+    "show",
+    "build",
+)
+
+
+@untrusted_input.few_examples
+@given(st.dictionaries(st.sampled_from(KEYS), untrusted_input.TEXT, max_size=2))
+def test_any_answer_gives_printable_facts_or_a_refusal(changed):
+    try:
+        found = read_process(output(**changed))
+        said = [
+            found.program,
+            found.unit,
+            found.user,
+            found.cwd,
+            found.build,
+            *found.tools.values(),
+            *found.flags.values(),
+        ]
+    except ValueError as error:
+        said = [str(error)]
+    assert not any(untrusted.CONTROL.search(text) for text in said)

@@ -1,0 +1,184 @@
+"""The scripts of an adoption and of a distribution's package, with a systemd and an apt that answer as they are told."""
+
+from __future__ import annotations
+
+import base64
+import os
+import socket
+import subprocess
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.distribution import read_offer
+from etcdctl_remote.observed.host_answer import sections
+from etcdctl_remote.observed.plain_clients import judge
+from tests.shells import runs
+
+OURS = "Environment=ETCDCTL_REMOTE_DIGEST=1\n"
+ETCD = "#!/bin/sh\necho 'etcd Version: 3.5.16'\n"
+
+
+@pytest.fixture
+def same_user(host):
+    """A setpriv that changes nobody, so that these tests need no root."""
+    host.add("setpriv", 'while case $1 in --*) ;; *) false ;; esac; do shift; done; exec "$@"')
+
+
+def tree(folder):
+    paths = (path for path in folder.rglob("*") if path.is_symlink() or path.is_file())
+    return {
+        str(path.relative_to(folder)): str(path.readlink()) if path.is_symlink() else path.read_text()
+        for path in paths
+    }
+
+
+@runs("adoption/record", "adoption/take_over", "adoption/give_back", "adoption/forget")
+@pytest.mark.parametrize("old", ["etcd.service", "etcd3.service"])
+def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs(host, tmp_path, old):
+    host.add("systemctl", '[ "$1" != is-enabled ] || echo enabled')
+    root, record = tmp_path / "host", tmp_path / "adoption"
+    unit, programs = root / "units/etcd.service", [root / "bin/etcd", root / "bin/etcdutl"]
+    for path in (root / "units" / old, root / "units/etcd.service.d/mine.conf", programs[0]):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(f"old {path.name}")
+    before = tree(root)
+    elsewhere = {f" {top}/systemd/": f" {tmp_path}{top}/" for top in ("/run", "/usr/lib")}
+
+    def twice(script, *words, **more):
+        assert [host.run(f"adoption/{script}", record, *words, **more) for _ in range(2)] == [(0, "", "")] * 2
+
+    twice("record", old, "", *programs)
+    for path in programs:
+        path.unlink(missing_ok=True)
+        path.symlink_to("/opt/etcd/v3.5.16/etcd")
+    (record / "staged.service").write_text(OURS)
+    twice("take_over", unit, swapped=elsewhere)
+    assert tree(root / "units") == {old: "/dev/null", "etcd.service": OURS}
+    assert ("systemctl disable --quiet --now -- " + old in host.calls) == (old != "etcd.service")
+    twice("give_back", unit)
+    assert host.calls[-1] == f"systemctl restart --no-block -- {old}"
+    twice("forget", "/opt/etcd", *programs)
+    assert tree(root) == before
+
+
+@runs("adoption/find")
+def test_a_process_without_a_database_is_not_found(host, tmp_path):
+    host.add("systemctl", "echo backup-etcd.timer enabled")
+    host.add("find")
+    code, out, _ = host.run("adoption/find", tmp_path)
+    (timers,) = sections(out).pop("host")
+    assert (code, "@@process" in out) == (0, False)
+    assert base64.b64decode(timers.removeprefix("timers=")).startswith(b"backup-etcd.timer\n")
+
+
+@runs("adoption/read", "adoption/ask")
+@pytest.mark.usefixtures("same_user")
+def test_files_are_read_and_etcdctl_runs_as_the_user_of_the_process(host, tmp_path):
+    db = tmp_path / "member/snap/db"
+    db.parent.mkdir(parents=True)
+    db.write_text("db")
+    assert host.run("adoption/read", os.getpid(), db, tmp_path / "absent", tmp_path) == (0, "ZGI=\n\n\n", "")
+    etcdctl = host.add("etcdctl", "echo @@members; echo answer; exit 3")
+    with db.open():
+        said = sections(
+            host.run("adoption/ask", os.getpid(), tmp_path, db, tmp_path / "absent", "--", etcdctl)[1]
+        )
+    assert (said["data"], said["exist"], said["members"]) == (["open"], [str(db)], ["3", "answer"])
+    assert [call.split()[1] for call in host.calls if call.startswith("setpriv")] == [
+        f"--reuid={os.getuid()}"
+    ] * 5
+
+
+@runs("adoption/copy_release")
+@pytest.mark.usefixtures("same_user")
+def test_only_an_etcd_of_the_expected_version_is_copied(host, tmp_path):
+    etcd, tool = Path(host.add("etcd", "echo 'etcd Version: 3.5.16'")), host.add("etcdctl")
+    words, swapped = ("", os.getpid(), tool, ""), {"/proc/$3/exe": etcd}
+    assert host.run("adoption/copy_release", tmp_path / "opt/v3.5.17", *words, swapped=swapped)[0] == 65
+    assert host.run("adoption/copy_release", tmp_path / "opt/v3.5.16", *words, swapped=swapped)[0] == 0
+    assert sorted(tree(tmp_path / "opt")) == [
+        f"v3.5.16/{name}" for name in (".build", ".complete", "etcd", "etcdctl")
+    ]
+
+
+@runs("adoption/old_files")
+def test_old_files_are_missing_or_unowned_unless_a_package_has_them(host, tmp_path):
+    host.add("dpkg-query", "case $3 in */packaged) ;; *) exit 1 ;; esac")
+    host.add("rpm", "exit 1")
+    for name in ("packaged", "own"):
+        (tmp_path / name).touch()
+    names = (tmp_path / name for name in ("packaged", "own", "absent"))
+    assert host.run("adoption/old_files", *names) == (
+        0,
+        f"unowned={tmp_path}/own\nmissing={tmp_path}/absent\n",
+        "",
+    )
+
+
+@runs("install/offer")
+def test_the_offer_is_apts_candidate_and_a_failed_update_is_reported(host):
+    host.add("apt-get", "echo 'W: Failed to fetch'")
+    host.add("apt-cache", "echo '  Candidate: 1:3.5.16+dfsg-4'")
+    host.add("dpkg", '[ -z "$4" ]')
+    new, same = (read_offer(host.run("install/offer", *words)[1]) for words in (("", "refresh"), ("1", "")))
+    assert (new.version, new.newer, new.trouble) == (
+        "3.5.16",
+        True,
+        "`apt-get update` failed: W: Failed to fetch",
+    )
+    assert (same.newer, same.trouble) == (False, "")
+
+
+@runs("install/offer")
+def test_dnf_is_refused_by_name(host):
+    host.add("dnf")
+    host.path = str(host.folder)
+    assert "only apt, and this host has dnf" in str(read_offer(host.run("install/offer", "", "")[1]))
+
+
+@runs("install/package")
+@pytest.mark.usefixtures("same_user")
+def test_a_rebuild_replaces_the_programs_and_keeps_the_former_ones(host, tmp_path):
+    host.add("apt-get", ": >a.deb")
+    release = tmp_path / "opt/v3.5.16"
+    for build in ("3.5.16-1", "3.5.16-2"):
+        host.add(
+            "dpkg-deb", f'mkdir -p root/usr/bin; cd root/usr/bin; echo "{ETCD}" >etcd; echo {build} >etcdctl'
+        )
+        assert host.run("install/package", release, build) == (0, "", "")
+    found = tree(release.parent)
+    assert [found[f"v3.5.16/{name}"] for name in (".build", "etcdctl", "former/etcdctl")] == [
+        "3.5.16-2\n"
+    ] * 2 + ["3.5.16-1\n"]
+
+
+@runs("systemd/restart_as")
+def test_data_changes_owner_only_while_etcd_is_stopped(host, tmp_path):
+    host.add("systemctl")
+    host.add("chown")
+    assert host.run("systemd/restart_as", "etcd", tmp_path / "data")[0] == 0
+    assert host.calls == [
+        "systemctl stop etcd.service",
+        "chown -- etcd:etcd .",
+        "systemctl start --no-block etcd.service",
+    ]
+
+
+@runs("observe/plain_clients")
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root sees packets")
+@pytest.mark.parametrize(("data", "found"), [(b"GET / HTTP/1.1", ["127.0.0.1"]), (b"\x17\x03\x03\0\1x", [])])
+def test_packets_show_whether_a_connection_uses_tls(host, data, found):
+    host.add("ss")
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        socket.create_connection(server.getsockname()) as client,
+    ):
+        port = server.getsockname()[1]
+        with host.start("observe/plain_clients", port, 1) as process:
+            while process.poll() is None:
+                client.sendall(data)
+                with suppress(subprocess.TimeoutExpired):
+                    process.wait(0.01)
+            assert judge(process.stdout.read(), port, 0) == found
