@@ -10,11 +10,12 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 
 from tests.ports import free_port
@@ -26,6 +27,7 @@ TTL = 20
 """Seconds, the least that Patroni takes, until somebody whom etcd does not hear is no leader any more."""
 PACE = {"ttl": TTL, "loop_wait": 2, "retry_timeout": 8}
 
+_LEADS = "I am (pg1), the leader with the lock"
 _WRITER = """
 import sys, time, psycopg
 place, address = sys.argv[1:]
@@ -71,6 +73,21 @@ class Postgres:
     place: Path
     programs: Path
     port: int
+    processes: list[subprocess.Popen[bytes]] = field(default_factory=list)
+    """Patroni first."""
+
+    def restart_patroni(self, section: dict[str, Any]) -> None:
+        """Give Patroni another section for etcd. It is killed, so that PostgreSQL keeps running."""
+        file = self.place / "patroni.yaml"
+        file.write_text(
+            yaml.safe_dump({**yaml.safe_load(file.read_text("utf-8")), "etcd3": section}), "utf-8"
+        )
+        _give_files(section)
+        self.processes[0].kill()
+        self.processes[0].wait()
+        leads = self.log.count(_LEADS)
+        self.processes[0] = _start(self.place, self.programs / "patroni", [str(file)], "patroni.log")
+        until(lambda: self.log.count(_LEADS) > leads, 60, lambda: self.log)
 
     @property
     def address(self) -> str:
@@ -106,6 +123,21 @@ def place() -> Path:
 
 
 @contextmanager
+def folder() -> Iterator[Path]:
+    """A folder with Patroni in it; the test is skipped where that, or PostgreSQL, cannot be had."""
+    made = place()
+    try:
+        found = programs()
+        if isinstance(found, Path):
+            found = environment(made / "environment")
+        if isinstance(found, str):
+            pytest.skip(found)
+        yield made
+    finally:
+        shutil.rmtree(made)
+
+
+@contextmanager
 def serving(base: Path, section: dict[str, Any]) -> Iterator[Postgres]:
     """Run PostgreSQL under Patroni, and write to it all the time.
 
@@ -116,11 +148,13 @@ def serving(base: Path, section: dict[str, Any]) -> Iterator[Postgres]:
     running = Postgres(base, base / "environment" / "bin", free_port())
     (base / "patroni.yaml").write_text(yaml.safe_dump(_configuration(running, found, section)), "utf-8")
     (base / "sockets").mkdir()
-    for path in (base, base / "sockets", *(Path(section[key]) for key in ("cacert", "cert", "key"))):
+    for path in (base, base / "sockets"):
         shutil.chown(path, USER, USER)
-    started = [_start(base, running.programs / "patroni", [str(base / "patroni.yaml")], "patroni.log")]
+    _give_files(section)
+    started = running.processes
+    started.append(_start(base, running.programs / "patroni", [str(base / "patroni.yaml")], "patroni.log"))
     try:
-        until(lambda: "I am (pg1), the leader with the lock" in running.log, 60, lambda: running.log)
+        until(lambda: _LEADS in running.log, 60, lambda: running.log)
         words = ["-c", _WRITER, str(base / "written"), running.address]
         started.append(_start(base, running.programs / "python", words, "writer.log"))
         until(lambda: len(running.writes) > 20, 30, lambda: (base / "writer.log").read_text("utf-8"))
@@ -132,6 +166,11 @@ def serving(base: Path, section: dict[str, Any]) -> Iterator[Postgres]:
                 process.wait(60)
 
 
+def _give_files(section: dict[str, Any]) -> None:
+    for key in section.keys() & {"cacert", "cert", "key"}:
+        shutil.chown(section[key], USER, USER)
+
+
 def until(true: Callable[[], object], seconds: float, log: Callable[[], str]) -> None:
     """Wait for something; else tell what is known."""
     deadline = time.monotonic() + seconds
@@ -141,7 +180,7 @@ def until(true: Callable[[], object], seconds: float, log: Callable[[], str]) ->
 
 
 def _start(base: Path, program: Path, words: Sequence[str], log: str) -> subprocess.Popen[bytes]:
-    with (base / log).open("wb") as said:
+    with (base / log).open("ab") as said:
         return subprocess.Popen(
             [str(program), *words],
             stdout=said,

@@ -65,7 +65,7 @@ class Client:
         self, folder: Path, mode: str, urls: list[str], pause: float = PAUSE, wait: float = TIMEOUT
     ) -> None:
         self.folder, self.mode, self.urls, self.pause, self.wait = folder, mode, urls, pause, wait
-        self.kept: dict[str, http.client.HTTPSConnection] = {}
+        self.kept: dict[str, http.client.HTTPConnection] = {}
         self.seen = Seen()
         self.context = ssl.create_default_context()
         self.loaded: tuple[int, ...] = ()
@@ -121,7 +121,10 @@ class Client:
         if answer.status != 200:
             raise http.client.HTTPException(f"{answer.status} {text.decode()[:200]}")
 
-    def connect(self, url: str) -> http.client.HTTPSConnection:
+    def connect(self, url: str) -> http.client.HTTPConnection:
+        if url.startswith("http://"):
+            self.seen.connections += 1
+            return http.client.HTTPConnection(urlsplit(url).netloc, timeout=self.wait)
         authorities, own = self.folder / "ca.crt", self.folder / "client.pem"
         files = tuple(path.stat().st_mtime_ns for path in (authorities, own))
         if files != self.loaded:
@@ -165,7 +168,13 @@ def _replace(path: Path, content: bytes) -> None:
 
 @contextmanager
 def writing(
-    lab: Lab, folder: Path, *, retry: bool = False, pause: float = PAUSE, wait: float = TIMEOUT
+    lab: Lab,
+    folder: Path,
+    *,
+    retry: bool = False,
+    pause: float = PAUSE,
+    wait: float = TIMEOUT,
+    scheme: str = "https",
 ) -> Iterator[dict[str, Seen]]:
     """Have both clients write from before the block to its end; then what they saw is complete.
 
@@ -173,7 +182,7 @@ def writing(
     """
     for name in ("stop", "retry", *(f"{mode}.json" for mode in MODES)):
         (folder / name).unlink(missing_ok=True)
-    urls = [f"https://{node.address}:2379" for node in lab.nodes]
+    urls = [f"{scheme}://{node.address}:2379" for node in lab.nodes]
     if retry:
         (folder / "retry").touch()
     run = ("nice", "-n", "-15", sys.executable, __file__, str(folder))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import shlex
-import shutil
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -23,16 +22,8 @@ REPLACE = ("rotate-certs", "--ca", "--yes")
 
 @pytest.fixture
 def base() -> Iterator[Path]:
-    """A folder with Patroni in it; the test is skipped where that, or PostgreSQL, cannot be had."""
-    made = postgres.place()
-    found = postgres.programs()
-    if isinstance(found, Path):
-        found = postgres.environment(made / "environment")
-    if isinstance(found, str):
-        shutil.rmtree(made)
-        pytest.skip(found)
-    yield made
-    shutil.rmtree(made)
+    with postgres.folder() as made:
+        yield made
 
 
 def obeyed(lab: Lab, said: drive.Done) -> list[str]:

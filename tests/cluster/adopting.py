@@ -1,0 +1,80 @@
+"""Adopt a lab's foreign cluster as an operator does, and look at what became of it."""
+
+from __future__ import annotations
+
+import json
+from contextlib import contextmanager
+
+import yaml
+
+from etcdctl_remote.lab import releases
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.lab.writer import writing
+
+from . import drive, installers
+
+ELECTION_TIMEOUT = 1.0
+
+
+def look(lab, *more, nodes=None):
+    """Run the first step."""
+    hosts = [word for node in nodes or lab.nodes for word in ("--host", node.address)]
+    login = ("--user", "ops", "--key", str(lab.key), "--known-hosts", str(lab.known_hosts))
+    return drive.run(lab, "adopt", "--cluster", lab.name, *login, *hosts, *more)
+
+
+def written(lab):
+    """Look, and return the inventory as it was written. Then point it to the lab's release archives."""
+    done = look(lab)
+    assert done.code == 0, done
+    found = yaml.safe_load(lab.inventory.read_text("utf-8"))
+    if "release" not in found:
+        edit(lab, release={"archive": releases.pattern()})
+    return found, done
+
+
+def edit(lab, **sections):
+    """Replace top-level keys of the inventory; None removes one."""
+    data = yaml.safe_load(lab.inventory.read_text("utf-8")) | sections
+    kept = {key: value for key, value in data.items() if value is not None}
+    lab.inventory.write_text(yaml.safe_dump(kept, sort_keys=False), "utf-8")
+
+
+def managers(lab, installer):
+    """Say for each node who runs its etcd: `ours`, `theirs`, or `nobody`."""
+    script = """pid=$(pgrep -x etcd) || { echo nobody; exit; }
+    if grep -qz ^ETCDCTL_REMOTE_DIGEST= /proc/$pid/environ; then echo ours
+    else grep -q "/$1\\$" /proc/$pid/cgroup && systemctl is-enabled -q "$1" && echo theirs; fi"""
+    return each(lab.nodes, lambda node: execute(node, script, installer.unit).strip())
+
+
+def member_list(lab, installer):
+    """Return IDs, names and URLs, through the old installation's own etcdctl and certificates."""
+    listed = json.loads(installers.etcdctl(lab.nodes[0], installer, "member", "list", "-w", "json"))
+    return listed["header"]["cluster_id"], sorted(listed["members"], key=lambda member: member["ID"])
+
+
+@contextmanager
+def traffic(lab, installer, folder, *, wait=0.2):
+    """Write as the cluster's old clients do. Afterwards no write has failed, and every member has them all."""
+    with writing(lab, folder, retry=True, wait=wait, scheme=installer.scheme) as seen:
+        yield seen
+    for mode, one in seen.items():
+        assert (len(one.acked) > 30, one.failed) == (True, []), mode
+        for node in lab.nodes:
+            words = installers.etcdctl(node, installer, "get", "--prefix", f"{mode}/").split()
+            held = dict(zip(words[::2], words[1::2], strict=True))
+            assert [
+                number for number, _ in one.acked if held.get(f"{mode}/{number}") != one.value(number)
+            ] == []
+
+
+_LISTING = r"""cd / && find etc usr/local opt var/lib/etcdctl-remote -xdev -printf '%p %y %m %u:%g %l\n' 2>/dev/null | sort
+find etc usr/local opt -xdev -type f -print0 | sort -z | xargs -0 cksum"""
+
+
+def files(lab):
+    """Take down the nodes' programs and configuration: names, rights and contents, but no times."""
+    found = each(lab.nodes, lambda node: execute(node, _LISTING).splitlines())
+    return {f"{node.name}: {line}" for node, lines in zip(lab.nodes, found, strict=True) for line in lines}

@@ -1,0 +1,67 @@
+"""Debian's own etcd packages, for nodes that reach no mirror: fetched by this machine, and offered from a folder."""
+
+from __future__ import annotations
+
+import hashlib
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.lab import releases
+from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.lab.image import SUITES
+from etcdctl_remote.lab.machine import debian_mirror
+
+VERSIONS = {"debian12": "3.4.23", "debian13": "3.5.16"}
+NAMES = ("etcd-server", "etcd-client")
+MIRROR = "/srv/mirror"
+
+
+def fetched(os):
+    """Return the packages of a system, with the one dependency that a node lacks. They are kept between runs."""
+    folder = releases.cache() / f"packages-{SUITES[os]}"
+    if not folder.exists():
+        if (mirror := debian_mirror()) is None:
+            pytest.skip("this machine has no Debian package source")
+        with tempfile.TemporaryDirectory(dir=folder.parent) as work:
+            apt, new = releases._private_apt(mirror, SUITES[os], Path(work, "apt")), Path(work, "new")
+            new.mkdir()
+            for words in (("update",), ("download", *NAMES, "pipexec")):
+                subprocess.run([*apt, *words], cwd=new, check=True, capture_output=True)
+            shutil.copytree(new, folder, dirs_exist_ok=True)
+    return sorted(folder.glob("*.deb"))
+
+
+def build_of(package):
+    return _run("dpkg-deb", "-f", package, "Version").strip()
+
+
+def rebuilt(packages, folder):
+    """Repack etcd's packages under a higher Debian revision, as a security update would."""
+    for package in (each for each in packages if each.name.startswith(NAMES)):
+        tree, build = folder / package.stem, build_of(package)
+        _run("dpkg-deb", "-R", package, tree)
+        control = tree / "DEBIAN/control"
+        control.write_text(control.read_text().replace(f"Version: {build}", f"Version: {build}+fix1"))
+        _run("dpkg-deb", "-Zzstd", "-z1", "-b", tree, folder / f"{package.name.split('_')[0]}_rebuilt.deb")
+    return sorted(folder.glob("*.deb"))
+
+
+def offer(node, packages):
+    """Make these packages all that the node's mirror has. Its lists are not updated."""
+    execute(node, f"rm -rf {MIRROR} /etc/apt/sources.list.d/*; mkdir -p {MIRROR}")
+    index = []
+    for package in packages:
+        content = package.read_bytes()
+        write(node, f"{MIRROR}/{package.name}", content)
+        sums = f"Filename: ./{package.name}\nSize: {len(content)}\nSHA256: {hashlib.sha256(content).hexdigest()}\n"
+        index.append(_run("dpkg-deb", "-f", package) + sums)
+    write(node, f"{MIRROR}/Packages", "\n".join(index).encode())
+    write(node, "/etc/apt/sources.list", f"deb [trusted=yes] copy:{MIRROR} ./\n".encode())
+
+
+def _run(*words):
+    return subprocess.run(list(map(str, words)), check=True, capture_output=True, text=True).stdout

@@ -1,0 +1,251 @@
+"""Clusters as other tools leave them, made on lab nodes without any code of the product: see `INSTALLERS`."""
+
+from __future__ import annotations
+
+import datetime
+import ipaddress
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+
+import yaml
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import rsa
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+from etcdctl_remote.lab import releases
+from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.lab.model import each
+from tests.waiting import until
+
+from . import debian_packages, preinstalled
+
+UNITS = "/etc/systemd/system"
+
+
+@dataclass(frozen=True)
+class Installer:
+    """What is special in one tool's installation."""
+
+    version: str
+    style: str
+    """Where the settings are: `flags`, `environment`, `file` or `package`."""
+    config: str = ""
+    user: str = "etcd"
+    bin: str = "/usr/local/bin"
+    data: str = "/var/lib/etcd"
+    unit: str = "etcd.service"
+    ca: str = ""
+    """The CA's file; empty for no TLS."""
+    ca_key: str = ""
+    leaves: str = ""
+    """The folder of the members' certificates."""
+    shared: bool = False
+    """Whether all members have one certificate for everything."""
+    clients: str = "{scheme}://{address}:2379,{scheme}://127.0.0.1:2379"
+    peers: str = "{scheme}://{address}:2380"
+    settings: dict = field(default_factory=dict)
+    tools: tuple = ("etcdctl", "etcdutl")
+    afterwards: str = ":"
+    nodes: int = 3
+
+    @property
+    def scheme(self):
+        return "https" if self.ca else "http"
+
+
+INSTALLERS = {
+    "ansible-role": Installer(
+        "3.4.23", "flags", ca="/etc/etcd/ca-etcd.pem", ca_key="/etc/etcd/ca-etcd-key.pem", leaves="/etc/etcd", shared=True,
+        settings={"wal-dir": "", "log-package-levels": "", "log-output": "default", "enable-v2": "true",
+                  "auto-compaction-retention": "0", "quota-backend-bytes": "0", "snapshot-count": "100000"},
+        afterwards="mkdir -p /opt/etcd; echo download >/opt/etcd/etcd.tar.gz",
+    ),
+    "etcdadm": Installer(
+        "3.5.37", "environment", "/etc/etcd/etcd.env", "root", "/opt/bin", ca="/etc/etcd/pki/ca.crt",
+        ca_key="/etc/etcd/pki/ca.key", leaves="/etc/etcd/pki", tools=("etcdctl",),
+        settings={"strict-reconfig-check": "true"}, afterwards="echo 'export A=b' >/etc/etcd/etcdctl.env",
+    ),
+    "debian": Installer(
+        "3.4.23", "package", "/etc/default/etcd", bin="/usr/bin", data="/var/lib/etcd/default", ca="/etc/etcd/ca.pem",
+        leaves="/etc/etcd", shared=True, clients="https://{address}:2379,https://localhost:2379", nodes=5,
+    ),
+    "how-to": Installer(
+        "3.6.18", "flags", user="k8s", bin="/opt/k8s/bin", unit="etcd3.service", ca="/etc/kubernetes/cert/ca.pem",
+        leaves="/etc/etcd/cert", shared=True, clients="https://{address}:2379,http://127.0.0.1:2379",
+        afterwards="chown -R k8s /opt/k8s /etc/etcd",
+    ),
+    "kubespray": Installer(
+        "3.5.37", "environment", "/etc/etcd.env", "root", ca="/etc/ssl/etcd/ssl/ca.pem",
+        ca_key="/etc/ssl/etcd/ssl/ca-key.pem", leaves="/etc/ssl/etcd/ssl",
+        settings={"auto-compaction-retention": "8", "metrics": "basic", "listen-metrics-urls": "http://127.0.0.1:2381"},
+        afterwards=f"""printf '#!/bin/sh\\necho theirs\\n' >/usr/local/bin/etcdctl.sh; chmod 755 /usr/local/bin/etcdctl.sh
+            printf '[Service]\\nType=oneshot\\nExecStart=/bin/true\\n' >{UNITS}/backup-etcd.service
+            printf '[Timer]\\nOnCalendar=daily\\n[Install]\\nWantedBy=timers.target\\n' >{UNITS}/backup-etcd.timer
+            mkdir {UNITS}/etcd.service.d
+            printf '[Service]\\nEnvironment=ETCD_MAX_WALS=7\\n' >{UNITS}/etcd.service.d/more.conf
+            systemctl enable -q backup-etcd.timer""",
+    ),
+    "percona": Installer(
+        "3.5.37", "file", "/etc/etcd/etcd.conf.yaml", clients="http://0.0.0.0:2379", peers="http://0.0.0.0:2380",
+        settings={"heartbeat-interval": 100, "grpc-keepalive-timeout": 20_000_000_000},
+    ),
+}  # fmt: skip
+
+
+@contextmanager
+def installed(lab, installer, folder):
+    """Run such a cluster, without an inventory. `folder` gets `ca.crt`, `ca.key` and a client's `client.pem`."""
+    lab.inventory.unlink()
+    files = _certificates(lab, installer, folder)
+    try:
+        if installer.style == "package":
+            each(lab.nodes, lambda node: _install_package(node, debian_packages.fetched(lab.os)))
+        else:
+            preinstalled.preinstall(lab, installer.version, releases.ensure(installer.version))
+        each(lab.nodes, lambda node: _install(lab, node, installer, files[node.name]))
+        for node in lab.nodes:
+            until(lambda node=node: _serves(node, installer), f"etcd on {node.name}")
+        yield
+    finally:
+        each(lab.nodes, lambda node: execute(node, _END, installer.unit))
+
+
+# Leaves only our own keys, where the search for leaked keys looks for them.
+_END = """systemctl kill -s KILL "$1" etcd 2>/dev/null; systemctl stop "$1" etcd backup-etcd.timer 2>/dev/null
+! dpkg -s etcd-server >/dev/null 2>&1 || dpkg --purge etcd-server etcd-client pipexec >/dev/null 2>&1
+rm -rf /etc/etcd; [ ! -e /etc/etcdctl-remote/pki/current ] || mv /etc/etcdctl-remote /etc/etcd"""
+
+
+def etcdctl(node, installer, *words, program=""):
+    """Run the installation's own etcdctl with its own certificates."""
+    stem = _stem(installer, "server")
+    tls = (f"--cacert={installer.ca}", f"--cert={stem}.pem", f"--key={stem}-key.pem") if installer.ca else ()
+    endpoint = f"--endpoints={installer.scheme}://{node.address}:2379"
+    return execute(node, '"$@"', program or f"{installer.bin}/etcdctl", endpoint, *tls, *words)
+
+
+def _serves(node, installer):
+    return "healthy" in execute(node, 'systemctl is-active -q "$1" && echo healthy; :', installer.unit) and (
+        etcdctl(node, installer, "put", "precious", "kept").strip() == "OK"
+    )
+
+
+def _stem(installer, kind):
+    return f"{installer.leaves}/{'etcd' if installer.shared else kind}"
+
+
+def _install_package(node, packages):
+    """Install it as Debian does, and remove the cluster of one that it starts."""
+    debian_packages.offer(node, packages)
+    execute(node, "apt-get update -qq && apt-get install -qq -y etcd-server etcd-client >/dev/null 2>&1")
+    execute(node, "systemctl stop etcd; rm -rf /var/lib/etcd/default")
+
+
+def _install(lab, node, installer, files):
+    settings = _settings(lab, node, installer)
+    if installer.style != "package":
+        execute(node, _PROGRAMS, installer.user, installer.bin, installer.data, "etcd", *installer.tools)
+        files = {**files, f"{UNITS}/{installer.unit}": _unit(installer, settings).encode()}
+    if installer.style == "file":
+        files = {**files, installer.config: yaml.safe_dump(settings).encode()}
+    elif installer.config:
+        lines = (f'ETCD_{name.upper().replace("-", "_")}="{value}"\n' for name, value in settings.items())
+        files = {**files, installer.config: "".join(lines).encode()}
+    for path, content in files.items():
+        execute(node, 'mkdir -p "${1%/*}"', path)
+        write(node, path, content, 0o600 if b"PRIVATE KEY" in content else 0o644)
+    keys = [path for path in files if path.endswith("-key.pem") and path != installer.ca_key]
+    execute(node, 'user=$1; shift; for key do chown "$user" "$key"; done', installer.user, *keys)
+    start = 'systemctl daemon-reload; systemctl enable -q --now --no-block "$1"'
+    execute(node, f"set -e; {installer.afterwards}\n{start}", installer.unit)
+
+
+_PROGRAMS = """set -e; user=$1 bin=$2 data=$3; shift 3
+id "$user" >/dev/null 2>&1 || useradd -r -U "$user"
+mkdir -p "$bin"; install -d -o "$user" -g "$user" -m 700 "$data"
+for name do [ ! -e /opt/etcd/v*/"$name" ] || cp /opt/etcd/v*/"$name" "$bin/"; done
+rm -rf /opt/etcd"""
+
+
+def _settings(lab, node, installer):
+    scheme = installer.scheme
+    found = {
+        "name": node.name,
+        "data-dir": installer.data,
+        "listen-peer-urls": installer.peers.format(scheme=scheme, address=node.address),
+        "listen-client-urls": installer.clients.format(scheme=scheme, address=node.address),
+        "initial-advertise-peer-urls": f"{scheme}://{node.address}:2380",
+        "advertise-client-urls": f"{scheme}://{node.address}:2379",
+        "initial-cluster": ",".join(f"{other.name}={scheme}://{other.address}:2380" for other in lab.nodes),
+        "initial-cluster-token": "etcd-cluster-0",
+        "initial-cluster-state": "new",
+    }
+    for prefix, kind in (("", "server"), ("peer-", "peer")) if installer.ca else ():
+        stem = _stem(installer, kind)
+        tls = {"cert-file": f"{stem}.pem", "key-file": f"{stem}-key.pem", "trusted-ca-file": installer.ca}
+        found |= {prefix + name: value for name, value in (tls | {"client-cert-auth": "true"}).items()}
+    return found | installer.settings
+
+
+def _unit(installer, settings):
+    program = f"{installer.bin}/etcd"
+    flags = " \\\n  ".join(f'--{name}="{value}"' for name, value in settings.items())
+    start = {
+        "flags": f"ExecStart={program} {flags}",
+        "environment": f"EnvironmentFile={installer.config}\nExecStart={program}",
+        "file": f'ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) {program} --config-file {installer.config}"',
+    }[installer.style]
+    service = f"Type=notify\nUser={installer.user}\n{start}\nRestart=always\nRestartSec=5"
+    return f"[Service]\n{service}\n[Install]\nWantedBy=multi-user.target\n"
+
+
+def _certificates(lab, installer, folder):
+    """Return each node's files by path, as cfssl makes them: RSA keys in PKCS#1, and no needless `localhost`."""
+    folder.mkdir(exist_ok=True)
+    if not installer.ca:
+        return {node.name: {} for node in lab.nodes}
+    ca = _issued("old CA", [])
+    (folder / "ca.crt").write_bytes(_pem(ca)[0])
+    (folder / "ca.key").write_bytes(_pem(ca)[1])
+    (folder / "client.pem").write_bytes(b"".join(_pem(_issued("apiserver", [], ca))))
+    local = ["127.0.0.1", "etcd.example.org", *(["localhost"] if "localhost" in installer.clients else [])]
+    shared = _issued("etcd", [*local, *(node.address for node in lab.nodes)], ca)
+    found = {}
+    for node in lab.nodes:
+        files = {installer.ca: _pem(ca)[0]} | ({installer.ca_key: _pem(ca)[1]} if installer.ca_key else {})
+        for kind, names in (("server", [*local, node.address]), ("peer", [node.address])):
+            stem, pair = _stem(installer, kind), shared if installer.shared else _issued(node.name, names, ca)
+            files[f"{stem}.pem"], files[f"{stem}-key.pem"] = _pem(pair)
+        found[node.name] = files
+    return found
+
+
+def _issued(name, names, ca=None):
+    key, now = rsa.generate_private_key(65537, 2048), datetime.datetime.now(datetime.UTC)
+    subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
+    builder = (
+        x509.CertificateBuilder(
+            ca[0].subject if ca else subject, subject, key.public_key(), x509.random_serial_number()
+        )
+        .not_valid_before(now - datetime.timedelta(days=1))
+        .not_valid_after(now + datetime.timedelta(days=3650))
+        .add_extension(x509.BasicConstraints(ca=ca is None, path_length=None), critical=True)
+    )
+    if ca:
+        usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+        builder = builder.add_extension(x509.ExtendedKeyUsage(usages), critical=False)
+    if names:
+        sans = [
+            x509.IPAddress(ipaddress.ip_address(each)) if each[0].isdigit() else x509.DNSName(each)
+            for each in names
+        ]
+        builder = builder.add_extension(x509.SubjectAlternativeName(sans), critical=False)
+    return builder.sign(ca[1] if ca else key, hashes.SHA256()), key
+
+
+def _pem(pair):
+    pem, plain = serialization.Encoding.PEM, serialization.NoEncryption()
+    return pair[0].public_bytes(pem), pair[1].private_bytes(
+        pem, serialization.PrivateFormat.TraditionalOpenSSL, plain
+    )

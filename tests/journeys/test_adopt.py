@@ -1,0 +1,28 @@
+"""A cluster that another tool installed is taken over while its clients write."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.cluster import adopting, drive
+from tests.cluster.installers import INSTALLERS, installed
+
+pytestmark = pytest.mark.cluster
+
+
+def test_a_cluster_from_kubespray_is_adopted_under_traffic(lab3, tmp_path):
+    """Looking changes nothing; afterwards the members, their settings and their clients are the same."""
+    installer = INSTALLERS["kubespray"]
+    with installed(lab3, installer, tmp_path):
+        members = adopting.member_list(lab3, installer)
+        with drive.untouched(lab3, "/var/lib/etcd/"):
+            inventory, said = adopting.written(lab3)
+        assert (inventory["user"], inventory["settings"]["auto-compaction-retention"]) == ("root", 8)
+        assert "backup-etcd.timer" in said.out
+        assert installer.ca_key in said.out
+        with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
+            done = drive.must(lab3, "adopt", "-y")
+        assert "test restore passed" in done.err
+        assert adopting.managers(lab3, installer) == ["ours"] * 3
+        assert adopting.member_list(lab3, installer) == members
+        drive.assert_converged(lab3)

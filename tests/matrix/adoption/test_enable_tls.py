@@ -1,0 +1,142 @@
+"""A cluster without TLS is adopted, and led all the way to TLS while it serves."""
+
+from __future__ import annotations
+
+import socket
+import time
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from tests.cluster import adopting, clients, drive, invariants, postgres
+from tests.cluster.installers import INSTALLERS, installed
+from tests.cluster.killing import CUT, KILLED
+from tests.reporting import SUMMARY_LINE
+
+pytestmark = pytest.mark.cluster
+
+INSTALLER = INSTALLERS["percona"]
+
+
+def adopted(lab):
+    inventory, _ = adopting.written(lab)
+    assert inventory["tls"] == {"clients": "off", "peers": "off"}
+    drive.must(lab, "adopt", "-y")
+
+
+def schemes(lab, key):
+    members = invariants.ask_member(lab.nodes[0], "member", "list")["members"]
+    return {url.partition(":")[0] for member in members for url in member[key]}
+
+
+def deploy(lab, clients, peers="on", *more):
+    adopting.edit(lab, tls={"clients": clients, "peers": peers})
+    return drive.run(lab, "deploy", "-y", *more)
+
+
+@pytest.mark.parametrize("version", ["3.5.37", "3.7.5"])
+def test_peers_and_then_clients_get_tls_without_a_failed_write(
+    lab_factory, tmp_path, record_property, version
+):
+    lab, installer = lab_factory(version=version), replace(INSTALLER, version=version)
+    with installed(lab, installer, tmp_path):
+        adopted(lab)
+        assert drive.document(lab, "status")["advice_codes"] == ["no-tls", "no-tls"]
+        with adopting.traffic(lab, installer, tmp_path) as seen:
+            assert deploy(lab, "off").code == 0
+            assert (schemes(lab, "peerURLs"), schemes(lab, "clientURLs")) == ({"https"}, {"http"})
+            assert deploy(lab, "both").code == 0
+            assert schemes(lab, "clientURLs") == {"http"}
+            refused = deploy(lab, "on")
+        record_property(SUMMARY_LINE, f"to TLS on {version}: {clients.summary(seen)}")
+        with socket.create_connection((lab.nodes[0].address, 2379)) as idle:
+            here = idle.getsockname()[0]
+        assert (refused.code, f"n1: http from {here}\n" in refused.err) == (4, True), refused
+        assert drive.run(lab, "rotate-certs", "--ca", "--confirm", lab.name).code == 4
+        clients.equip(lab, tmp_path)
+        with clients.writing_on(lab, tmp_path) as seen:
+            done = deploy(lab, "on")
+        assert done.code == 0, done
+        invariants.nothing_lost(lab, seen)
+        assert (schemes(lab, "clientURLs"), drive.document(lab, "status")["advice"]) == ({"https"}, [])
+        drive.assert_converged(lab)
+        assert deploy(lab, "both").code == 2, "a step back needs the cluster's name"
+        assert "cannot be turned off" in deploy(lab, "on", "off").err
+
+
+def test_a_silent_connection_counts_as_plain_and_confirm_overrules(lab3, tmp_path):
+    with installed(lab3, INSTALLER, tmp_path):
+        adopted(lab3)
+        with socket.create_connection((lab3.nodes[1].address, 2379)) as idle:
+            refused = deploy(lab3, "on")
+            assert (refused.code, f"n2: http from {idle.getsockname()[0]} (silent" in refused.err) == (
+                4,
+                True,
+            ), refused
+            assert "n1: http" not in refused.err
+            assert deploy(lab3, "on", "on", "--confirm", lab3.name).code == 0
+        assert schemes(lab3, "clientURLs") == schemes(lab3, "peerURLs") == {"https"}
+
+
+def test_a_deploy_killed_between_member_update_and_restart_is_finished(lab3, tmp_path):
+    """The others cannot reach that member meanwhile."""
+    with installed(lab3, INSTALLER, tmp_path):
+        adopted(lab3)
+        adopting.edit(lab3, tls={"clients": "off", "peers": "on"})
+        moves = [
+            step["step"]
+            for stage in drive.run(lab3, "plan", "-o", "json").json()["stages"]
+            for step in stage["steps"]
+        ]
+        first = next(step for step in moves if "https://" in step)
+        with adopting.traffic(lab3, INSTALLER, tmp_path, wait=1.0):
+            assert drive.run(lab3, "all", first, "after", "deploy", "-y", program=CUT).code == KILLED
+            assert schemes(lab3, "peerURLs") == {"http", "https"}
+            drive.deploy(lab3)
+        assert schemes(lab3, "peerURLs") == {"https"}
+        drive.assert_converged(lab3)
+
+
+def test_two_schemes_on_an_old_patch_name_the_upgrade(lab_factory, tmp_path):
+    lab = lab_factory(version="3.4.23")
+    with installed(lab, replace(INSTALLER, version="3.4.23"), tmp_path):
+        adopted(lab)
+        with drive.untouched(lab, "/var/lib/etcd/"):
+            done = deploy(lab, "both", "off")
+        assert (done.code, "`upgrade --to 3.4." in done.err) == (4, True), done
+
+
+def test_a_new_cluster_always_has_tls(lab3):
+    drive.edit(lab3, tls="{clients: off}")
+    with drive.untouched(lab3):
+        drive.fails(lab3, 4, "a new cluster always has TLS")
+
+
+@pytest.mark.alone
+@pytest.mark.timeout(1200)
+def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_property):
+    """Patroni itself restarts once, for its new protocol. PostgreSQL goes on meanwhile."""
+    plain = {"hosts": [f"{node.address}:2379" for node in lab3.nodes]}
+    with (
+        installed(lab3, INSTALLER, tmp_path),
+        postgres.folder() as base,
+        postgres.serving(base, plain) as running,
+    ):
+        out = base / "given"
+        out.mkdir(mode=0o755)
+        since = running.ask("select pg_postmaster_start_time()")
+        adopted(lab3)
+        assert deploy(lab3, "both").code == 0
+        issued = drive.document(lab3, "certs.issue", "--kind", "patroni", "--out", str(out))
+        running.restart_patroni(yaml.safe_load(issued["patroni"])["etcd3"])
+        refused = deploy(lab3, "on")
+        assert (refused.code, "`tls.clients: preferred`" in refused.err) == (4, True), refused
+        assert deploy(lab3, "preferred").code == 0
+        postgres.until(lambda: deploy(lab3, "on").code == 0, 420, lambda: running.log)
+        time.sleep(postgres.TTL + 10)
+        assert running.ask("select pg_is_in_recovery()") == "False"
+        assert running.ask("select pg_postmaster_start_time()") == since
+        assert "demot" not in running.log, running.log
+        assert running.longest_gap < 2, postgres.summary(running)
+        record_property(SUMMARY_LINE, f"PostgreSQL on the way to TLS: {postgres.summary(running)}")

@@ -1,0 +1,124 @@
+"""Each kind of installation is adopted under traffic, and is then a cluster like any other."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab import releases
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, clients, drive, installers, invariants
+from tests.cluster.installers import INSTALLERS, installed
+from tests.reporting import SUMMARY_LINE
+
+pytestmark = pytest.mark.cluster
+
+NEXT = {"3.4.23": "3.5.37", "3.5.37": "3.6.18", "3.6.18": "3.7.5"}
+TO_KNOW = {
+    "ansible-role": ("`enable-v2` stays on", "/etc/etcd/ca-etcd-key.pem"),
+    "etcdadm": ("/etc/etcd/pki/ca.key", "set `user: etcd`"),
+    "debian": ("sudo rm /var/lib/dpkg/info/etcd-server.p*",),
+    "how-to": ("`pki.peer_ca: separate`",),
+    "kubespray": ("backup-etcd.timer", "more.conf"),
+    "percona": ("`tls.peers: on`", "`tls.clients: both`"),
+}
+
+
+def flags(node):
+    return execute(node, r"tr '\0' '\n' </proc/$(pgrep -x etcd)/cmdline").split()
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("name", INSTALLERS)
+def test_an_installation_is_adopted_and_every_task_works(
+    lab_factory, release, tmp_path, record_property, name
+):
+    installer = INSTALLERS[name]
+    release(NEXT[installer.version])
+    lab = lab_factory(installer.nodes, version=installer.version)
+    with installed(lab, installer, tmp_path):
+        members = adopting.member_list(lab, installer)
+        with drive.untouched(lab, "/var/lib/etcd/"):
+            adopting.written(lab)
+            assert drive.must(lab, "adopt", "-n").out.count("Take over") == installer.nodes
+        assert not (lab.state / "certs").exists()
+        with adopting.traffic(lab, installer, tmp_path) as seen:
+            done = drive.must(lab, "adopt", "-y")
+        record_property(SUMMARY_LINE, f"adopt {name}: {clients.summary(seen)}")
+        assert max(one.longest_gap for one in seen.values()) < 2 * adopting.ELECTION_TIMEOUT
+        assert [
+            words for words in (*TO_KNOW[name], "never run the old playbook") if words not in done.err
+        ] == []
+        assert adopting.managers(lab, installer) == ["ours"] * installer.nodes
+        assert adopting.member_list(lab, installer) == members
+        nothing_else_changed(lab, installer)
+        drive.assert_converged(lab)
+        assert "nothing to do" in drive.must(lab, "adopt", "-y").out
+        finish(lab, installer)
+        every_task_works(lab, installer)
+
+
+def nothing_else_changed(lab, installer):
+    """User, listeners and settings are the old ones, and none of our defaults was added."""
+    node = lab.nodes[0]
+    given = dict(flag.removeprefix("--").partition("=")[::2] for flag in flags(node))
+    assert execute(node, "ps -o user= -C etcd").strip() == installer.user
+    clients = installer.clients.format(scheme=installer.scheme, address=node.address)
+    assert {*given["listen-client-urls"].split(",")} == {*clients.split(",")}
+    for setting in (
+        "auto-compaction-retention",
+        "enable-v2",
+        "listen-metrics-urls",
+        "pre-vote",
+        "feature-gates",
+    ):
+        assert given.get(setting) == installer.settings.get(setting)
+    assert list((lab.state / "certs").glob("*/ca/*/*.key")) == [] or not installer.ca
+
+
+def finish(lab, installer):
+    """The old settings go unless a package owns them; the old certificates and etcdctl go on working."""
+    drive.must(lab, "adopt", "--finish", "-y")
+    left = execute(
+        lab.nodes[0], 'ls -d "$@" 2>/dev/null; :', installer.config, "/var/lib/etcdctl-remote/adoption"
+    )
+    assert left.split() == [installer.config] * (installer.style == "package")
+    assert installers.etcdctl(lab.nodes[0], installer, "get", "precious").split() == ["precious", "kept"]
+    assert drive.run(lab, "adopt", "--undo", "-y").code == 4
+
+
+def every_task_works(lab, installer):
+    assert drive.document(lab, "status")["state"] == "healthy"
+    for words in (("health",), ("check",), ("certs",), ("backup",), ("restart", "-y")):
+        drive.must(lab, *words)
+    drive.must(lab, "replace-node", "--name", "n2", "--confirm", lab.name)
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    drive.must(lab, "rotate-certs", "--ca", "--confirm", lab.name)
+    adopting.edit(lab, release={"archive": releases.pattern()})
+    drive.must(lab, "upgrade", "--to", NEXT[installer.version], "--confirm", lab.name)
+    assert set(invariants.running_releases(lab).values()) == {NEXT[installer.version]}
+    assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
+    drive.assert_converged(lab)
+
+
+def test_next_steps_lead_to_our_own_user_and_two_cas(lab3, tmp_path):
+    """With the imported key, certificates can be issued at once; the old clients write until the old CA goes."""
+    installer = INSTALLERS["etcdadm"]
+    with installed(lab3, installer, tmp_path):
+        inventory, _ = adopting.written(lab3)
+        assert inventory["pki"] == {"peer_ca": "same", "key": "rsa-2048", "names": ["etcd.example.org"]}
+        drive.must(lab3, "adopt", "-y", "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
+        drive.assert_converged(lab3)
+        with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
+            drive.must(lab3, "rotate-certs", "--force", "-y")
+            adopting.edit(lab3, user="etcd")
+            drive.deploy(lab3)
+        for node in lab3.nodes:
+            assert execute(node, "ps -o user= -C etcd; find /var/lib/etcd ! -user etcd").split() == ["etcd"]
+            assert "etcd.example.org" in str(drive.served(node, 2379).extensions)
+        assert "have changed since the adoption" in drive.run(lab3, "adopt", "--undo", "-y").err
+        adopting.edit(lab3, pki={**inventory["pki"], "peer_ca": "separate"})
+        drive.fails(lab3, 4, "`rotate-certs --ca`")
+        drive.must(lab3, "rotate-certs", "--ca", "--confirm", lab3.name)
+        issuers = {drive.served(lab3.nodes[0], port).issuer.rfc4514_string() for port in (2379, 2380)}
+        assert (len(issuers), "CN=old CA" in issuers) == (2, False)
+        drive.assert_converged(lab3)

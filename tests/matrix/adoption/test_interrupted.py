@@ -1,0 +1,100 @@
+"""An adoption is undone, killed, or fails half-way. The clients go on writing, and no file is left or lost."""
+
+from __future__ import annotations
+
+import itertools
+import shutil
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, drive
+from tests.cluster.installers import INSTALLERS, installed
+from tests.cluster.killing import CUT, KILLED
+
+pytestmark = pytest.mark.cluster
+
+TAKE_OVER = "move the old {} aside, and restart etcd from our unit"
+
+
+def on_another_computer(lab):
+    """Keep only the inventory."""
+    shutil.rmtree(lab.state / "certs", ignore_errors=True)
+
+
+@pytest.mark.parametrize("name", ["kubespray", "how-to", "debian"])
+def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, name):
+    """With a unit of our name, one of another name, and a package's."""
+    installer = INSTALLERS[name]
+    lab = lab_factory(3, version=installer.version)
+    with installed(lab, installer, tmp_path):
+        adopting.written(lab)
+        before = adopting.files(lab)
+        with adopting.traffic(lab, installer, tmp_path, wait=1.0):
+            killed = drive.run(
+                lab, "all", TAKE_OVER.format(installer.unit), "after", "adopt", "-y", program=CUT
+            )
+            assert killed.code == KILLED, killed
+            status = drive.document(lab, "status")
+            assert status["advice_codes"][0] == "adoption-unfinished"
+            assert status["advice"][0].count(f"({installer.unit})") == 2
+            for words in (("restart", "-y"), ("plan",), ("adopt", "--finish", "-y")):
+                assert drive.run(lab, *words, "-o", "json").json()["error_code"] == "adoption-unfinished"
+            on_another_computer(lab)
+            drive.must(lab, "adopt", "--undo", "-y")
+            assert (adopting.managers(lab, installer), adopting.files(lab) ^ before) == (
+                ["theirs"] * 3,
+                set(),
+            )
+            drive.must(lab, "adopt", "-y")
+            old = installer.config or f"{installer.bin}/etcd"
+            execute(lab.nodes[0], 'mv "$1" /srv/old', old)
+            assert f"{old} is gone" in drive.run(lab, "adopt", "--undo", "-y").err
+            execute(lab.nodes[0], 'mv /srv/old "$1"', old)
+            drive.must(lab, "adopt", "--undo", "-y")
+        assert (adopting.managers(lab, installer), adopting.files(lab) ^ before) == (["theirs"] * 3, set())
+        assert "nothing to do" in drive.must(lab, "adopt", "--undo", "-y").out
+
+
+@pytest.mark.timeout(1800)
+def test_a_run_killed_after_any_step_is_finished_from_another_computer(lab3, tmp_path):
+    """Then the undo is killed after a step too, and is finished."""
+    installer = INSTALLERS["kubespray"]
+    with installed(lab3, installer, tmp_path):
+        adopting.written(lab3)
+        before = adopting.files(lab3)
+        for step in itertools.count():
+            with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
+                killed = drive.run(lab3, "n2", str(step), "after", "adopt", "-y", program=CUT)
+                assert killed.code in (KILLED, 0), killed
+                on_another_computer(lab3)
+                drive.must(lab3, "adopt", "-y")
+                assert adopting.managers(lab3, installer) == ["ours"] * 3
+                drive.assert_converged(lab3)
+                assert (
+                    drive.run(lab3, "n2", str(step % 3), "after", "adopt", "--undo", "-y", program=CUT).code
+                    == KILLED
+                )
+                drive.must(lab3, "adopt", "--undo", "-y")
+            assert (adopting.managers(lab3, installer), adopting.files(lab3) ^ before) == (
+                ["theirs"] * 3,
+                set(),
+            )
+            if killed.code == 0:
+                break
+        assert step >= 7
+
+
+def test_a_member_that_does_not_come_back_is_given_back(lab3, tmp_path):
+    """The trial start passes without a network, because it needs only loopback."""
+    installer = INSTALLERS["kubespray"]
+    with installed(lab3, installer, tmp_path):
+        adopting.written(lab3)
+        adopting.edit(lab3, service={"PrivateNetwork": True})
+        with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
+            done = drive.run(lab3, "adopt", "-y")
+        assert (done.code, "runs from its old unit again" in done.err) == (1, True), done
+        assert adopting.managers(lab3, installer) == ["theirs"] * 3
+        adopting.edit(lab3, service=None)
+        drive.must(lab3, "adopt", "-y")
+        assert adopting.managers(lab3, installer) == ["ours"] * 3

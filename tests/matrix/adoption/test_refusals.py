@@ -1,0 +1,127 @@
+"""What cannot be adopted is refused in one sentence, before any change."""
+
+from __future__ import annotations
+
+import re
+import shlex
+
+import pytest
+
+from etcdctl_remote.errors import Failed
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, drive, installers
+from tests.cluster.installers import INSTALLERS, installed
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+INSTALLER = INSTALLERS["kubespray"]
+
+
+@pytest.fixture
+def lab(lab3, tmp_path):
+    with installed(lab3, INSTALLER, tmp_path):
+        yield lab3
+
+
+def refused(lab, *words, nodes=None):
+    with drive.untouched(lab, "/var/lib/etcd/"):
+        done = adopting.look(lab, nodes=nodes)
+    assert (done.code, [word for word in words if word not in done.err]) == (4, []), done
+    assert not lab.inventory.exists()
+    return done
+
+
+def etcdctl(lab, *words):
+    return installers.etcdctl(lab.nodes[0], INSTALLER, *words)
+
+
+def test_unnamed_members_are_not_contacted_and_the_full_command_is_printed(lab):
+    logins = "journalctl -q -u ssh | grep -c Accepted; :"
+    before = execute(lab.nodes[2], logins)
+    done = refused(lab, "more members: n3", nodes=lab.nodes[:2])
+    assert execute(lab.nodes[2], logins) == before
+    words = shlex.split(re.search("`(adopt [^`]+)`", done.err)[1])
+    assert [words[at + 1] for at, word in enumerate(words) if word == "--host"] == [
+        node.address for node in lab.nodes
+    ]
+
+
+def test_a_member_that_is_down_or_a_lost_quorum_is_refused(lab):
+    execute(lab.nodes[2], "systemctl stop etcd")
+    refused(lab, "no etcd is running here")
+    execute(lab.nodes[1], "systemctl stop etcd")
+    refused(lab, "no quorum", nodes=lab.nodes[:1])
+
+
+def test_a_learner_is_refused(lab):
+    add = ("member", "add", "n4", "--learner", f"--peer-urls=https://{lab.nodes[0].address}:2999")
+    until(lambda: succeeds(lab, *add), "a learner")
+    refused(lab, "is a learner")
+
+
+def succeeds(lab, *words):
+    try:
+        return etcdctl(lab, *words)
+    except Failed:
+        return ""
+
+
+def test_auth_is_refused(lab):
+    for words in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
+        etcdctl(lab, *words)
+    refused(lab, "auth is enabled")
+
+
+def test_hosts_with_different_layouts_are_refused(lab):
+    move = "mv /var/lib/etcd /srv/etcd; sed -i s,/var/lib/etcd,/srv/etcd, /etc/etcd.env"
+    execute(lab.nodes[2], f"systemctl stop etcd; {move}; systemctl start etcd")
+    refused(lab, "differ in `paths`", "/srv/etcd")
+
+
+def test_two_clusters_are_refused(lab):
+    alone = "systemctl stop etcd; rm -r /var/lib/etcd/member; sed -i '/INITIAL_CLUSTER=/d' /etc/etcd.env"
+    execute(lab.nodes[2], f"{alone}; systemctl start etcd")
+    refused(lab, "different clusters")
+
+
+def test_an_etcd_in_its_own_root_is_refused_as_a_container(lab):
+    """As a container runtime leaves it: the process sees another root directory."""
+    root = (
+        "printf '[Service]\\nRootDirectory=/srv\\nBindPaths=/usr /etc /var /lib /lib64\\nMountAPIVFS=yes\\n'"
+    )
+    execute(
+        lab.nodes[2],
+        f"{root} >/etc/systemd/system/etcd.service.d/root.conf; systemctl daemon-reload; systemctl restart etcd",
+    )
+    refused(lab, "container", "restore --from FILE --foreign")
+
+
+def test_other_tasks_name_adopt_and_an_inventory_is_never_overwritten_or_applied(lab):
+    """An inventory from `init` would start our hourly compaction, among other things."""
+    inventory, _ = adopting.written(lab)
+    text = lab.inventory.read_text("utf-8")
+    assert (adopting.look(lab).code, lab.inventory.read_text("utf-8")) == (2, text)
+    with drive.untouched(lab, "/var/lib/etcd/"):
+        for task in ("check", "status"):
+            done = drive.run(lab, task)
+            assert "`adopt" in done.out + done.err, done
+        adopting.edit(lab, settings={**inventory["settings"], "auto-compaction-retention": "1h"})
+        done = drive.run(lab, "adopt", "-y")
+    assert (done.code, "auto-compaction-retention is 8, but would be 1h" in done.err) == (4, True), done
+
+
+@pytest.mark.parametrize(
+    ("made", "said"),
+    [
+        ("/var/lib/etcd/postgres", "also holds postgres"),
+        ("/opt/etcd/v3.5.37", "`adopt --undo` would remove it"),
+    ],
+)
+def test_a_directory_that_others_use_is_not_taken(lab, made, said):
+    """We would change its owner now, and move or remove it later."""
+    execute(lab.nodes[1], 'mkdir -p "$1"', made)
+    adopting.written(lab)
+    with drive.untouched(lab, "/var/lib/etcd/member"):
+        done = drive.run(lab, "adopt", "-y")
+    assert (done.code, said in done.err) == (4, True), done

@@ -1,0 +1,71 @@
+"""etcd comes from each host's own package mirror, and its package is never installed."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.cluster import clients, debian_packages, drive, invariants
+from tests.cluster.debian_packages import MIRROR, VERSIONS, fetched
+
+pytestmark = pytest.mark.cluster
+
+
+def with_mirror(lab, packages, version):
+    each(lab.nodes, lambda node: debian_packages.offer(node, packages))
+    drive.edit(lab, version=f'"{version}"', release="{from: distribution}")
+
+
+@pytest.mark.parametrize(("os", "size"), [("debian12", 5), ("debian13", 3)])
+def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_path, os, size):
+    lab, packages = lab_factory(size, os=os), fetched(os)
+    with_mirror(lab, packages, VERSIONS[os])
+    assert f"offers etcd {VERSIONS[os]}" in drive.must(lab, "check").out
+    drive.deploy(lab)
+    assert set(invariants.running_releases(lab).values()) == {VERSIONS[os]}
+    assert execute(lab.nodes[0], "dpkg -l 'etcd*' 2>/dev/null; ls /usr/bin/etcd* 2>/dev/null; :") == ""
+    drive.assert_converged(lab)
+    drive.must(lab, "backup")
+
+    fixed = debian_packages.rebuilt(packages, tmp_path)
+    with_mirror(lab, fixed, VERSIONS[os])
+    each(lab.nodes, lambda node: execute(node, "apt-get update -qq"))
+    assert "a newer build" in drive.must(lab, "versions").out
+    assert drive.run(lab, "plan").code == 5
+    before = drive.pids(lab)
+    clients.equip(lab, tmp_path)
+    with clients.writing_on(lab, tmp_path) as seen:
+        drive.deploy(lab)
+    invariants.nothing_lost(lab, seen)
+    assert not before.items() & drive.pids(lab).items()
+    for node in lab.nodes:
+        assert execute(node, "cat /opt/etcd/v*/.build").strip() == debian_packages.build_of(fixed[0])
+
+    with_mirror(lab, packages, VERSIONS[os])
+    assert "nothing to do" in drive.deploy(lab).out, "a mirror that is behind takes nothing back"
+
+
+def test_upgrade_takes_the_version_that_the_hosts_offer(lab3):
+    with_mirror(lab3, fetched("debian12"), "3.4.23")
+    drive.deploy(lab3)
+    drive.put(lab3.nodes[0], "precious", "kept")
+    refused = drive.run(lab3, "upgrade", "--to", "3.5.16", "--confirm", lab3.name)
+    assert (refused.code, "offers etcd 3.4.23" in refused.err) == (2, True), refused
+    with_mirror(lab3, fetched("debian13"), "3.4.23")
+    drive.must(lab3, "check")
+    assert "`upgrade --to 3.5.16`" in drive.must(lab3, "versions").out
+    drive.must(lab3, "upgrade", "--to", "3.5.16", "--confirm", lab3.name)
+    assert set(invariants.running_releases(lab3).values()) == {"3.5.16"}
+    assert drive.get(lab3.nodes[2], "precious") == "kept"
+    drive.assert_converged(lab3)
+
+
+def test_a_package_that_differs_from_the_mirrors_list_is_not_unpacked(lab3):
+    with_mirror(lab3, fetched("debian12"), "3.4.23")
+    execute(
+        lab3.node("n2"),
+        f"printf x | dd of=$(echo {MIRROR}/etcd-server*) bs=1 seek=100000 conv=notrunc status=none",
+    )
+    drive.fails(lab3, 1, "n2", "Hash Sum mismatch")
+    assert execute(lab3.node("n2"), "ls -A /opt/etcd") == ""
