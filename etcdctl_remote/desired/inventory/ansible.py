@@ -41,7 +41,7 @@ def refuse(text: str, data: object, path: Path) -> None:
         groups = _read_ini(text)
     if hosts := _etcd_hosts(groups):
         raise UsageError(
-            f"{path} is an Ansible inventory; etcdctl-remote needs one of its own", _advice(hosts)
+            f"{path}: this is an Ansible inventory; etcdctl-remote needs one of its own", _advice(hosts)
         )
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from etcdctl_remote.desired.etcd import settings, versions
@@ -68,6 +68,7 @@ def understood(answer: ClusterSpec | list[str]) -> bool:
 
 
 @given(st.text(max_size=300))
+@example("0.")
 def test_random_text_is_refused_with_a_location(text: str) -> None:
     """Random text is refused with a place, never with another exception."""
     answer = verdict(text)
