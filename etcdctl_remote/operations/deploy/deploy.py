@@ -47,7 +47,8 @@ def deploy(session: Session, consent: Consent) -> Plan:
     def run(session: Session) -> None:
         signed = apply.signed(session, want)  # the CA's key is decrypted only after a yes
         first = enable_tls.first_state(signed, now)
-        steps = planner.plan(first, now)
+        as_shown = first is signed and not want.generation.pending
+        steps = todo if as_shown else planner.plan(first, now)
         if want.generation.pending:  # the plan had placeholders
             apply.check_leaves(session, first, now, steps)
         apply.execute_and_verify(session, first, now, steps)
