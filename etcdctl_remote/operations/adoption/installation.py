@@ -173,7 +173,7 @@ def _unit(pid: str, facts: Mapping[str, str]) -> tuple[str, dict[str, list[str]]
 
 
 def _tools(version: Version, lines: str) -> dict[str, str]:
-    """Choose the first etcdctl and etcdutl of etcd's minor version. In 3.5, etcdctl does all that we use etcdutl for."""
+    """Choose the first etcdctl and etcdutl of etcd's minor version. In 3.5, etcdctl can stand in for etcdutl."""
     found: dict[str, str] = {}
     for path, name in re.findall(
         rf"^(/\S*/(etcd[cu]tl)) \w+ version: {re.escape(version.line)}[.]", lines, re.M

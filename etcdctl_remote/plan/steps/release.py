@@ -41,6 +41,12 @@ class CheckV2Store:
         try:
             host.run(Command(scripts.load("releases/check_v2"), words, about=str(self), timeout=600.0))
         except CommandFailed as error:
+            if "unknown flag" in error.stderr or "unknown command" in error.stderr:
+                raise Refused(
+                    f"{self.host}: {self.etcdutl} cannot check for v2 data; nothing was stopped",
+                    "an adopted etcd may lack that program. Replace the file on each host by etcdutl from the "
+                    "newest release archive of etcd 3.5, then run the task again",
+                ) from error
             raise Refused(
                 f"{self.host}: etcd 3.6 would not start with the data in {self.data}: {said(error.stderr)}; "
                 "nothing was stopped",
