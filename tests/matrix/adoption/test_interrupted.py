@@ -86,11 +86,11 @@ def test_a_run_killed_after_any_step_is_finished_from_another_computer(lab3, tmp
 
 
 def test_a_member_that_does_not_come_back_is_given_back(lab3, tmp_path):
-    """The trial start passes without a network, because it needs only loopback."""
+    """The trial start passes, because it leaves out the operator's commands."""
     installer = INSTALLERS["kubespray"]
     with installed(lab3, installer, tmp_path):
         adopting.written(lab3)
-        adopting.edit(lab3, service={"PrivateNetwork": True})
+        adopting.edit(lab3, service={"ExecStartPre": "/bin/false"})
         with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
             done = drive.run(lab3, "adopt", "-y")
         assert (done.code, "runs from its old unit again" in done.err) == (1, True), done
