@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from .desired.inventory import reader
 from .desired.inventory.model import ClusterSpec
@@ -14,6 +15,9 @@ from .errors import Failed, Interrupted, Problem, Refused, UsageError, gather
 from .operations.session import Session, UserInterface
 from .pki.keyring import Keyring
 from .plan.journal import Journal, beside, operator
+
+if TYPE_CHECKING:
+    from .remote.fleet import Fleet
 
 Mode = Literal["read", "command", "change"]
 
@@ -64,7 +68,8 @@ def session(
         session = replace(
             session,
             unedited=lambda: _refuse_edited(path, cluster),
-            connections=MemberConnections(session.tls_context),
+            connections=MemberConnections(session.tls_context, session.login),
+            client_hosts=cache(lambda: stack.enter_context(_client_hosts(cluster, ui, mode))),
         )
         if mode == "change":
             session = stack.enter_context(_locked(session, task, partial=partial))
@@ -86,6 +91,28 @@ def _connected(
     )
     with closing(fleet):
         yield Session(cluster, fleet, journal, ui, unreachable, keys=keys)
+
+
+@contextmanager
+def _client_hosts(
+    cluster: ClusterSpec, ui: UserInterface, mode: Mode
+) -> Iterator[tuple[Fleet, Mapping[str, Problem]]]:
+    """Connect to the hosts of the clients that can be reached. One that is also a node gets a second connection."""
+    from .remote.fleet import Fleet
+
+    hosts = tuple({host.name: host for client in cluster.clients for host in client.hosts}.values())
+    if not hosts:
+        yield Fleet({}), {}
+        return
+    fleet, unreachable = Fleet.connect(
+        replace(cluster, nodes=hosts),
+        read_only=mode == "read",
+        require_all=False,
+        password=ui.password,
+        tell=ui.tell,
+    )
+    with closing(fleet):
+        yield fleet, unreachable
 
 
 def _refuse_edited(path: Path, cluster: ClusterSpec) -> None:

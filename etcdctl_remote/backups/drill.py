@@ -1,8 +1,7 @@
 """Restore a snapshot into a temporary member, ask that member what it holds, and delete it.
 
 The same shell script does this on this computer and on a node. The member listens on sockets in its own directory, so it
-uses no port and no other user can reach it. It uses a node's certificates: if the snapshot has etcd's auth enabled, we
-are the same user as in the cluster.
+uses no port and no other user can reach it. If the snapshot has etcd's auth enabled, we are its root user.
 """
 
 from __future__ import annotations
@@ -11,9 +10,8 @@ import json
 import os
 import signal
 import subprocess
-import tempfile
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -22,10 +20,10 @@ from .. import scripts, untrusted
 from ..desired.layout import Layout
 from ..errors import CommandFailed, Failed
 from ..observed import etcdctl
+from ..pki.temporary_root import temporary_root
 from ..plan.steps.restore import MARGIN, restore_timeout
 from ..plan.steps.snapshot import said
 from ..remote.host import Command, Host
-from ..secret import Secret
 from ..untrusted import SIGNED
 from .manifest import Content
 
@@ -59,20 +57,25 @@ class Restored:
     alarms: tuple[str, ...]
     """The alarms in the snapshot, as `alarm list` prints them."""
     auth: bool
-    """Whether etcd's auth is enabled in it. 3.4 does not report this, which counts as no."""
+    """Whether etcd's auth is enabled in it."""
     where: str
     """`laptop`, or the node it was done on."""
     seconds: float
 
 
-def drill_locally(
-    programs: Path, files: Mapping[str, bytes | Secret], snapshot: Path, place: Path, compact: int = 0
-) -> Restored:
-    """Restore on this computer, in a `place` that all runs share, with the certificates in `files`."""
-    with _written(files, snapshot.parent) as pki:
-        values = (str(programs), str(pki), str(snapshot), str(_need(snapshot)), str(place), str(compact), "")
-        began = time.monotonic()
-        code, out, err = _run(["sh", "-c", scripts.load("backups/drill"), "sh", *values])
+def drill_locally(programs: Path, snapshot: Path, place: Path, compact: int = 0) -> Restored:
+    """Restore on this computer, in a `place` that all runs share."""
+    values = (
+        str(programs),
+        temporary_root(),
+        str(snapshot),
+        str(_need(snapshot)),
+        str(place),
+        str(compact),
+        "",
+    )
+    began = time.monotonic()
+    code, out, err = _run(["sh", "-c", scripts.load("backups/drill"), "sh", *values])
     if code:
         raise _explained("this computer", snapshot, code, err)
     return _read(out, "laptop", time.monotonic() - began)
@@ -94,14 +97,13 @@ def _run(words: Sequence[str]) -> tuple[int, str, str]:
 def drill_on_node(
     host: Host,
     programs: str,
-    pki: str,
     snapshot: Path,
     compact: int = 0,
     sent: Callable[[int], None] | None = None,
 ) -> Restored:
     """Restore on a node at low priority, and only if that leaves free space for the node's own member."""
     need = _need(snapshot) + snapshot.stat().st_size + MARGIN
-    values = (programs, pki, "-", str(need), Layout.OWN, str(compact), Layout.FORMER_DRILLS)
+    values = (programs, temporary_root(), "-", str(need), Layout.OWN, str(compact), Layout.FORMER_DRILLS)
     began = time.monotonic()
     with snapshot.open("rb") as file:
         command = Command(
@@ -119,17 +121,6 @@ def drill_on_node(
 
 def _need(snapshot: Path) -> int:
     return snapshot.stat().st_size + ROOM
-
-
-@contextmanager
-def _written(files: Mapping[str, bytes | Secret], place: Path) -> Iterator[Path]:
-    """Write certificates and keys to private files for the duration of the block."""
-    with tempfile.TemporaryDirectory(prefix="drill-pki.", dir=place) as folder:
-        for name, content in files.items():
-            path = Path(folder) / name
-            path.touch(0o600)
-            path.write_bytes(content.reveal if isinstance(content, Secret) else content)
-        yield Path(folder)
 
 
 def _explained(where: str, snapshot: Path, code: int, stderr: str) -> Failed:

@@ -30,7 +30,7 @@ class TerminalAsker:
 
     def confirm(self, question: str) -> bool:
         """Ask yes or no. Anything but yes means no, and the user is told so."""
-        self._require_terminal(question, "check the plan first (`plan` or `--dry-run`), then give --yes")
+        self._require_terminal(question, "check the plan first with `--dry-run`, then give --yes")
         answer = self._answer(f"{one_line(question)} [y/N]: ")
         if answer.lower() in ("y", "yes"):
             return True

@@ -6,8 +6,8 @@ import os
 import shlex
 from pathlib import Path
 
-import yaml
-
+from ..desired import client_config
+from ..desired.client_config import TlsFiles
 from ..desired.inventory.model import ClusterSpec, NodeSpec, url
 from ..operations.certificates.issue import Issuance
 from ..pki.applications import stem
@@ -45,7 +45,7 @@ def etcdctl(cluster: ClusterSpec, handed: Issuance) -> str:
     words = (
         *_without(sorted(name for name in os.environ if name.startswith(OURS))),
         "etcdctl",
-        f"--endpoints={','.join(_client_urls(cluster, cluster.ports.client))}",
+        f"--endpoints={','.join(_client_urls(cluster))}",
         f"--cacert={ca}",
         f"--cert={certificate}",
         f"--key={key}",
@@ -59,9 +59,9 @@ def _without(variables: list[str]) -> list[str]:
     return ["env", *(word for name in variables for word in ("-u", name))] if variables else []
 
 
-def _client_urls(cluster: ClusterSpec, port: int) -> list[str]:
+def _client_urls(cluster: ClusterSpec) -> list[str]:
     """Return the URL that clients with a certificate use for each node."""
-    return [url(_address(node), port) for node in cluster.nodes]
+    return [url(_address(node), cluster.ports.client) for node in cluster.nodes]
 
 
 def _address(node: NodeSpec) -> str:
@@ -69,47 +69,28 @@ def _address(node: NodeSpec) -> str:
     return node.advertise or node.address or f"ADDRESS-OF-{node.name}"
 
 
-def _authorities(cluster: ClusterSpec, port: int) -> list[str]:
-    return [each.removeprefix("https://") for each in _client_urls(cluster, port)]
-
-
 def kubeadm(cluster: ClusterSpec, one: Issued) -> str:
     """Return kubeadm's section for an external etcd, with the paths where kubeadm expects the files."""
-    external = {
-        "endpoints": _client_urls(cluster, cluster.ports.client),
-        "caFile": f"{KUBERNETES}/etcd/ca.crt",
-        "certFile": f"{KUBERNETES}/apiserver-etcd-client.crt",
-        "keyFile": f"{KUBERNETES}/apiserver-etcd-client.key",
-    }
+    base = f"{KUBERNETES}/apiserver-etcd-client"
+    files = TlsFiles(f"{KUBERNETES}/etcd/ca.crt", f"{base}.crt", f"{base}.key")
     name = stem(one.name, one.kind)
     places = (
-        f"# on each control plane: {CA} → {external['caFile']}",
-        f"#   {name}.crt → {external['certFile']}",
-        f"#   {f'{name}.key' if one.key_pem else OWN_KEY} → {external['keyFile']}, 0600",
+        f"# on each control plane: {CA} → {files.ca}",
+        f"#   {name}.crt → {files.certificate}",
+        f"#   {f'{name}.key' if one.key_pem else OWN_KEY} → {files.key}, 0600",
         f"# kube-apiserver reads {CA} only at start: when it changes, restart kube-apiserver, one control plane at a time",
     )
-    head = {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "ClusterConfiguration"}
-    return "\n".join([*places, _yaml(head | {"etcd": {"external": external}})])
+    return "\n".join([*places, client_config.kubeadm(_client_urls(cluster), files)])
 
 
-def _prometheus(cluster: ClusterSpec, places: tuple[str, str, str]) -> str:
+def _prometheus(cluster: ClusterSpec, places: TlsFiles) -> str:
     """Return a complete prometheus.yml with one job."""
-    ca, certificate, key = places
-    job = {
-        "job_name": f"etcd-{cluster.name}",
-        "scheme": "https",
-        "tls_config": {"ca_file": ca, "cert_file": certificate, "key_file": key},
-        "static_configs": [{"targets": _authorities(cluster, cluster.ports.metrics or cluster.ports.client)}],
-    }
     note = "# a complete prometheus.yml; if yours already has scrape_configs, add only the job to them"
-    return "\n".join([note, _yaml({"scrape_configs": [job]})])
+    return "\n".join([note, client_config.prometheus(cluster, _client_urls(cluster), places)])
 
 
-def _patroni(cluster: ClusterSpec, places: tuple[str, str, str], auth: bool | None) -> str:
+def _patroni(cluster: ClusterSpec, places: TlsFiles, auth: bool | None) -> str:
     """Return Patroni's section. It has a user and password only if etcd's auth is known to be on."""
-    ca, certificate, key = places
-    etcd3 = {"hosts": _authorities(cluster, cluster.ports.client), "protocol": "https"}
-    etcd3 |= {"cacert": ca, "cert": certificate, "key": key}
     user = "an etcd user that can read and write Patroni's keys (/service/)"
     login = {
         True: [f"# etcd's auth is on: {user}", "username: patroni", "password: PASSWORD"],
@@ -121,17 +102,13 @@ def _patroni(cluster: ClusterSpec, places: tuple[str, str, str], auth: bool | No
             "# While it is off, Patroni may not start with them.",
         ],
     }
-    return "\n  ".join([_yaml({"etcd3": etcd3}), *login[auth]])
+    return "\n  ".join([client_config.patroni(_client_urls(cluster), places), *login[auth]])
 
 
-def _places(handed: Issuance) -> tuple[str, str, str]:
+def _places(handed: Issuance) -> TlsFiles:
     """Paths of CAs, certificate and key, as far as they are known here."""
     one = handed.certificate
     name = stem(one.name, one.kind)
     folder = handed.bundle.folder if handed.bundle else Path("/etc/etcd-client")
     key = str(folder / f"{name}.key") if one.key_pem else OWN_KEY
-    return str(folder / CA), str(folder / f"{name}.crt"), key
-
-
-def _yaml(content: object) -> str:
-    return yaml.safe_dump(content, sort_keys=False, default_flow_style=False, width=1000).rstrip()
+    return TlsFiles(str(folder / CA), str(folder / f"{name}.crt"), key)

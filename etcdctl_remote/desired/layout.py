@@ -19,6 +19,9 @@ class Layout:
     UNIT = f"{UNITS}/etcd.service"
     RELEASES = "/opt/etcd"
     CURRENT, MARKER = "pki/current", "member"  # below `config`
+    TOKEN_KEY, LOGIN = "token.key", "login.key"  # among the certificates, with etcd's auth
+    BACKUP_DROPIN = f"{UNITS}/etcd-backup.service.d/etcdctl-remote.conf"
+    CLIENTS = "/etc/etcd-clients"
     BACKUPS = "/var/backups"
     OWN = "/var/lib/etcdctl-remote"  # root's, for a task's files; every user can write to /var/tmp
     PENDING_CHANGE = f"{OWN}/member-change"

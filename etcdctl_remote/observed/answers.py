@@ -1,9 +1,8 @@
 """Ask members for their status and the member list, without starting `etcdctl`.
 
-Starting `etcdctl` twice costs a host more than the rest of an observation. So we use etcd's JSON gateway through the
-open SSH connection, and keep that connection between observations. If that is not possible (no certificates here,
-forwarding forbidden, the gateway off, etcd's auth on) or the answer is unusual, there is no result and the caller
-falls back to `etcdctl`.
+Starting `etcdctl` twice costs a host more than the rest of an observation. So we ask through the open SSH connection:
+etcd's JSON gateway, or gRPC where that refuses us. If that is not possible (no certificates here, forwarding forbidden)
+or the answer is unusual, there is no result and the caller falls back to `etcdctl`.
 """
 
 from __future__ import annotations
@@ -18,8 +17,11 @@ from typing import Any
 
 from .. import untrusted
 from ..remote.host import Host
+from ..secret import Login
 from . import etcdctl, gateway
-from .gateway import STATUS, Gateway, encoded
+from .certificates.tls import HTTP1, HTTP2
+from .certificates.wire import DIAL_SECONDS
+from .gateway import STATUS, WAIT, Connection, Denied, Disabled, Gateway, Token, encoded, opening
 from .member_state import Endpoint, Member
 from .state import HostState
 
@@ -48,8 +50,9 @@ class Answers:
     """What a healthy member reports."""
 
     endpoint: Endpoint
-    members: tuple[Member, ...]
-    listed_by: tuple[int, int]
+    members: tuple[Member, ...] | None = None
+    """None for a learner, which serves no reads."""
+    listed_by: tuple[int, int] | None = None
 
     def of(self, seen: HostState) -> HostState:
         """Add the answers to the observation of the member's host."""
@@ -57,14 +60,46 @@ class Answers:
 
 
 class MemberConnections:
-    """One connection to each member, kept until its etcd exits or the run ends."""
+    """Connections to the members. Those to a gateway are kept until its etcd exits or the run ends."""
 
-    def __init__(self, context: Callable[[str], ssl.SSLContext | None]) -> None:
-        """`context` returns the TLS context for a node's member, or None for http. It may raise a `Problem`."""
-        self._context = context
-        self._kept: dict[tuple[str, str, int], Gateway] = {}
+    def __init__(
+        self,
+        context: Callable[[str, str], ssl.SSLContext | None],
+        login: Callable[[], Login | None] = lambda: None,
+    ) -> None:
+        """`context` returns the TLS context for a node's member and a protocol, or None for http; it may raise a
+        `Problem`. `login` returns our user and password, where no certificate names our user.
+        """
+        self._context, self._login = context, login
+        self._kept: dict[tuple[str, str, int], Connection] = {}
+        self._tokens: dict[Login, Token] = {}
+        self._refused: Denied | None = None
         self.given_up: set[str] = set()
-        """Hosts where the gateway failed once. `etcdctl` is used there for the rest of the run."""
+        """Hosts where a request failed once. `etcdctl` is used there for the rest of the run."""
+
+    @property
+    def auth_seen(self) -> bool:
+        """Whether there is a sign of etcd's auth: a gateway has refused our certificate, or we have a login."""
+        return not isinstance(self._refused, Disabled | None) or self._login() is not None
+
+    def give_up(self, node: str) -> None:
+        """Use `etcdctl` on a host from now on, unless it has to log in: it cannot ask a learner then."""
+        if self._login() is None:
+            self.given_up.add(node)
+
+    def connect(self, host: Host, address: str, port: int, wait: float = WAIT) -> Connection:
+        """Connect from a host to a member, as etcdctl on that host would. Raises `ERRORS`."""
+        login = self._login()
+        if not (login or self._refused):
+            try:
+                return Gateway.to(host, address, port, partial(self._context, host.name, HTTP1), wait)
+            except Denied as refusal:
+                self._refused = refusal
+        from .grpc import Grpc
+
+        token = self._tokens.setdefault(login, Token(login)) if login else None
+        with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
+            return Grpc(tunnel, self._context(host.name, HTTP2), address, wait, token)
 
     def asking(self, host: Host, address: str, port: int) -> Callable[[], Answers | None]:
         """Start asking the member on a host. The returned function waits briefly for the answers."""
@@ -86,28 +121,30 @@ class MemberConnections:
             with suppress(*ERRORS):  # its etcd may have restarted since
                 return self._asked(place, kept)
         with suppress(*ERRORS):
-            context = partial(self._context, host.name)
-            return self._asked(place, Gateway.to(host, address, port, context, SECONDS))
+            return self._asked(place, self.connect(host, address, port, SECONDS))
         return None
 
-    def _asked(self, place: tuple[str, str, int], gateway: Gateway) -> Answers:
+    def _asked(self, place: tuple[str, str, int], connection: Connection) -> Answers:
+        """A gRPC connection is not kept: a member that stops would wait for it."""
         try:
-            found = asked(gateway)
+            found = asked(connection)
         except BaseException:
-            gateway.close()
+            connection.close()
             raise
-        if self._kept.setdefault(place, gateway) is not gateway:
-            gateway.close()
+        if not isinstance(connection, Gateway) or self._kept.setdefault(place, connection) is not connection:
+            connection.close()
         return found
 
 
-def asked(gateway: Gateway) -> Answers:
+def asked(gateway: Connection) -> Answers:
     """Ask for the status and the member list; raises `ERRORS`.
 
     The list proves a quorum. etcd 3.4 returns it from memory, so there we also make a linearizable read.
     """
     try:
         endpoint = etcdctl.status(_numbered(gateway.ask(STATUS, {})))
+        if endpoint.learner:
+            return Answers(endpoint)
         if old := endpoint.version.startswith("3.4."):
             gateway.ask(READ, {"key": encoded("health")})
         listed = _numbered(gateway.ask(MEMBERS, {} if old else {"linearizable": True}))

@@ -32,6 +32,7 @@ def advise_users(nodes: Iterable[str], etcdctl: str) -> str:
     first, *others = map(user, nodes)
     also = f". Do the same for {', '.join(others)}" if others else ""
     return (
+        "run `deploy`, which creates the users if the CA's key is on this computer. Otherwise, "
         "on a node, with the password of etcd's root user, run "
         f"`sudo {etcdctl}.sh --user root user add {first} --no-password` (skip this if the user exists), then "
         f"`sudo {etcdctl}.sh --user root user grant-role {first} root`{also}"

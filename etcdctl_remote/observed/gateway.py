@@ -5,14 +5,17 @@ from __future__ import annotations
 import base64
 import http.client
 import json
+import re
 import ssl
 import time
-from collections.abc import Callable, Mapping
-from contextlib import suppress
-from typing import Any
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from typing import Any, Protocol
 
 from ..errors import Problem
 from ..remote.host import Host, Tunnel
+from ..secret import Login
 from .certificates.tls import stream_over
 from .certificates.wire import CLOSED, DIAL_SECONDS, LIMIT, Incoming, begun
 from .member_state import DENIAL
@@ -28,8 +31,40 @@ OFF = "the member's JSON gateway is disabled (`enable-grpc-gateway`)"
 
 STATUS = "/v3/maintenance/status"
 """What a member answers by itself, without a quorum."""
+AUTHENTICATE = "/v3/auth/authenticate"
 NO_USER = "CommonName of client"
 """What the gateway answers when auth is enabled, because it does not take the user from a certificate."""
+
+
+_STALE = re.compile("etcdserver: (invalid auth token|revision of auth store is old)")
+
+
+class Denied(PermissionError):
+    """etcd refuses the request, and will do so again."""
+
+
+class Disabled(Denied):
+    """The member has no JSON gateway."""
+
+
+class Closing(ConnectionError):
+    """The member is ending its connections. It waits for a while for those that we keep open."""
+
+
+@dataclass
+class Token:
+    """A login, and the token that etcd last gave for it. Connections share it: a learner accepts one, but gives none."""
+
+    login: Login
+    text: str = field(default="", repr=False)
+
+
+class Connection(Protocol):
+    """A connection to a member: a `Gateway`, or `grpc.Grpc`."""
+
+    def ask(self, path: str, body: Mapping[str, object]) -> dict[str, Any]: ...
+
+    def close(self) -> None: ...
 
 
 class Gateway:
@@ -64,15 +99,10 @@ class Gateway:
         The first request is sent at once, because a stopping member waits five seconds for connections that
         never sent one (`Server.Shutdown` of Go's net/http).
         """
-        tunnel = host.dial(address, port, DIAL_SECONDS)
-        try:
+        with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
             made = cls(tunnel, context(), address, wait)
             made.ask(STATUS, {})
             return made
-        except BaseException:
-            with suppress(OSError, EOFError):
-                tunnel.close()
-            raise
 
     def ask(self, path: str, body: Mapping[str, object]) -> dict[str, Any]:
         """Send a request and return its answer; raises `ERRORS`."""
@@ -101,17 +131,30 @@ class Gateway:
             self._tunnel.close()
 
 
+@contextmanager
+def opening(tunnel: Tunnel) -> Iterator[Tunnel]:
+    """Close the tunnel if the block fails."""
+    try:
+        yield tunnel
+    except BaseException:
+        with suppress(OSError, EOFError):
+            tunnel.close()
+        raise
+
+
 def _refusal(status: int, text: str) -> OSError:
     """Distinguish a permanent denial from a temporary failure."""
     if status == http.HTTPStatus.NOT_FOUND and not text.startswith("{"):
-        return PermissionError(OFF)
+        return Disabled(OFF)
     if NO_USER in text:
-        return PermissionError(
-            "etcd's auth is enabled, and the JSON gateway does not support login by certificate"
-        )
-    if found := DENIAL.search(text):
-        return PermissionError(f"etcd's auth denies the request: {found[0]}")
-    return ConnectionError(f"HTTP {status}: {text[:200].strip()}")
+        return Denied("etcd's auth is enabled, and the JSON gateway does not support login by certificate")
+    return refusal(f"HTTP {status}: {text[:200].strip()}")
+
+
+def refusal(said: str) -> OSError:
+    """Turn etcd's error into ours."""
+    found = DENIAL.search(said) or _STALE.search(said)
+    return Denied(f"etcd's auth denies the request: {found[0]}") if found else ConnectionError(said)
 
 
 def encoded(text: str) -> str:

@@ -6,19 +6,15 @@ the first bytes of the packets for a while. A connection that stays silent may b
 
 from __future__ import annotations
 
-import ipaddress
-from collections.abc import Collection, Iterable
-from contextlib import suppress
+from collections.abc import Collection
 
 from .. import scripts
 from ..remote.host import Command, Host
+from .connections import own_ends, read_connections, read_sockets
 from .host_answer import sections
 
 SECONDS = 11
 """How long packets are watched. Patroni talks to etcd every ten seconds."""
-
-Socket = tuple[str, str]
-"""An address and a port."""
 
 
 def plain_clients(host: Host, port: int, pid: int, kept: Collection[str]) -> list[str]:
@@ -32,8 +28,8 @@ def plain_clients(host: Host, port: int, pid: int, kept: Collection[str]) -> lis
 def judge(output: str, port: int, pid: int, kept: Collection[str] = ()) -> list[str]:
     """Read the script's output. Connections of etcd to itself, and ours through sshd, do not count."""
     said = sections(output)
-    before, after = (_connections(said.get(name, [])) for name in ("before", "after"))
-    own = {local for (local, _), by in (before | after).items() if f"pid={pid}," in by or '(("sshd' in by}
+    before, after = (read_connections(said.get(name, [])) for name in ("before", "after"))
+    own = own_ends(before | after, pid)
     # One that began or ended at the edge of the watch had no time to speak.
     seen = {
         client: "silent"
@@ -41,7 +37,7 @@ def judge(output: str, port: int, pid: int, kept: Collection[str] = ()) -> list[
         if server[1] == str(port) and server[0] not in kept
     }
     for words in map(str.split, said.get("packets", [])):
-        if len(words) == 3 and (ends := _sockets(words[1:])) and ends[0][0] not in kept:
+        if len(words) == 3 and (ends := read_sockets(words[1:])) and ends[0][0] not in kept:
             seen[ends[1]] = "tls" if "tls" in (words[0], seen.get(ends[1])) else "plain"
     found = {(client[0], kind) for client, kind in seen.items() if kind != "tls" and client not in own}
     return sorted(
@@ -49,24 +45,3 @@ def judge(output: str, port: int, pid: int, kept: Collection[str] = ()) -> list[
         for address, kind in found
         if kind == "plain" or (address, "plain") not in found
     )
-
-
-def _connections(lines: Iterable[str]) -> dict[tuple[Socket, Socket], str]:
-    """Read the lines of `ss`: the process that holds each connection, by its local and its remote end."""
-    return {
-        (ends[0], ends[1]): words[-1]
-        for words in map(str.split, lines)
-        if len(words) >= 4 and (ends := _sockets(words[2:4]))
-    }
-
-
-def _sockets(words: Iterable[str]) -> list[Socket]:
-    """Read words of the form `ADDRESS:PORT`; nothing if one is not."""
-    found = []
-    with suppress(ValueError):
-        for word in words:
-            text, _, port = word.rpartition(":")
-            address = ipaddress.ip_address(text.partition("%")[0].strip("[]"))
-            found.append((str(getattr(address, "ipv4_mapped", None) or address), str(int(port))))
-        return found
-    return []

@@ -12,9 +12,11 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cache
+
+from . import protobuf
 
 METADATA, ENTRY, STATE, CRC, SNAPSHOT = 1, 2, 3, 4, 5
 _FRAME, _SECTOR = 8, 512
@@ -64,9 +66,11 @@ class Tail:
         """The records to write at `end`. They make this member a voter, commit all entries, and end the log."""
         term, index = max(self.term, self.state.term), self.index + 1
         context = b'{"id":%d,"isPromote":true}' % self.member
-        promoted = _message({1: 1, 2: term, 3: index, 4: _message({3: self.member, 4: context})})
+        promoted = protobuf.message(
+            {1: 1, 2: term, 3: index, 4: protobuf.message({3: self.member, 4: context})}
+        )
         entry, crc = _record(ENTRY, promoted, self.crc)
-        state, _ = _record(STATE, _message({1: term, 2: self.state.vote, 3: index}), crc)
+        state, _ = _record(STATE, protobuf.message({1: term, 2: self.state.vote, 3: index}), crc)
         return entry + state + bytes(_FRAME)
 
 
@@ -119,7 +123,7 @@ class Reading:
         elif last:
             last, end = self._before, self._begins
         entry, state, snapshot, metadata = (
-            dict(_fields(_data(of.get(type_, b"")))) for type_ in (ENTRY, STATE, SNAPSHOT, METADATA)
+            dict(protobuf.fields(_data(of.get(type_, b"")))) for type_ in (ENTRY, STATE, SNAPSHOT, METADATA)
         )
         index, term = max((_int(entry, 3), _int(entry, 2)), (_int(snapshot, 1), _int(snapshot, 2)))
         known = HardState(*(_int(state, name) for name in (1, 2, 3)))
@@ -132,9 +136,9 @@ def read_ids(head: bytes) -> tuple[int, int] | None:
     while at + _FRAME <= len(head):
         (length,) = struct.unpack_from("<q", head, at)
         end = at + _FRAME + (length & (1 << 56) - 1)
-        record = dict(_fields(head[at + _FRAME : end]))
+        record = dict(protobuf.fields(head[at + _FRAME : end]))
         if record.get(1) == METADATA and isinstance(data := record.get(3), bytes):
-            ids = dict(_fields(data))
+            ids = dict(protobuf.fields(data))
             return _int(ids, 2), _int(ids, 1)
         at = end + (length >> 56 & 7 if length < 0 else 0)
     return None
@@ -153,11 +157,11 @@ def _follows(record: bytes, before: bytes) -> bool:
 
 
 def _sum(record: bytes) -> int:
-    return _int(dict(_fields(record)), 2)
+    return _int(dict(protobuf.fields(record)), 2)
 
 
 def _data(record: bytes) -> bytes:
-    found = dict(_fields(record)).get(3, b"")
+    found = dict(protobuf.fields(record)).get(3, b"")
     return found if isinstance(found, bytes) else b""
 
 
@@ -166,59 +170,13 @@ def _int(fields: Mapping[int, int | bytes], name: int) -> int:
     return found if isinstance(found, int) else 0
 
 
-def _fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
-    """List the fields of a protobuf message by number: numbers and bytes are all there is here."""
-    at = 0
-    while at < len(message):
-        tag, at = _varint(message, at)
-        value, at = _varint(message, at)
-        if tag & 7 == 2:
-            yield tag >> 3, message[at : at + value]
-            at += value
-        elif tag & 7 == 0:
-            yield tag >> 3, value
-        else:
-            return
-
-
-def _varint(message: bytes, at: int) -> tuple[int, int]:
-    value = shift = 0
-    while at < len(message):
-        byte = message[at]
-        at += 1
-        value |= (byte & 0x7F) << shift
-        if byte < 0x80:
-            break
-        shift += 7
-    return value, at
-
-
 def _record(kind: int, data: bytes, before: int) -> tuple[bytes, int]:
     """Encode the record that follows the checksum `before`; return it with its own checksum."""
     sum_ = crc32c(data, before)
-    record = _message({1: kind, 2: sum_, 3: data})
+    record = protobuf.message({1: kind, 2: sum_, 3: data})
     padding = -len(record) % 8
     length = len(record) | ((0x80 | padding) << 56 if padding else 0)
     return struct.pack("<Q", length) + record + bytes(padding), sum_
-
-
-def _message(fields: Mapping[int, int | bytes]) -> bytes:
-    """Write a protobuf message."""
-    return b"".join(
-        _number(name << 3) + _number(value)
-        if isinstance(value, int)
-        else _number(name << 3 | 2) + _number(len(value)) + value
-        for name, value in fields.items()
-    )
-
-
-def _number(value: int) -> bytes:
-    """Write a number as protobuf does."""
-    written = bytearray()
-    while value > 0x7F:
-        written.append(value & 0x7F | 0x80)
-        value >>= 7
-    return bytes((*written, value))
 
 
 def crc32c(data: bytes, before: int = 0) -> int:

@@ -39,9 +39,14 @@ def carry_out(
     with ExitStack() as stack:
         # The canary starts with the first change, so that it does not run while a passphrase is typed.
         begin = cache(lambda: stack.enter_context(with_canary(session, todo, on=canary and now.has_quorum)))
-        confirmed = replace(session, begin=begin)
+        ready = replace(session, begin=begin)
         if run:
-            run(confirmed)
+            run(ready)
         else:
-            confirmed.execute(todo)
+            ready.execute(todo)
     return True
+
+
+def confirmed(session: Session) -> Session:
+    """Return a session for the later part of a plan that was confirmed as a whole. That part disturbs no member."""
+    return replace(session, begin=lambda: None)

@@ -41,6 +41,8 @@ class Consent:
     """Raises if the inventory was edited after the plan was made."""
     clock: Callable[[], float] = clock
     """Also counts the time that the laptop sleeps."""
+    extend: Callable[[Plan], Plan] = lambda plan: plan
+    """Adds what will follow the plan in the same run, so that one question covers both."""
 
     def given(self, plan: Plan) -> bool:
         """Whether to carry the plan out: never in a dry run. Declined if the answer is no.
@@ -49,6 +51,7 @@ class Consent:
         """
         if self.dry_run:
             return False
+        plan = self.extend(plan)
         self.show(plan)
         if self.confirm:
             _refuse_other_name(self.confirm, self.cluster)

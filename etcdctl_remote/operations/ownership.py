@@ -17,7 +17,8 @@ from ..observed.file_state import Marker
 from ..observed.foreign import STAYS
 from ..observed.matching import advise_name
 from ..observed.state import ClusterState, Data, HostState
-from ..pki.generation import Generation, refuse_other_nodes
+from ..pki.generation import Generation
+from ..pki.other_nodes import refuse_other_nodes
 
 
 def has_our_name(cluster: ClusterSpec, host: HostState) -> bool:

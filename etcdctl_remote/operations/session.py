@@ -39,7 +39,7 @@ from ..plan.execute import AllLinks, Executor
 from ..plan.journal import Journal, beside, lines
 from ..plan.step import Plan
 from ..remote.host import Host
-from ..secret import Secret
+from ..secret import Login, Secret
 
 if TYPE_CHECKING:
     from ssl import SSLContext
@@ -71,6 +71,12 @@ def _unconfirmed() -> None:
     raise RuntimeError("a change was started outside `carry_out`")
 
 
+def _no_client_hosts() -> tuple[Fleet, Mapping[str, Problem]]:
+    from ..remote.fleet import Fleet
+
+    return Fleet({}), {}
+
+
 @dataclass(frozen=True)
 class Session:
     """One task's view of its cluster."""
@@ -96,6 +102,9 @@ class Session:
     """Direct connections to the members. Without them, `etcdctl` is run on every host."""
     link_trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
     """The last result of testing each link between members with a new connection."""
+
+    client_hosts: Callable[[], tuple[Fleet, Mapping[str, Problem]]] = _no_client_hosts
+    """Connects to the hosts of the clients, once; also returns why the others are unreachable. They are never locked."""
 
     def past(self) -> Iterator[Entry]:
         """Read the journal entries of earlier runs, and report damaged ones."""
@@ -154,7 +163,7 @@ class Session:
             return self.held()
         return None
 
-    def tls_context(self, node: str) -> SSLContext | None:
+    def tls_context(self, node: str, speaks: str) -> SSLContext | None:
         """Return the TLS context for asking a node's member, from the certificates on this laptop now; None for http."""
         from ..observed.certificates.tls import client
 
@@ -163,7 +172,12 @@ class Session:
         held = self.held()
         if held is None:
             raise Failed("there are no certificates on this computer")
-        return client(held, node)
+        return client(held, node, speaks)
+
+    def login(self) -> Login | None:
+        """Return the user and password of our tasks in etcd; None where the nodes' certificates name their users."""
+        held = self.readable()
+        return held.login if held else None
 
     def save(self, generation: Generation) -> None:
         """Make prepared certificates the current ones."""
@@ -266,7 +280,7 @@ class Session:
             return found.of(seen)
         later = as_running(self.cluster, seen)
         if (later.node(host.name).bind, later.tls) == (address, running.tls):  # else it has just changed
-            self.connections.given_up.add(host.name)
+            self.connections.give_up(host.name)
         return observe(self.cluster, question, host)
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:

@@ -86,7 +86,7 @@ def deliveries(root: Path) -> tuple[Delivery, ...]:
 
 
 def holders(root: Path, here: Generation, now: datetime) -> tuple[Holder, ...]:
-    """List the applications whose certificates members accept at the moment.
+    """List the applications from `certs.issue` whose certificates members accept at the moment.
 
     The newest certificate of a name replaces the older ones, except in folders that still exist: several
     applications may share a name. A folder that another user took over counts until newer files are written
@@ -106,7 +106,8 @@ def holders(root: Path, here: Generation, now: datetime) -> tuple[Holder, ...]:
     return tuple(
         each
         for number, each in enumerate(found, 1)
-        if newest[each.one.name] is each or (each.folder_exists and not _superseded(each, found[number:]))
+        if not each.one.declared
+        and (newest[each.one.name] is each or (each.folder_exists and not _superseded(each, found[number:])))
     )
 
 

@@ -6,6 +6,7 @@ majority of nodes decides: otherwise a CA that only one node trusts would become
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sized
 from datetime import datetime
 
@@ -15,7 +16,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..errors import Failed
 from ..secret import Secret
-from . import chain, crl, external_roots
+from . import chain, crl, external_roots, shared_secrets
 from .authority import Authority, Credential, plain_name
 from .crl import Port, Revocations, Revoked
 from .generation import Authorities, Generation, Slot
@@ -26,7 +27,12 @@ Files = Mapping[str, bytes]
 """The content of a node's `Layout.certificates`, by file name."""
 BUNDLES = ("ca.crt", "peer-ca.crt")
 """The CAs that a node trusts for clients and for peers."""
-NAMES = (*BUNDLES, *crl.FILES.values(), *(f"{kind.stem}.{end}" for kind in Kind for end in ("crt", "key")))
+NAMES = (
+    *BUNDLES,
+    *crl.FILES.values(),
+    *shared_secrets.TITLES,
+    *(f"{kind.stem}.{end}" for kind in Kind for end in ("crt", "key")),
+)
 """All files that are read from a node."""
 
 
@@ -88,7 +94,16 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
         issued=("what the nodes hold",),
         revocations=_revocations(nodes.values()),
         seen=("-",),
+        shared=_shared(nodes),
     )
+
+
+def _shared(nodes: Mapping[str, Files]) -> dict[str, Secret]:
+    """Keep the shared secrets that most nodes have."""
+    found = Counter(
+        (name, files[name]) for files in nodes.values() for name in shared_secrets.TITLES if name in files
+    )
+    return {name: Secret(content) for (name, content), count in found.items() if 2 * count > len(nodes)}
 
 
 def _bundle(nodes: Mapping[str, Files], name: str) -> bytes:

@@ -13,13 +13,14 @@ from datetime import datetime, timedelta
 
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused
-from ..secret import Secret
-from . import external_roots
+from ..secret import Login, Secret
+from . import external_roots, shared_secrets
 from .authority import Authority, Credential
 from .crl import Port, Revocations
 from .inspect import Leaf, read_leaf, why_renew
+from .other_nodes import refuse_other_nodes
 from .outgoing_csr import Request
-from .profiles import Kind, Profile, node_profiles, split_names
+from .profiles import Kind, Profile, node_profiles
 from .reasons import Change, Reason, Renewal, Trigger
 
 Slot = tuple[str, Kind]
@@ -134,6 +135,20 @@ class Generation:
     placeholder_trust: bytes = b""
     """PEM of the CAs that signed the placeholders, for the handshakes of a preflight."""
 
+    shared: Mapping[str, Secret] = field(default_factory=dict)
+    """The secrets that all nodes get, by file name: see `shared_secrets`."""
+
+    @property
+    def login(self) -> Login | None:
+        """The user and password of our tasks in etcd, if they have one."""
+        return shared_secrets.login_in(self.shared)
+
+    def with_shared(self, *names: str) -> Generation:
+        """Add those of these shared secrets that do not exist yet."""
+        made = {name: shared_secrets.new(name) for name in names if name not in self.shared}
+        news = (f"{shared_secrets.TITLES[name]} (new)" for name in made)
+        return replace(self, shared={**self.shared, **made}, issued=(*self.issued, *news))
+
     @property
     def renewals(self) -> tuple[Renewal, ...]:
         """The leaves that are not saved yet."""
@@ -169,6 +184,7 @@ class Generation:
             "ca.crt": self.ca_bundle,
             "peer-ca.crt": self.peer_ca_bundle,
             **self.revocations.files,
+            **self.shared,
         }
         for kind in Kind:
             credential = self.credential(node, kind)
@@ -184,7 +200,7 @@ class Generation:
         nodes, and the next cluster may have other nodes.
         """
         issued = (*self.issued, "cluster token (new)")
-        return replace(self, token=_token(), formed=None, credentials={}, leaves={}, issued=issued)
+        return replace(self, token=_token(), formed=None, credentials={}, leaves={}, shared={}, issued=issued)
 
 
 def begin(cluster: ClusterSpec, now: datetime) -> Generation:
@@ -316,34 +332,6 @@ def refuse_other_signer(held: Generation, cluster: ClusterSpec) -> None:
             f"{held.authorities.client.common_name!r}",
             "restore the previous file, or replace the CAs with `rotate-certs --ca`",
         )
-
-
-IF_MOVING = "if you are moving the same cluster to new, empty hosts, run `restore --from latest`"
-
-
-def refuse_other_nodes(held: Generation, cluster: ClusterSpec, same: str = IF_MOVING) -> None:
-    """Refuse the certificates of a cluster on other nodes: its token and CAs do not belong to this one.
-
-    Nodes are added, removed and readdressed, so one peer address in common is enough. The store's addresses
-    come from its peer certificates; addresses that are not known yet do not count. `same` is the advice for
-    the case that it is the same cluster after all.
-    """
-    here = {node.name: node.advertised for node in cluster.nodes if node.advertise or node.address}
-    peers = {node: leaf.names for (node, kind), leaf in held.leaves.items() if kind is Kind.PEER}
-    # Every certificate contains its node's name, but the name counts as an address only if it is advertised.
-    known = {node: names if here.get(node) == node else names - {node} for node, names in peers.items()}
-    names, addresses = split_names(here.values())
-    if not known or not here or {*names, *map(str, addresses)} & frozenset().union(*known.values()):
-        return
-    there = ", ".join(f"{node} ({', '.join(sorted(names))})" for node, names in sorted(known.items()))
-    raise Refused(
-        f"certs/{cluster.name} belongs to a cluster on {there}, "
-        f"but {cluster.source} has none of these addresses. "
-        f"It lists {', '.join(f'{node} ({address})' for node, address in here.items())}; nothing was changed",
-        f"{same}. For a different cluster, "
-        "use another `cluster:` name or put its inventory in its own folder. "
-        f"If the old cluster is gone for good, move certs/{cluster.name} aside",
-    )
 
 
 def _new_ca(ca: Authority) -> str:

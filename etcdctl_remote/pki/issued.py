@@ -42,6 +42,8 @@ class Issued:
     leaf: Leaf
     days: int = 0
     """The lifetime that was requested; 0: the inventory's default, or unknown."""
+    declared: bool = False
+    """Whether it belongs to a client of the inventory, which gets it and its successors from us."""
 
     @property
     def credential(self) -> Credential | None:
@@ -59,6 +61,8 @@ class Issued:
 
     def reissue_command(self, folder: str = "") -> str:
         """The command that issues a certificate like this one, into `folder` if one is given."""
+        if self.declared:
+            return "rotate-certs"
         words = ["certs.issue", "--name", self.name, *(("--kind", self.kind) if self.kind else ())]
         if self.leaf.usages and self.leaf.usages != ("client",):
             words += ["--usage", ",".join(self.leaf.usages)]
@@ -93,6 +97,7 @@ def entry_files(one: Issued) -> Mapping[str, bytes]:
         "issuer": leaf.issuer,
         "authority": one.authority,
         "days": one.days,
+        **({"declared": True} if one.declared else {}),
         "not_before": leaf.not_before.isoformat(),
         "not_after": leaf.not_after.isoformat(),
     }
@@ -117,6 +122,7 @@ def _entry(folder: Path) -> Issued:
     with reading.record(folder / META) as about:
         name, kind, authority = str(about["name"]), str(about["kind"]), str(about["authority"])
         serial, days = str(about["serial"]), int(about.get("days", 0))
+        declared = about.get("declared") is True
         if not NAME.fullmatch(name):
             raise ValueError(f"{name!r} is not a valid name")
     if kind not in KINDS:
@@ -132,4 +138,4 @@ def _entry(folder: Path) -> Issued:
         raise UsageError(f"{path} or its key cannot be read: {error}", RESTORE) from error
     if leaf.serial != serial or leaf.key_matches is False:
         raise UsageError(f"{path}, {META} and the key do not belong together", RESTORE)
-    return Issued(folder.name, name, kind, authority, pem, key, leaf, days)
+    return Issued(folder.name, name, kind, authority, pem, key, leaf, days, declared)

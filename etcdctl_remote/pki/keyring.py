@@ -68,6 +68,7 @@ class Passphrase:
     known: Secret | None = None
     by: str = _INVENTORY
     """The inventory key or flag that sets the source; for messages."""
+    noun: str = "passphrase"
     why_not: str = field(init=False)
     """Why its descriptor is unusable. Checked early, because later the number may belong to a file that we opened."""
 
@@ -82,7 +83,8 @@ class Passphrase:
         if not self.known.reveal.strip():
             self.known = None
             raise UsageError(
-                f"the passphrase {what} is empty; nothing was changed", "give a passphrase that is not empty"
+                f"the {self.noun} {what} is empty; nothing was changed",
+                f"give a {self.noun} that is not empty",
             )
         return self.known
 
@@ -95,7 +97,7 @@ class Passphrase:
         if kind == "env":
             if place not in os.environ:
                 raise UsageError(
-                    f"the passphrase {what} should be in ${place}, which is not set",
+                    f"the {self.noun} {what} should be in ${place}, which is not set",
                     f"set it, or choose another source with {self.by}: ask, env:NAME or fd:NUMBER",
                 )
             return Secret(os.environ[place].encode())
@@ -103,9 +105,9 @@ class Passphrase:
             return self._from_descriptor(int(place), what)
         if self.ask is None:
             raise UsageError(
-                f"the passphrase {what} is required, but there is no terminal to ask for it", self._hint()
+                f"the {self.noun} {what} is required, but there is no terminal to ask for it", self._hint()
             )
-        typed = self.ask(f"{'New passphrase' if new else 'Passphrase'} {what}")
+        typed = self.ask(f"{'New passphrase' if new else self.noun.capitalize()} {what}")
         if new and self.ask(f"Repeat the new passphrase {what}") != typed:
             raise UsageError("the two passphrases differ; nothing was changed", "run the task again")
         return typed
@@ -123,7 +125,7 @@ class Passphrase:
                 lacks = os.strerror(error.errno or 0)
         if lacks:
             raise UsageError(
-                f"the passphrase {what} cannot be read from file descriptor {number}: {lacks}",
+                f"the {self.noun} {what} cannot be read from file descriptor {number}: {lacks}",
                 f"for example: … {number}< FILE",
             )
         return Secret(content.removesuffix(b"\n").removesuffix(b"\r"))

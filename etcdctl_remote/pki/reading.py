@@ -17,7 +17,7 @@ from typing import Any
 
 from ..errors import UsageError
 from ..secret import Secret
-from . import chain, crl
+from . import chain, crl, shared_secrets
 from .authority import RESTORE, Authority, Credential, plain_name
 from .generation import Authorities, Formed, Generation, Rotation, Slot, State, from_cas
 from .inspect import Leaf, is_ca, key_matches, read_leaf
@@ -153,6 +153,11 @@ def _generation(root: Path, directory: Path, opener: Opener) -> Generation:
         rotation=Rotation(state, authorities(root / "ca" / other, opener)) if state else None,
         formed=_formed(formed_at(root, token) / FORMED),
         revocations=crl.read(directory, meta.get("revoked", [])),
+        shared={
+            name: content
+            for name in shared_secrets.TITLES
+            if (content := private_key(shared_at(root, token) / name, root))
+        },
     )
 
 
@@ -174,6 +179,11 @@ def record(path: Path) -> Iterator[Mapping[str, Any]]:
 def formed_at(root: Path, token: str) -> Path:
     """Return the directory that exists once the cluster with this token was seen running."""
     return root / "formed" / token
+
+
+def shared_at(root: Path, token: str) -> Path:
+    """Return the directory with the secrets that all nodes of the cluster with this token get."""
+    return root / "shared" / token
 
 
 def _formed(path: Path) -> Formed | None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from ..errors import Failed
-from . import disk, reading
+from . import disk, passwords, reading
 from .disk import exclusive, writing
 from .keyring import by_passphrase
 from .store import Store
@@ -43,9 +43,10 @@ def protection_warnings(store: Store) -> tuple[str, ...]:
 
 
 def wrongly_protected(store: Store) -> tuple[Path, ...]:
-    """Return the CA certificates whose keys are not protected as the inventory says."""
+    """Return the CA certificates whose keys are not protected as the inventory says, and likewise the passwords."""
     folders = [store.root / "ca" / name for name in reading.numbered(store.root / "ca")]
     found = [path for folder in folders for path in sorted(folder.glob("*ca.crt"))]
+    found.append(store.root / passwords.FILE)
     return tuple(path for path in found if _protections(path) not in ({store.keys.spec.protect}, set()))
 
 
@@ -68,7 +69,8 @@ def reseal(store: Store, paths: tuple[Path, ...]) -> None:
 
 def _reseal_key(store: Store, path: Path) -> None:
     plain, sealed = path.with_suffix(".key"), path.with_suffix(f".{reading.SEALED}")
-    opened = reading.authority(path, store.keys.open).opened
+    opened = passwords.content(store) if path.name == passwords.FILE else None
+    opened = opened or reading.authority(path, store.keys.open).opened
     if store.keys.spec.protect == "none":
         disk.put(plain, opened.reveal)
         disk.forget(sealed)

@@ -7,13 +7,15 @@
                        ca.crl, peer-ca.crl once something is revoked
     pending/           keys of requests that wait for an external CA
     formed/TOKEN/      cluster.json: the cluster with this token was seen running
+    shared/TOKEN/      token.key, login.key: what all its nodes get for etcd's auth
     issued/0001/       a certificate of an application: issued.json NAME.crt, and NAME.key if it was made here
     given/0001/        given.json: into which folder one was written, and with which CAs
+    passwords.key      of the clients; passwords.key.age if the CA keys are encrypted
     backups.key        signs backups; made with the first one that is signed
     current            → generations/0003
     .lock
 
-A directory named by a number or a token never changes. Everything that can change (leaves, trust, token,
+A file in a directory named by a number or a token never changes. Everything that can change (leaves, trust, token,
 the signing CA) changes at once, when `current` is pointed elsewhere. So a reader needs no lock, and a crash
 leaves either the old state or the new one.
 """
@@ -30,7 +32,7 @@ from pathlib import Path
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused, UsageError
 from ..secret import Secret
-from . import backup_key, disk, external, issued, reading
+from . import backup_key, disk, external, issued, reading, shared_secrets
 from .authority import Authority, Credential
 from .disk import PARTIAL, exclusive, writing
 from .generation import (
@@ -95,7 +97,8 @@ class Store:
             held = replace(begin(cluster, now), seen=reading.seen(self.root))
         if not replacing:
             refuse_other_signer(held, cluster)
-        return renewed(held, cluster, now, due, moving=moving)
+        found = renewed(held, cluster, now, due, moving=moving)
+        return found.with_shared(*shared_secrets.needed(cluster, found.leaves))
 
     def former(self) -> Generation:
         """Return the previous state, to be saved as the next one; Refused if this cluster has none."""
@@ -216,6 +219,7 @@ class Store:
                     "run the task again: it starts from the current certificates",
                 )
             self._sweep()
+            self._save_shared(generation)
             meta: dict[str, object] = {
                 "format": reading.FORMAT,
                 "token": generation.token,
@@ -230,6 +234,13 @@ class Store:
             name = self._add("generations", files)
             self._point(name)
             self._prune()
+
+    def _save_shared(self, generation: Generation) -> None:
+        place = reading.shared_at(self.root, generation.token)
+        for name, content in generation.shared.items():
+            if not (place / name).exists():
+                disk.directory(place)
+                disk.put(place / name, content.reveal)
 
     def _authorities(self, authorities: Authorities) -> str:
         """Write the CAs unless they are on the disk; return the name of their directory."""

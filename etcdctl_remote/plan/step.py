@@ -120,6 +120,17 @@ class Plan:
     def __bool__(self) -> bool:
         return bool(self.steps)
 
+    def then(self, other: Plan) -> Plan:
+        """Return this plan followed by another one, under this title."""
+        return Plan(
+            self.title,
+            (*self.stages, *other.stages),
+            (*self.notes, *other.notes),
+            (*self.left_out, *other.left_out),
+            self.incomplete or other.incomplete,
+            (*self.dangers, *other.dangers),
+        )
+
     @property
     def steps(self) -> tuple[Step, ...]:
         """The steps of all stages, in order."""

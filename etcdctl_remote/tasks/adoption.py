@@ -16,8 +16,10 @@ from .printed_commands import naming
 from .running import ChangeFlags, change, changing, screen, user_interface
 
 if TYPE_CHECKING:
-    from ..desired.inventory.init import SshFlags
+    from ..operations.adoption.look import LookRequest
+    from ..operations.certificates.init import Imports
     from ..operations.session import Session
+    from ..pki.keyring import Passphrase
 
 
 @changing
@@ -30,6 +32,7 @@ if TYPE_CHECKING:
     import_="also take the key of the members' CA, from these files on this computer: CERT,KEY",
     import_peer="the same for the peer CA, if it is another one: CERT,KEY",
     passphrase="where to read the passphrase of an encrypted key: ask, env:NAME or fd:NUMBER (default: ask)",  # noqa: S106 (help)
+    root_password="with etcd's auth on: where to read root's password: ask, env:NAME or fd:NUMBER (default: ask)",  # noqa: S106
     undo="give the members back to their old units",
     finish="remove what the old installation no longer needs; --undo is then impossible",
 )
@@ -44,6 +47,7 @@ def adopt(
     import_: str = "",
     import_peer: str = "",
     passphrase: str = "ask",  # noqa: S107 (where it comes from)
+    root_password: str = "ask",  # noqa: S107
     undo: bool = False,
     finish: bool = False,
 ) -> None:
@@ -57,9 +61,7 @@ def adopt(
     Example: `etcdctl-remote adopt --cluster prod --host 10.0.0.11`
     """
     from ..desired.inventory.init import SshFlags
-    from ..operations.adoption.finish import finish as finishing
-    from ..operations.adoption.take_over import take_over
-    from ..operations.adoption.undo import undo as undoing
+    from ..operations.adoption.look import LookRequest
     from ..operations.certificates.init import Imports
 
     looks, imports = bool(cluster or host or user or key or known_hosts), bool(import_ or import_peer)
@@ -68,38 +70,48 @@ def adopt(
             "--host, --import, --undo and --finish belong to different steps",
             "first look with --cluster and --host; then take over, with --import if you want",
         )
+    ask = user_interface(screen(asked.output)).password
+    root = passphrase_from(root_password, ask, "--root-password")
     if looks:
-        _look(asked, cluster, host, SshFlags(user, key, known_hosts=known_hosts))
-    elif undo:
-        change(
-            "adopt",
-            undoing,
-            asked,
-            "every member runs from its old unit",
-            noted={"undo": True},
-            adopting=True,
-        )
-    elif finish:
-        change("adopt", finishing, asked, "done", noted={"finish": True}, adopting=True)
+        _look(asked, LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), root))
+    elif undo or finish:
+        _end(asked, undo=undo)
     else:
-        given = Imports(
-            import_, import_peer, passphrase_from(passphrase, user_interface(screen(asked.output)).password)
-        )
-        run = functools.partial(take_over, imports=given, backup=_backup)
-        change(
-            "adopt", run, asked, "every member runs from our unit", noted={"import": imports}, adopting=True
-        )
+        _take_over(asked, Imports(import_, import_peer, passphrase_from(passphrase, ask)), root)
 
 
-def _look(asked: ChangeFlags, cluster: str, hosts: list[str], login: SshFlags) -> None:
+def _look(asked: ChangeFlags, request: LookRequest) -> None:
     from ..console.adoption import survey_document, survey_table
     from ..operations.adoption.look import look
 
     path, written = Path(asked.inventory or DEFAULT).expanduser(), not asked.dry_run
     with naming(str(path)):  # no variable chooses the file to write
         out = screen(asked.output)
-    found = look(path, cluster, hosts, login, user_interface(out), dry_run=asked.dry_run)
+    found = look(path, request, user_interface(out), dry_run=asked.dry_run)
     out.result(survey_table(found, written=written), survey_document(found, written=written))
+
+
+def _take_over(asked: ChangeFlags, imports: Imports, root: Passphrase) -> None:
+    from ..operations.adoption.take_over import take_over
+
+    run = functools.partial(take_over, imports=imports, root_password=root, backup=_backup)
+    noted = {"import": bool(imports.client or imports.peer)}
+    change("adopt", run, asked, "every member runs from our unit", noted=noted, adopting=True)
+
+
+def _end(asked: ChangeFlags, *, undo: bool) -> None:
+    from ..operations.adoption.finish import finish
+    from ..operations.adoption.undo import undo as give_back
+
+    done = "every member runs from its old unit" if undo else "done"
+    change(
+        "adopt",
+        give_back if undo else finish,
+        asked,
+        done,
+        noted={"undo" if undo else "finish": True},
+        adopting=True,
+    )
 
 
 def _backup(session: Session) -> None:

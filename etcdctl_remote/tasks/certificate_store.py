@@ -179,15 +179,16 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
     out.result(done, {"restored": bool(found.done), "what": found.done, "notes": list(found.notes)})
 
 
-def passphrase_from(source: str, ask: Ask | None) -> Passphrase:
+def passphrase_from(source: str, ask: Ask | None, flag: str = "--passphrase") -> Passphrase:
     """Parse the source of a passphrase. The passphrase itself is never an argument."""
     from ..desired.inventory import words
     from ..pki.keyring import Passphrase
 
+    noun = flag.rpartition("-")[2]
     try:
-        return Passphrase(words.source(source), ask, by="--passphrase")
+        return Passphrase(words.source(source), ask, by=flag, noun=noun)
     except ValueError:
         raise UsageError(
-            "--passphrase takes the source of the passphrase, not the passphrase itself",
+            f"{flag} takes the source of the {noun}, not the {noun} itself",
             "use ask, env:NAME or fd:NUMBER",
         ) from None

@@ -9,7 +9,7 @@ from invoke.exceptions import Exit
 
 from .flags import command, helps, inventory_path
 from .printed_commands import naming
-from .running import ChangeFlags, change, changing, consent_on, screen, show_plan, user_interface
+from .running import ChangeFlags, and_clients, change, changing, consent_on, screen, show_plan, user_interface
 
 
 @command
@@ -104,7 +104,7 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
     out = screen(output)
     with session(inventory_path(inventory), "plan", ui=user_interface(out)) as opened:
-        todo = operation(opened, consent_on(out, yes=False, dry_run=True))
+        todo = and_clients(operation, sets_auth=True)(opened, consent_on(out, yes=False, dry_run=True))
     show_plan(out, todo)
     if todo:
         raise Exit(code=5)
@@ -126,7 +126,7 @@ def deploy(context: Context, asked: ChangeFlags) -> None:
     done = (
         "every member is healthy. Next: `health`, `status`; keep a copy of the certs folder in a safe place"
     )
-    change("deploy", operation, asked, done)
+    change("deploy", and_clients(operation, sets_auth=True), asked, done)
 
 
 @command

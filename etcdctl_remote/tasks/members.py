@@ -9,7 +9,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from .flags import command, helps, inventory_path
-from .running import ChangeFlags, change, changing, look, screen
+from .running import ChangeFlags, and_clients, change, changing, look, screen
 
 if TYPE_CHECKING:
     from ..operations.consent import Consent
@@ -74,7 +74,7 @@ def add_node(
     mistakes.known(inventory_path(asked.inventory), *name)
     run = functools.partial(operation, named=tuple(dict.fromkeys(name)))
     done = "every new member is a healthy voter, confirmed by a majority. Next: `members`"
-    change("add-node", run, asked, done, partial=True, noted={"name": name})
+    change("add-node", and_clients(run), asked, done, partial=True, noted={"name": name})
 
 
 @changing
@@ -93,7 +93,7 @@ def promote(context: Context, asked: ChangeFlags, name: str = "") -> None:
 
     mistakes.known(inventory_path(asked.inventory), name)
     run = functools.partial(operation, name=name)
-    change("promote", run, asked, "the member is a voter", partial=True, noted={"name": name})
+    change("promote", and_clients(run), asked, "the member is a voter", partial=True, noted={"name": name})
 
 
 @changing
@@ -115,7 +115,7 @@ def remove_node(context: Context, asked: ChangeFlags, name: str = "") -> None:
     run = functools.partial(operation, name=name)
     noted = {"name": name}
     done = "the member is removed from the cluster, confirmed by a majority"
-    change("remove-node", run, asked, done, partial=True, noted=noted)
+    change("remove-node", and_clients(run, leaving=name), asked, done, partial=True, noted=noted)
 
 
 @changing
@@ -140,7 +140,8 @@ def replace_node(context: Context, asked: ChangeFlags, name: str = "", with_: st
     run = functools.partial(operation, old=name, new=with_ or name)
     noted = {"name": name, "with": with_}
     done = "the new member is a healthy voter, confirmed by a majority"
-    change("replace-node", run, asked, done, partial=True, noted=noted)
+    leaving = name if with_ not in ("", name) else ""
+    change("replace-node", and_clients(run, leaving=leaving), asked, done, partial=True, noted=noted)
 
 
 @changing
@@ -178,10 +179,10 @@ def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str
     noted = {"name": name, "address": address}
     done = (
         "every moved member is healthy at its new address and connected to the others. "
-        "Next: give your applications the new endpoints"
+        "Next: give the new endpoints to applications that are not under `clients`"
     )
     with hint_on_lost_host("readdress"):
-        change("readdress", run, asked, done, noted=noted)
+        change("readdress", and_clients(run), asked, done, noted=noted)
 
 
 TASKS = (members, move_leader, add_node, promote, remove_node, replace_node, readdress)

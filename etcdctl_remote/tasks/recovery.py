@@ -11,7 +11,7 @@ from invoke.context import Context
 
 from ..errors import UsageError
 from .flags import helps, inventory_path
-from .running import ChangeFlags, change, changing, consent_on, screen, user_interface
+from .running import ChangeFlags, and_clients, change, changing, consent_on, screen, user_interface
 
 if TYPE_CHECKING:
     from ..operations.backups.fetch import FetchedBackup
@@ -61,7 +61,7 @@ def _restore(asked: ChangeFlags, source: str, *, foreign: bool) -> None:
 
     with spool(spool_dir()) as folder:
         backup = _accepted(asked, source, folder, foreign=foreign)
-        run = functools.partial(operation, backup=backup)
+        run = and_clients(functools.partial(operation, backup=backup), sets_auth=True, rebuilds=True)
         done = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
         with hint_on_lost_host("restore"):
             change("restore", run, asked, done, noted={"from": backup.name, "foreign": foreign})
@@ -100,7 +100,8 @@ def _undo(asked: ChangeFlags) -> None:
 
     done = "the cluster runs with the data from before the restore. Next: `health`, `backup`"
     with spool(spool_dir()) as folder, hint_on_lost_host("restore --undo"):
-        change("restore", functools.partial(operation, folder=folder), asked, done, noted={"undo": True})
+        run = and_clients(functools.partial(operation, folder=folder), sets_auth=True, rebuilds=True)
+        change("restore", run, asked, done, noted={"undo": True})
 
 
 @changing
@@ -126,7 +127,9 @@ def recover(context: Context, asked: ChangeFlags, node: str = "") -> None:
     path = inventory_path(asked.inventory)
     arguments.known(path, node)
     with spool(spool_dir()) as folder, hint_on_lost_host("recover"):
-        run = functools.partial(operation, folder=folder, node=node)
+        run = and_clients(
+            functools.partial(operation, folder=folder, node=node), sets_auth=True, rebuilds=True
+        )
         done = "every member is healthy. Next: `health`, `backup`"
         change("recover", run, asked, done, partial=asked.dry_run, noted={"node": node})
 

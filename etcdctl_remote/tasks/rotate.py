@@ -10,7 +10,7 @@ from invoke.context import Context
 
 from ..errors import UsageError, collecting, refuse_mistakes
 from .flags import helps, inventory_path
-from .running import ChangeFlags, change, changing
+from .running import ChangeFlags, and_clients, change, changing
 
 if TYPE_CHECKING:
     from ..operations.certificates.replace_ca import CaRequest
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     force="also renew certificates that are not due",
     if_needed="print nothing if no certificate is due (for cron)",
     back="undo the last change of certificates; after --ca, members then trust the old CA again",
+    passwords="change the passwords of the clients, and nothing else",
     ca="replace the CAs and all node certificates",
     ca_only="replace only one CA: client or peer",
     pause_before_leaves="with --ca: pause when members trust both CAs, so you can give clients the new CA bundle",
@@ -41,27 +42,31 @@ def rotate_certs(
     force: bool = False,
     if_needed: bool = False,
     back: bool = False,
+    passwords: bool = False,
     ca: bool = False,
     ca_only: str = "",
     pause_before_leaves: bool = False,
     pause_before_drop: bool = False,
 ) -> None:
-    """Renew node certificates, or replace the CAs.
+    """Renew certificates or passwords, or replace the CAs.
 
-    Renews the node certificates that are due, without a restart.
+    Renews the certificates of nodes and clients that are due. No member
+    restarts.
 
     --ca replaces the CAs in three steps: trust both CAs, switch to new node
-    certificates, drop the old CA. This takes two rolling restarts. Clients
-    need the new CA and new certificates, or they can no longer connect. Unless
-    you give --confirm, the task stops with exit 4 before it would lock out an
-    application from `certs.issue`. For other clients, use the two --pause
-    flags. If a CA has expired, all members restart together.
+    certificates, drop the old CA. This takes two rolling restarts. The clients
+    of the inventory get their files in each step. Unless you give --confirm,
+    the task stops with exit 4 before it would lock out an application from
+    `certs.issue`. For other applications, use the two --pause flags. If a CA
+    has expired, all members restart together.
 
     Example: `etcdctl-remote rotate-certs --within 30d`
     """
     from ..operations.certificates.replace_ca import replace_ca
     from ..operations.certificates.roll_back import roll_back
     from ..operations.certificates.rotate import rotate
+    from ..operations.clients.with_clients import new_passwords
+    from ..pki.profiles import Kind
 
     replaces = ca or bool(ca_only)
     for_leaves = {"--only": only, "--node": node, "--within": within is not None, "--force": force}
@@ -69,15 +74,25 @@ def rotate_certs(
     pauses = {"--pause-before-leaves": pause_before_leaves, "--pause-before-drop": pause_before_drop}
     for_cas = {"--ca": replaces, **pauses}
     wrong = [*_apart(for_leaves, for_cas), *_wrong_values(only, within, ca_only)]
+    if passwords and (others := [flag for flag, given in (for_leaves | for_cas).items() if given]):
+        wrong.append(
+            UsageError(f"--passwords cannot be used with {' '.join(others)}", "run them one after the other")
+        )
     refuse_mistakes([*wrong, *_unknown_values(asked.inventory, node, ca_only)])
+    if passwords:
+        run = and_clients(new_passwords, sets_auth=True, new_passwords=True)
+        change("rotate-certs", run, asked, "done", partial=True, noted={"passwords": True})
+        return
     if replaces:
         task = _replacement(ca_only, leaves=pause_before_leaves, drop=pause_before_drop)
-        run = functools.partial(replace_ca, task=task)
+        run = and_clients(functools.partial(replace_ca, task=task))
         change("rotate-certs", run, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause})
         return
-    renew = functools.partial(rotate, due=_due(only, node, within, force=force))
+    due = _due(only, node, within, force=force)
+    for_clients = {} if node or Kind.CLIENT not in due.kinds else {"due": due}
+    renew = and_clients(functools.partial(rotate, due=due), **for_clients)
     noted = {"only": only, "node": node, "within": within, "force": force, "back": back}
-    operation = roll_back if back else renew
+    operation = and_clients(roll_back) if back else renew
     change("rotate-certs", operation, asked, "done", partial=True, noted=noted, quiet=if_needed)
 
 

@@ -122,6 +122,7 @@ def change(
     """
     from ..console.progress import progress
     from ..open_session import session
+    from ..operations.auth import node_users
     from ..operations.rollout.restore_state import refuse_task
     from ..plan.events import broadcast
 
@@ -143,6 +144,7 @@ def change(
                 confirm=asked.confirm,
                 unedited=opened.unedited,
             )
+            node_users.before_task(opened, consent, task)
             todo = operation(opened, consent)
             if (todo.incomplete or (seen.report and seen.report.lost_writes)) and opened.journal:
                 opened.journal.exit = 1
@@ -152,6 +154,14 @@ def change(
         show_plan(out, todo)
     else:
         finish(out, todo, done, seen.report, seen.stopped)
+
+
+def and_clients(operation: Operation, **job: Any) -> Operation:
+    """Let an operation look after the inventory's clients too. `job` has the fields of `clients.desired.Job`."""
+    from ..operations.clients.desired import Job
+    from ..operations.clients.with_clients import with_clients
+
+    return with_clients(operation, Job(**job))
 
 
 class CanaryListener:

@@ -33,9 +33,10 @@ WINDOW = 16
 """So many characters of base64 in a row tell a secret."""
 STRIDE = 4
 _BASE64 = re.compile(rb"[A-Za-z0-9+/]{%d,}" % WINDOW)
+_PASSWORD = re.compile(rb"\bp[0-9a-f]{40}\b")
 _FILES = "pki/[0-9a-f]{16}"
 _WRITING = r"(\.etcdctl-remote\.[0-9a-f]{12}/)?"
-_OWN_KEY = re.compile(rf"{_FILES}/{_WRITING}(server|peer|etcdctl)\.key")
+_OWN_KEY = re.compile(rf"{_FILES}/{_WRITING}(server|peer|etcdctl|token|login)\.key")
 _WANTED = {
     re.compile(rf"|pki|{_FILES}"): "d 750",
     re.compile(r"member|pki/current"): "l 777",
@@ -85,6 +86,8 @@ def opened(sealed: bytes) -> bytes:
 @functools.lru_cache(maxsize=4096)
 def _secrets(pem: bytes) -> tuple[bytes, ...]:
     """Return the numbers that make a key private, or their beginnings; none if this is no key we can read."""
+    if passwords := _PASSWORD.findall(pem):
+        return tuple(passwords)
     with suppress(ValueError, TypeError):
         key = load_pem_private_key(pem, None)
         if isinstance(key, ec.EllipticCurvePrivateKey):
@@ -206,8 +209,16 @@ def wrong_rights(modes: dict[str, str]) -> Iterator[str]:
     group = modes[root].rpartition(":")[2]
     for path, about in modes.items():
         right = wanted(Path(path).relative_to(root), about, group)
+        if _only_roots(Path(path), about, modes):
+            right = "f 600 root:root"
         if about != right:
             yield f"{path} is {about!r}, wanted {right!r}"
+
+
+def _only_roots(path: Path, about: str, modes: dict[str, str]) -> bool:
+    """A login always is. Beside a key for tokens, etcdctl's key may be: tests with auth on assert that it is."""
+    auth = str(path.with_name("token.key")) in modes
+    return path.name == "login.key" or (path.name == "etcdctl.key" and auth and about.startswith("f 600"))
 
 
 def wanted(path: Path, about: str, group: str) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Literal
 
@@ -21,6 +21,8 @@ BOOTSTRAP_ONLY = frozenset({"initial-cluster", "initial-cluster-state", "initial
 """Flags that etcd reads only when it has no data. If they were in the digest, adding a node would restart all members."""
 LISTS = {"client-crl-file": "ca.crl", "peer-crl-file": "peer-ca.crl"}
 """etcd's flag for a list of revoked certificates, and the file among the certificates."""
+
+_READ_AT_START = ("ca.crt", "peer-ca.crt", Layout.TOKEN_KEY)
 
 Pki = Mapping[str, bytes | Secret]
 """File name in `Layout.certificates` → content: ca.crt, server.crt, server.key, peer-ca.crt, …"""
@@ -50,9 +52,13 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
     files = [
         FileSpec(Layout.UNIT, text.encode()),
         FileSpec(paths.etcdctl_env, render.etcdctl_env(cluster, node).encode(), 0o640, group=group),
-        FileSpec(f"{paths.etcdctl}.sh", render.etcdctl_sh(cluster).encode(), 0o755),
-        *_certificates(f"{paths.pki}/{current}", group, pki),
+        FileSpec(
+            f"{paths.etcdctl}.sh", render.etcdctl_sh(cluster, login=Layout.LOGIN in pki).encode(), 0o755
+        ),
+        *_certificates(f"{paths.pki}/{current}", cluster, pki),
     ]
+    if key := root_key(cluster, pki):
+        files.append(FileSpec(Layout.BACKUP_DROPIN, render.backup_dropin(cluster, key).encode()))
     links = _links(cluster, current)
     if membership.identity is not None:
         files.append(FileSpec(paths.identity, membership.identity))
@@ -97,6 +103,8 @@ def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[
     # etcd refuses all connections while a configured revocation list is missing. Only the flags are in
     # the digest, because etcd reads the list itself at each connection.
     owned |= {flag: f"{pki}/{name}" for flag, name in LISTS.items() if name in membership.pki}
+    if Layout.TOKEN_KEY in membership.pki and "auth-token" not in node.settings:
+        owned["auth-token"] = f"jwt,priv-key={pki}/{Layout.TOKEN_KEY},sign-method=ES256"
     return dict(node.settings) | owned
 
 
@@ -115,8 +123,8 @@ def digest(
 ) -> str:
     """Hash everything that etcd reads only at start. A process with another digest needs a restart.
 
-    CA bundles are included, because etcd reads them once. Node certificates are not: etcd reads them at
-    every handshake. Flags that only a bootstrap reads are left out too.
+    CA bundles and the key for tokens are included, because etcd reads them once. Node certificates are not: etcd reads
+    them at every handshake. Flags that only a bootstrap reads are left out too.
     """
     read_at_start = {
         "version": str(cluster.version),
@@ -124,7 +132,7 @@ def digest(
         "service": {key: list(lines) for key, lines in cluster.service.items()},
         "paths": [cluster.paths.bin, cluster.paths.config, cluster.paths.data, cluster.paths.wal],
         "user": cluster.user,
-        "ca": {name: _sha256(_bytes(pki[name])) for name in ("ca.crt", "peer-ca.crt") if name in pki},
+        "ca": {name: _sha256(_bytes(pki[name])) for name in _READ_AT_START if name in pki},
         "dropins": dropins,
         **({"build": build} if build else {}),
     }
@@ -144,13 +152,21 @@ def programs(version: Version) -> tuple[str, ...]:
     return ("etcd", "etcdctl") if version.line == "3.4" else ("etcd", "etcdctl", "etcdutl")
 
 
-def _certificates(place: str, group: str, pki: Pki) -> list[FileSpec]:
-    return [
-        FileSpec(f"{place}/{name}", content, 0o640, group=group)
-        if name.endswith(".key")
-        else FileSpec(f"{place}/{name}", content, 0o644)
-        for name, content in sorted(pki.items())
-    ]
+def root_key(cluster: ClusterSpec, pki: Pki) -> str:
+    """Name the file that gives the role root in etcd, and that only root may read; empty without our auth."""
+    if Layout.LOGIN in pki:
+        return Layout.LOGIN
+    return "etcdctl.key" if Layout.TOKEN_KEY in pki and cluster.auth is not False else ""
+
+
+def _certificates(place: str, cluster: ClusterSpec, pki: Pki) -> Iterator[FileSpec]:
+    for name, content in sorted(pki.items()):
+        if name == root_key(cluster, pki):
+            yield FileSpec(f"{place}/{name}", content, 0o600)
+        elif name.endswith(".key"):
+            yield FileSpec(f"{place}/{name}", content, 0o640, group=cluster.user)
+        else:
+            yield FileSpec(f"{place}/{name}", content, 0o644)
 
 
 def _dirs(cluster: ClusterSpec, current: str) -> tuple[DirSpec, ...]:

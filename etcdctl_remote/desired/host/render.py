@@ -92,12 +92,23 @@ def etcdctl_env(cluster: ClusterSpec, node: NodeSpec) -> str:
     return _render("etcdctl.env.j2", bin=paths.bin, pki=paths.certificates, endpoint=endpoint)
 
 
-def etcdctl_sh(cluster: ClusterSpec) -> str:
-    """Render the wrapper that a person on the node types."""
+def etcdctl_sh(cluster: ClusterSpec, *, login: bool = False) -> str:
+    """Render the wrapper that a person on the node types. With `login`, it logs in with our password."""
     paths = cluster.paths
+    file = f"{paths.certificates}/{Layout.LOGIN}" if login else ""
     return _render(
-        "etcdctl.sh.j2", env=paths.etcdctl_env, bin=paths.bin, user=cluster.user, unset=service.UNSET
+        "etcdctl.sh.j2",
+        env=paths.etcdctl_env,
+        bin=paths.bin,
+        user=cluster.user,
+        unset=service.UNSET,
+        login=file,
     )
+
+
+def backup_dropin(cluster: ClusterSpec, key: str) -> str:
+    """Render the drop-in that lends the scheduled backup the key that only root can read."""
+    return _render("etcd-backup.conf.j2", key=f"{cluster.paths.certificates}/{key}", user=cluster.user)
 
 
 def backup(kind: str, **values: Hashable) -> str:

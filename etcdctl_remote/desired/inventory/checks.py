@@ -13,10 +13,10 @@ from ..etcd import logs, versions
 from ..etcd.settings import Complaint, check, resolve
 from ..host import service
 from ..layout import Layout
-from . import places, signers, words
+from . import clients, places, signers, words
 from .model import Version
 from .relations import relations
-from .yamltree import Finding, Mistake, Path, Tree
+from .yamltree import Finding, Mistake, Path, Tree, mapping
 
 
 def mistakes(tree: Tree) -> tuple[list[Mistake], list[Mistake]]:
@@ -24,7 +24,7 @@ def mistakes(tree: Tree) -> tuple[list[Mistake], list[Mistake]]:
     data = tree.data
     errors = [tree.mistake(path, text, key=key) for path, key, text in _errors(data)]
     said = list(_settings(data)) + [
-        (("service", item.flag), item) for item in service.check(_map(data, "service"))
+        (("service", item.flag), item) for item in service.check(mapping(data, "service"))
     ]
     errors += [tree.mistake(path, item.text, key=True) for path, item in said if not item.warning]
     warnings = [tree.mistake(path, item.text, key=True) for path, item in said if item.warning]
@@ -33,16 +33,16 @@ def mistakes(tree: Tree) -> tuple[list[Mistake], list[Mistake]]:
 
 
 def _errors(data: object) -> Iterator[Finding]:
-    nodes = _map(data, "nodes")
+    nodes = mapping(data, "nodes")
     for name, node in nodes.items():
         yield from _one_node(("nodes", name), node)
     yield from _twice(nodes)
     yield from _loopback(nodes)
-    yield from _ports(_map(data, "ports"))
+    yield from _ports(mapping(data, "ports"))
     yield from _paths(data)
     yield from _sandboxed(data, refused=True)
     yield from _release(data)
-    pki = _map(data, "pki")
+    pki = mapping(data, "pki")
     if _whole(pki.get("leaf_days", 365), "days") > _whole(pki.get("ca_days", 3650), "days") > 0:
         yield (
             ("pki", "leaf_days"),
@@ -50,7 +50,8 @@ def _errors(data: object) -> Iterator[Finding]:
             "certificates would expire after their CA; expected at most `ca_days`",
         )
     yield from signers.errors(pki)
-    yield from places.errors(_map(data, "backup"))
+    yield from clients.errors(data)
+    yield from places.errors(mapping(data, "backup"))
 
 
 def _one_node(path: Path, node: object) -> Iterator[Finding]:
@@ -91,7 +92,7 @@ def _identities(name: str, node: object) -> Iterator[tuple[str, str, Path]]:
         yield "address", _plain(dialled), (*path, key)
     host = parts.get("host")
     if isinstance(host, str):
-        port = _whole(_map(parts, "ssh").get("port"))
+        port = _whole(mapping(parts, "ssh").get("port"))
         yield "host", host + (f" port {port}" if port else ""), (*path, "host")
 
 
@@ -116,7 +117,7 @@ def _ports(ports: Mapping[str, object]) -> Iterator[Finding]:
 
 
 def _paths(data: object) -> Iterator[Finding]:
-    paths, given = _map(data, "paths"), _places(data)
+    paths, given = mapping(data, "paths"), _places(data)
     for key, path in given.items():
         for other, outer in given.items():
             inside = path.startswith(outer + "/") and "bin" not in (key, other)
@@ -127,13 +128,13 @@ def _paths(data: object) -> Iterator[Finding]:
 
 def _places(data: object) -> dict[str, str]:
     """Return the directories under `paths`, with the defaults for those not given."""
-    named = {key: path.rstrip("/") for key, path in _map(data, "paths").items() if isinstance(path, str)}
+    named = {key: path.rstrip("/") for key, path in mapping(data, "paths").items() if isinstance(path, str)}
     return {"config": Layout().config, "data": Layout().data} | named
 
 
 def _release(data: object) -> Iterator[Finding]:
-    release, version = _map(data, "release"), _version(data)
-    url, sums = release.get("url"), _map(release, "sha256")
+    release, version = mapping(data, "release"), _version(data)
+    url, sums = release.get("url"), mapping(release, "sha256")
     plain = isinstance(url, str) and url.startswith("http://") and not release.get("archive")
     pinned = any(version and name.startswith(f"etcd-v{version}-linux-") for name in sums)
     if release.get("from") == "distribution" and (
@@ -150,23 +151,23 @@ def _release(data: object) -> Iterator[Finding]:
 
 
 def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
-    version, common = _version(data), _map(data, "settings")
+    version, common = _version(data), mapping(data, "settings")
     if version is None:
         return
     for item in check(common, version):
         yield ("settings", item.flag), item
-    for name, node in _map(data, "nodes").items():
-        own = _map(node, "settings")
+    for name, node in mapping(data, "nodes").items():
+        own = mapping(node, "settings")
         for item in check(own, version):
             yield ("nodes", name, "settings", item.flag), item
         merged = resolve(version, common, own)
-        for item in (*relations(merged), *logs.complaints(merged, _places(data), _map(data, "service"))):
+        for item in (*relations(merged), *logs.complaints(merged, _places(data), mapping(data, "service"))):
             path: Path = ("nodes", name, "settings") if item.flag in own else ("settings",)
             yield (*path, item.flag), item
 
 
 def _warnings(data: object) -> Iterator[Finding]:
-    nodes, version = _map(data, "nodes"), _version(data)
+    nodes, version = mapping(data, "nodes"), _version(data)
     if len(nodes) > 1 and len(nodes) % 2 == 0:
         text = f"{len(nodes)} members tolerate no more failures than {len(nodes) - 1}; use an odd number"
         yield ("nodes",), True, text
@@ -175,10 +176,12 @@ def _warnings(data: object) -> Iterator[Finding]:
     for advice in versions.advice(version) if version else ():
         yield ("version",), False, advice
     yield from _readable(data)
+    yield from clients.warnings(data)
     yield from _sandboxed(data, refused=False)
     for flag in ("heartbeat-interval", "election-timeout"):
         written = (
-            _map(node, "settings").get(flag, _map(data, "settings").get(flag)) for node in nodes.values()
+            mapping(node, "settings").get(flag, mapping(data, "settings").get(flag))
+            for node in nodes.values()
         )
         if len({_whole(value, "ms") for value in written}) > 1:
             yield ("nodes",), True, f"`{flag}` differs between nodes; use the same value on all nodes"
@@ -193,19 +196,19 @@ def _sandboxed(data: object, *, refused: bool) -> Iterator[Finding]:
     still be backed up. `check` and `deploy` look at the drop-ins.
     """
     for key, path in _places(data).items():
-        text = service.hidden(path, _map(data, "service"), writes=key in ("data", "wal"))
+        text = service.hidden(path, mapping(data, "service"), writes=key in ("data", "wal"))
         if text and path.startswith(("/home/", "/root/", "/tmp/")) is refused:  # noqa: S108 (names, not used)
-            named = key in _map(data, "paths")
+            named = key in mapping(data, "paths")
             yield (("paths", key), False, text) if named else (("service",), False, f"{path}: {text}")
 
 
 def _readable(data: object) -> Iterator[Finding]:
     """Find logins that others could read: on the network to the mirror, or in the unit."""
-    url = _map(data, "release").get("url")
+    url = mapping(data, "release").get("url")
     if isinstance(url, str) and url.startswith("http://") and split_login(url)[1]:
         yield ("release", "url"), False, "others can read a login that is sent over plain http; use https"
     for section in ("service", "settings"):
-        for key, value in _map(data, section).items():
+        for key, value in mapping(data, section).items():
             if redacted(str(value)) != str(value):
                 text = f"every user on the hosts can read the login in `{key}`; move it to a file that only root can read"
                 yield (section, key), True, text
@@ -217,11 +220,6 @@ def _version(data: object) -> Version | None:
         return versions.wanted(text) if isinstance(text, str) else None
     except ValueError:
         return None
-
-
-def _map(data: object, key: str) -> Mapping[str, object]:
-    value = data.get(key) if isinstance(data, Mapping) else None
-    return value if isinstance(value, Mapping) else {}
 
 
 def _plain(address: str) -> str:

@@ -225,6 +225,31 @@ class BackupSpec:
     max_age: timedelta = timedelta(days=1)
 
 
+ClientKind = Literal["grpc", "gateway", "patroni", "apiserver", "prometheus"]
+
+
+@dataclass(frozen=True)
+class ClientSpec:
+    """An application that uses the cluster, and gets its files from us."""
+
+    name: str
+    to: str
+    """The directory of its files: on its hosts, or on this computer if it has none."""
+    kind: ClientKind = "grpc"
+    hosts: tuple[NodeSpec, ...] = ()
+    """Of each, only the name and the way of SSH count."""
+    group: str | None = None
+    prefixes: tuple[str, ...] = ()
+    access: Literal["readwrite", "read"] = "readwrite"
+    reload: str = ""
+    ready: str = ""
+
+    @property
+    def uses_gateway(self) -> bool:
+        """Whether it uses etcd's JSON gateway, which takes no user from a certificate."""
+        return self.kind in ("patroni", "gateway")
+
+
 @dataclass(frozen=True)
 class ClusterSpec:
     """The whole inventory. `nodes` keeps the inventory's order, which has no meaning."""
@@ -245,6 +270,15 @@ class ClusterSpec:
     pki: PkiSpec = PkiSpec()
     backup: BackupSpec = BackupSpec()
     warnings: tuple[str, ...] = ()
+    auth: bool | None = None
+    """None: the inventory leaves etcd's auth as it is."""
+    clients: tuple[ClientSpec, ...] = ()
+
+    @property
+    def knows_certificates(self) -> bool:
+        """Whether etcd takes a gRPC client's user from its certificate."""
+        checked = all(node.settings.get("client-cert-auth", "true") == "true" for node in self.nodes)
+        return checked and not self.tls.plain_clients
 
     def node(self, name: str) -> NodeSpec:
         """Find a node by its name; KeyError if there is none."""

@@ -1,4 +1,4 @@
-"""The ways to write `nodes`, brought into one: a map by name, with `address` as the key for the address."""
+"""The ways to write `nodes` and a client's `hosts`, brought into one: a map by name, with the key `address`."""
 
 from __future__ import annotations
 
@@ -8,22 +8,36 @@ from .yamltree import Path, Tree
 
 
 def normalise(tree: Tree) -> None:
-    """Rewrite `nodes` in the tree. Every part keeps its line and column."""
-    nodes = tree.data.get("nodes") if isinstance(tree.data, dict) else None
+    """Rewrite the nodes and hosts in the tree. Every part keeps its line and column."""
+    if not isinstance(tree.data, dict):
+        return
+    _normalise(tree, tree.data, ("nodes",))
+    clients = tree.data.get("clients")
+    for name, client in clients.items() if isinstance(clients, dict) else ():
+        if isinstance(client, dict):
+            if isinstance(client.get("hosts"), str):
+                client["hosts"] = [client["hosts"]]
+            _normalise(tree, client, ("clients", name, "hosts"))
+
+
+def _normalise(tree: Tree, parent: dict[Any, Any], at: Path) -> None:
+    nodes = parent.get(at[-1])
     if isinstance(nodes, list):
-        nodes = tree.data["nodes"] = _by_name(tree, nodes)
+        nodes = parent[at[-1]] = _by_name(tree, at, nodes)
     for name, node in nodes.items() if isinstance(nodes, dict) else ():
         if isinstance(node, dict):
-            _find_address(tree, ("nodes", name), node)
+            _find_address(tree, (*at, name), node)
 
 
-def _by_name(tree: Tree, items: list[Any]) -> dict[str, Any]:
-    """Convert items such as `{name: n1, ip: …}` or `n1: …` to a map."""
+def _by_name(tree: Tree, at: Path, items: list[Any]) -> dict[str, Any]:
+    """Convert items such as `{name: n1, ip: …}` or `n1: …` to a map. A client's host may be a bare name."""
     nodes: dict[str, Any] = {}
     for index, item in enumerate(items):
-        path: Path = ("nodes", index)
+        path: Path = (*at, index)
         name, node, place = str(index + 1), item, tree.at(path)
-        if isinstance(item, dict) and isinstance(item.get("name"), str | int):
+        if isinstance(item, str) and at[-1] == "hosts":
+            name, node = item, None
+        elif isinstance(item, dict) and isinstance(item.get("name"), str | int):
             name, place = tree.written.get((*path, "name"), str(item.pop("name"))), tree.at((*path, "name"))
         elif (
             isinstance(item, dict) and len(item) == 1 and not item.keys() & {"name", "ip", "address", "host"}
@@ -31,16 +45,18 @@ def _by_name(tree: Tree, items: list[Any]) -> dict[str, Any]:
             ((name, node),) = item.items()
             path = (*path, name)
         else:
-            text = f"item {name} of `nodes` has no name; expected for example `{{name: n1, ip: 10.0.0.11}}`"
+            text = (
+                f"item {name} of `{at[-1]}` has no name; expected for example `{{name: n1, ip: 10.0.0.11}}`"
+            )
             tree.mistakes.append(tree.mistake(path, text))
         if name in nodes:
-            first = tree.keys["nodes", name][0]
+            first = tree.keys[*at, name][0]
             tree.mistakes.append(
                 tree.mistake(path, f"`{name}` is given twice, first on line {first}; remove one")
             )
             continue
-        tree.copy_places(path, ("nodes", name))
-        nodes[name], tree.keys["nodes", name] = node, place
+        tree.copy_places(path, (*at, name))
+        nodes[name], tree.keys[*at, name] = node, place
     return nodes
 
 

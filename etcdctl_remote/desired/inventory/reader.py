@@ -6,7 +6,6 @@ names, addresses), and the checks across keys. Every mistake keeps its line and 
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Iterable
 from dataclasses import replace
@@ -16,28 +15,15 @@ from typing import TYPE_CHECKING, Any
 from ... import errors
 from ...installed import page
 from ...secret import redacted_quotes
-from ..etcd import settings, versions
+from ..etcd import settings
 from ..etcd.owned import OWNED
-from ..host import service
-from ..layout import Layout
-from . import ansible, checks, node_forms, paste_errors, places, words, yamltree
-from .durations import parse_duration
+from . import ansible, checks, node_forms, paste_errors, yamltree
 from .encoding import decoded, whole
 from .model import (
-    BackupSpec,
-    CaKeySpec,
     ClusterSpec,
-    ExternalSpec,
-    KeepSpec,
-    ListenSpec,
-    NodeSpec,
-    PkiSpec,
-    PortsSpec,
-    ReleaseSpec,
-    SshSpec,
-    TlsSpec,
     Version,
 )
+from .specs import cluster_spec
 from .suggest import meant
 from .yamltree import Mistake, Tree
 
@@ -101,7 +87,7 @@ def parse(text: str, path: Path) -> ClusterSpec:
     found = tree.mistakes + wrong + across
     if found or model is None:
         raise _usage(path, paste_errors.explained(found, text))
-    return _cluster(model, path, tuple(_lines(path, warnings)))
+    return cluster_spec(model, path, tuple(_lines(path, warnings)))
 
 
 def read_tree(text: str) -> Tree:
@@ -171,7 +157,8 @@ def _place(tree: Tree, loc: tuple[str | int, ...]) -> tuple[str | int, ...]:
 
 
 _SECTIONS = tuple(
-    (name,) for name in ("nodes", "ssh", "release", "paths", "ports", "listen", "tls", "pki", "backup")
+    (name,)
+    for name in ("nodes", "ssh", "release", "paths", "ports", "listen", "tls", "pki", "backup", "clients")
 )
 _BRANCHES = frozenset({"str", "int", "float", "bool", "none"})
 
@@ -219,7 +206,7 @@ def _keys(model: type[Any], path: tuple[str | int, ...]) -> list[str]:
     if not path:
         return [field.alias or name for name, field in fields.items()]
     inner = _submodel(fields[str(path[0])].annotation) if path[0] in fields else None
-    rest = path[2:] if path[0] == "nodes" else path[1:]
+    rest = path[2:] if path[0] in ("nodes", "clients", "hosts") else path[1:]
     return _keys(inner, rest) if inner else []
 
 
@@ -253,94 +240,3 @@ def _described(model: type[Any], loc: tuple[str | int, ...]) -> str:
     fields = model.model_fields if len(loc) == 1 else {}
     found = fields.get(str(loc[-1]))
     return str(found.description) if found else "it here"
-
-
-def _cluster(model: schema.Inventory, path: Path, warnings: tuple[str, ...]) -> ClusterSpec:
-    version = versions.wanted(model.version)
-    home = path.absolute().parent
-    archive = _local(model.release.archive, home)
-    return ClusterSpec(
-        name=model.cluster,
-        version=version,
-        nodes=tuple(_node(model, name, home) for name in model.nodes),
-        source=path,
-        release=ReleaseSpec(
-            model.release.url,
-            str(archive) if archive else None,
-            model.release.sha256,
-            distribution=model.release.source == "distribution",
-        ),
-        service=service.resolve(model.service),
-        paths=Layout(**model.paths.model_dump()),
-        ports=PortsSpec(**model.ports.model_dump()),
-        listen=ListenSpec(**{port: tuple(entries) for port, entries in model.listen}),
-        tls=TlsSpec(**model.tls.model_dump()),
-        user=model.user,
-        pki=_pki(model.pki, model.cluster, home),
-        backup=_backup(model.backup, home),
-        warnings=warnings,
-    )
-
-
-def _pki(model: schema.Pki, cluster: str, home: Path) -> PkiSpec:
-    key = model.ca_key
-    sealing = CaKeySpec(key.protect, key.passphrase, tuple(key.recipients), _local(key.identity, home))
-    plain = model.model_dump(exclude={"names", "ca_key", "external"})
-    external = _external(model.external, cluster, home) if model.external else None
-    return PkiSpec(**plain, names=tuple(model.names), ca_key=sealing, external=external)
-
-
-def _external(model: schema.External, cluster: str, home: Path) -> ExternalSpec:
-    folder = model.folder or (None if model.command else f"certs/{cluster}/requests")
-    return ExternalSpec(
-        trust=_anchored(model.trust, home),
-        peer_trust=_local(model.peer_trust, home),
-        folder=_local(folder, home),
-        command=tuple(model.command or ()),
-        peer_command=tuple(model.peer_command or ()),
-    )
-
-
-def _backup(model: schema.Backup, home: Path) -> BackupSpec:
-    return BackupSpec(
-        to=tuple(each if places.is_address(each) else str(_anchored(each, home)) for each in model.to),
-        encrypt=tuple(model.encrypt),
-        identity=_local(model.identity, home),
-        keep=KeepSpec(**model.keep.model_dump()),
-        max_age=parse_duration(model.max_age, "max_age"),
-    )
-
-
-def _node(model: schema.Inventory, name: str, home: Path) -> NodeSpec:
-    node = model.nodes[name]
-    dns_name = node.address if words.is_host_name(node.address or "") else None
-    return NodeSpec(
-        name=name,
-        host=node.host or node.address or "",
-        address=None if dns_name else node.address,
-        interface=node.interface,
-        dns_name=dns_name,
-        advertise=node.advertise or dns_name,
-        names=tuple(node.names),
-        settings=settings.resolve(versions.wanted(model.version), model.settings, node.settings),
-        ssh=_ssh(model.ssh, node.ssh, home),
-        written_settings=(model.settings, node.settings),
-    )
-
-
-def _ssh(common: schema.Ssh, own: schema.Ssh, home: Path) -> SshSpec:
-    """Merge the node's keys over the cluster's. A key that the node sets wins, even if it is empty."""
-    merged = common.model_dump(exclude_unset=True) | own.model_dump(exclude_unset=True)
-    merged["jump"] = tuple(merged.get("jump") or ())
-    for key in ("key", "known_hosts"):
-        merged[key] = _local(merged.get(key), home)
-    return SshSpec(**merged)
-
-
-def _local(text: str | None, home: Path) -> Path | None:
-    """Expand `~`, and anchor a relative path at the inventory."""
-    return None if text is None else _anchored(text, home)
-
-
-def _anchored(text: str, home: Path) -> Path:
-    return Path(os.path.normpath(home / Path(text).expanduser()))

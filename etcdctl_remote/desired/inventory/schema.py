@@ -11,12 +11,14 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field
 
 from ..layout import Layout
-from .model import CaKeySpec, ClientTls, KeepSpec, PkiSpec, PortsSpec, ReleaseSpec, SshSpec
+from .model import CaKeySpec, ClientKind, ClientTls, KeepSpec, PkiSpec, PortsSpec, ReleaseSpec, SshSpec
 from .schema_types import (
     Advertised,
     Alternative,
     Archive,
     Argv,
+    ClientName,
+    CommandLine,
     Count,
     Days,
     Hops,
@@ -39,6 +41,7 @@ from .schema_types import (
     Source,
     Span,
     SshHost,
+    Texts,
     Url,
     User,
     mapped,
@@ -250,6 +253,43 @@ class Backup(Section):
     )
 
 
+class ClientHost(Section):
+    """A host on which an application runs."""
+
+    address: SshHost | None = Field(
+        None,
+        description="host that SSH connects to; the default is the node of this name, or the name itself",
+    )
+    host: SshHost | None = Field(None, description="host that SSH connects to, if it differs from `address`")
+    ssh: Annotated[Ssh, BeforeValidator(section)] = Field(
+        default_factory=Ssh, description="overrides the cluster's `ssh` for this host, key by key"
+    )
+
+
+_Host = Annotated[ClientHost, BeforeValidator(mapped, json_schema_input_type=SshHost | ClientHost | None)]
+ClientHosts = Annotated[
+    dict[SshHost, _Host],
+    BeforeValidator(section, json_schema_input_type=dict[SshHost, _Host] | list[SshHost]),
+]
+
+
+class Client(Section):
+    """An application that uses the cluster."""
+
+    kind: ClientKind = Field("grpc", description="decides its certificate and its piece of configuration")
+    hosts: ClientHosts = Field(
+        default_factory=dict, description="where it runs; without hosts, its files are put on this computer"
+    )
+    to: LocalPath | None = Field(None, description="directory for its files")
+    group: User | None = Field(None, description="group that may read its key and password")
+    prefix: Texts = Field([], description="with `auth`: the prefixes of the keys that it may use")
+    access: Literal["readwrite", "read"] = Field("readwrite", description="what it may do with those keys")
+    reload: CommandLine | None = Field(
+        None, description="command that runs when its files changed, one host at a time"
+    )
+    ready: CommandLine | None = Field(None, description="command that must succeed before the next host")
+
+
 class Inventory(Section):
     """An etcd cluster that `etcdctl-remote` deploys and manages."""
 
@@ -269,3 +309,9 @@ class Inventory(Section):
     user: User = Field("etcd", description="system user and group that etcd runs as, created if missing")
     pki: Annotated[Pki, BeforeValidator(section)] = Field(default_factory=Pki)
     backup: Annotated[Backup, BeforeValidator(section)] = Field(default_factory=Backup)
+    auth: bool | None = Field(
+        None, description="whether etcd's auth is on; without this key it stays as it is"
+    )
+    clients: Annotated[
+        dict[ClientName, Annotated[Client, BeforeValidator(section)]], BeforeValidator(section)
+    ] = Field(default_factory=dict, description="the applications that use the cluster, by name")

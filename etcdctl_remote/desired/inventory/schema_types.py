@@ -48,6 +48,11 @@ def _several(value: object) -> object:
     return [value] if isinstance(value, str) else value
 
 
+def _stripped(value: object) -> object:
+    """Drop the line end of a folded YAML text."""
+    return value.strip() if isinstance(value, str) else value
+
+
 def _with_unit(value: object) -> object:
     """Ask for the unit of a bare number. The usual advice, to put it in quotes, would lead to a second error."""
     if isinstance(value, int | float) and not isinstance(value, bool):
@@ -111,6 +116,10 @@ Place = Annotated[str, AfterValidator(places.place)]
 Places = Annotated[
     list[Place], BeforeValidator(_several, json_schema_input_type=Place | list[Place]), Field(min_length=1)
 ]
+ClientName = Annotated[str, AfterValidator(words.client), _pattern(words.NAME.pattern)]
+Line = Annotated[str, AfterValidator(words.line)]
+CommandLine = Annotated[Line, BeforeValidator(_stripped), Field(min_length=1)]
+Texts = Annotated[list[Line], BeforeValidator(_several, json_schema_input_type=str | list[str])]
 Listener = Annotated[str, AfterValidator(words.listener)]
 Listeners = Annotated[list[Listener], AfterValidator(_own_first)]
 Count = Annotated[int, Field(ge=0, le=10000), _number()]

@@ -89,6 +89,20 @@ def name(text: str) -> str:
     return _fits(NAME, text, "a valid name; expected 1 to 63 letters, digits, `.`, `_` or `-`")
 
 
+def client(text: str) -> str:
+    """Check the name of a client. It becomes an etcd user, so it must not be root's or one of ours."""
+    if name(text).lower() in ("root", "ca") or text.startswith(("etcdctl-", "etcd-server-", "etcd-peer-")):
+        raise ValueError(f"the name {text} is reserved; choose another name for the client")
+    return text
+
+
+def line(text: str) -> str:
+    """Check a key prefix or a command."""
+    if not text.isprintable():
+        raise ValueError(f"{text!r} has a control character; expected one line of text")
+    return text
+
+
 def address(text: str) -> str:
     """Check and normalise an address that etcd can bind."""
     try:

@@ -8,6 +8,7 @@ what looks like a decimal number, and the text as written stays at hand for the 
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
@@ -67,6 +68,12 @@ class Tree:
     def mistake(self, path: Path, text: str, *, key: bool = False) -> Mistake:
         """Build a mistake at this place."""
         return Mistake(*self.at(path, key=key), text)
+
+
+def mapping(data: object, key: str) -> Mapping[str, object]:
+    """Return the map under a key; an empty one if the data has another shape."""
+    value = data.get(key) if isinstance(data, Mapping) else None
+    return value if isinstance(value, Mapping) else {}
 
 
 class TooLarge(Exception):

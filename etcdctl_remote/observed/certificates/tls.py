@@ -48,9 +48,17 @@ def contexts(generation: Generation, nodes: Iterable[str]) -> dict[str, Contexts
     return {node: _contexts(generation, node) for node in nodes}
 
 
-def client(generation: Generation, node: str) -> ssl.SSLContext:
+HTTP1, HTTP2 = "http/1.1", "h2"
+
+
+def client(generation: Generation, node: str, speaks: str = HTTP1) -> ssl.SSLContext:
     """Act as etcdctl on a node: present its certificate, and verify the server's."""
-    return _context(ssl.PROTOCOL_TLS_CLIENT, generation.ca_bundle, generation.credential(node, Kind.CLIENT))
+    return presenting(generation.client(node), generation.ca_bundle, speaks)
+
+
+def presenting(own: Credential, bundle: bytes, speaks: str) -> ssl.SSLContext:
+    """Act as a client with this certificate, which trusts these CAs."""
+    return _context(ssl.PROTOCOL_TLS_CLIENT, bundle, own, speaks)
 
 
 def peer(generation: Generation, node: str) -> ssl.SSLContext:
@@ -84,20 +92,20 @@ def _contexts(generation: Generation, node: str) -> Contexts:
 
 
 @functools.lru_cache(maxsize=256)
-def _context(protocol: int, bundle: bytes, own: Credential) -> ssl.SSLContext:
+def _context(protocol: int, bundle: bytes, own: Credential, speaks: str = HTTP1) -> ssl.SSLContext:
     context = ssl.SSLContext(protocol)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.verify_mode = ssl.CERT_REQUIRED
     context.load_verify_locations(cadata=bundle.decode())
     context.set_ecdh_curve(CURVE)
-    context.set_alpn_protocols(["http/1.1"])
+    context.set_alpn_protocols([speaks])
     with _file(own.certificate_pem + own.key_pem.reveal) as pair:
         context.load_cert_chain(pair)
     return context
 
 
 @functools.lru_cache(maxsize=256)
-def offering(own: Credential | None, protocol: str = "http/1.1") -> ssl.SSLContext:
+def offering(own: Credential | None, protocol: str = HTTP1) -> ssl.SSLContext:
     """Act as a client that presents `own`, if any, and accepts any certificate: to inspect what is served.
 
     Cached, because loading a key takes as long as a handshake, and a waiting run polls many times.

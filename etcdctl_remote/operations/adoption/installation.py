@@ -23,6 +23,7 @@ from ...observed.member_state import DENIAL
 from ...observed.state import HostState
 from ...observed.unit_state import UnitState
 from ...remote.host import Command, Host
+from ...secret import Login
 from . import config
 from .certificate_files import CertificateFiles, certificate_files
 
@@ -60,6 +61,8 @@ class Installation:
     """Files beside its CAs that are named like their keys. They are never read."""
     member: HostState = field(default_factory=lambda: HostState(""))
     """What the member answered."""
+    auth: bool = False
+    """Whether etcd's auth is on."""
 
     def shown(self, name: str) -> list[str]:
         """Return the values of one of the unit's properties; none if it is empty."""
@@ -70,8 +73,8 @@ class Installation:
         return [value.partition(" (")[0] for value in self.shown("EnvironmentFiles")]
 
 
-def look(host: Host) -> Installation:
-    """Find the one etcd of a host, and ask its member."""
+def look(host: Host, root: Login | None = None) -> Installation:
+    """Find the one etcd of a host, and ask its member; as `root`, if that is given."""
     about = "look for a running etcd"
     output = host.run(Command(scripts.load("adoption/find"), (Layout.OWN,), about=about, writes=False)).text
     try:
@@ -81,7 +84,7 @@ def look(host: Host) -> Installation:
             found = replace(found, flags=config.from_file(text.decode("utf-8", "replace")))
         found = replace(found, flags=_absolute(found.flags, found.cwd))
         files = certificate_files(found.flags, lambda paths: read_files(host, found.pid, paths))
-        return _asked(host, replace(found, certificates=files))
+        return _asked(host, replace(found, certificates=files), root)
     except ValueError as error:
         raise Refused(Coded("not-adoptable", f"{host.name}: {error}")) from None
 
@@ -196,7 +199,7 @@ def _absolute(flags: config.Flags, cwd: str) -> dict[str, str]:
     return found | {name: posixpath.normpath(posixpath.join(cwd, found[name])) for name in paths}
 
 
-def _asked(host: Host, found: Installation) -> Installation:
+def _asked(host: Host, found: Installation, root: Login | None) -> Installation:
     """Ask the member at the URL that its clients use."""
     endpoint = untrusted.url(
         found.flags.get("advertise-client-urls", "http://localhost:2379").partition(",")[0].rstrip("/")
@@ -205,14 +208,15 @@ def _asked(host: Host, found: Installation) -> Installation:
     etcdctl = (found.tools["etcdctl"], f"--endpoints={endpoint}", *found.certificates.etcdctl_flags)
     values = (str(found.pid), data, *keys, "--", *etcdctl)
     command = Command(scripts.load("adoption/ask"), values, about="ask the member", writes=False, timeout=90)
-    said = sections(host.run(command).text)
+    login = b"%s:%s\n" % (root.user.encode(), root.password.reveal) if root else b""
+    said = sections(host.run(replace(command, secret=bool(login)), login).text)
     if not said.get("data"):
         raise ValueError(
             f"its settings name {data}, but it runs with other data: restart it, or undo the edit"
         )
     unit = UnitState(active="active", sub="running", pid=found.pid)
     member = with_answers(HostState(host.name, unit=unit), said)
-    login = " ".join(said.get("login", []))
-    if "authentication failed" in login or DENIAL.search(login):
-        raise ValueError("etcd's auth is enabled, and such a cluster cannot be adopted yet")
-    return replace(found, member=member, ca_keys=tuple(key for key in keys if key in said.get("exist", [])))
+    ca_keys = tuple(key for key in keys if key in said.get("exist", []))
+    return replace(
+        found, member=member, ca_keys=ca_keys, auth=bool(DENIAL.search(" ".join(said.get("login", []))))
+    )

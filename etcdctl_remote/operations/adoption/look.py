@@ -16,6 +16,7 @@ from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from ...errors import BadInventory, Refused, UsageError
 from ...observed.state import ClusterState
+from ...pki.keyring import Passphrase
 from ...remote.fleet import Fleet
 from ..deploy.init import anchored, refuse_existing, write_new
 from ..session import UserInterface
@@ -40,11 +41,20 @@ class FoundCluster:
     text: str
 
 
-def look(
-    path: Path, name: str, hosts: Sequence[str], login: SshFlags, ui: UserInterface, *, dry_run: bool
-) -> FoundCluster:
+@dataclass(frozen=True)
+class LookRequest:
+    """The cluster's name, and how its members are reached."""
+
+    name: str
+    hosts: Sequence[str]
+    login: SshFlags
+    root_password: Passphrase
+
+
+def look(path: Path, asked: LookRequest, ui: UserInterface, *, dry_run: bool) -> FoundCluster:
     """Write the inventory of the cluster on these hosts. An existing file is never overwritten."""
-    hosts = _checked(name, hosts, login)
+    name, login = asked.name, asked.login
+    hosts = _checked(name, asked.hosts, login)
     refuse_existing(path)
     key, known = (
         Path(file).expanduser().absolute() if file else None for file in (login.key, login.known_hosts)
@@ -55,7 +65,7 @@ def look(
         ClusterSpec(name, Version(0, 0, 0), nodes, path), read_only=True, password=ui.password, tell=ui.tell
     )
     try:
-        found = survey(fleet, hosts)
+        found = survey(fleet, hosts, asked.root_password)
     finally:
         fleet.close()
     now = ClusterState({host: each.member for host, each in found.items()})

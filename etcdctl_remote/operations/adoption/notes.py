@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...desired.etcd import versions
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, TlsSpec
+from ...desired.layout import Layout
 from ...pki.generation import Generation
+from ...pki.shared_secrets import USER
+from ..rollout.desired_state import DesiredState
 from .installation import Installation
 from .survey import Found
 
@@ -28,6 +31,8 @@ def _findings(found: Installation) -> Iterator[str]:
             f"{key} is probably the key of the CA. It is not taken: it may sign for Kubernetes or PostgreSQL too. To "
             "use it, copy it and the CA's certificate here, and give `--import CERT,KEY`"
         )
+    if found.auth:
+        yield f"etcd's auth is on: it stays as it is, but gets the user {USER} with the role root, for our tasks"
     if found.timers:
         yield f"scheduled jobs of the old installation stay as they are: {', '.join(found.timers)}"
     if found.flags.get("enable-v2") == "true":
@@ -43,8 +48,18 @@ def _findings(found: Installation) -> Iterator[str]:
         yield f"systemd restarts {', '.join(needing)} whenever etcd restarts, because of `Requires=` or `BindsTo=`"
 
 
+def additions(want: DesiredState) -> Iterator[str]:
+    """Say what an adoption creates on this computer, and replaces on the hosts."""
+    cluster = want.cluster
+    if want.generation.issued:
+        new = ", and new CAs for the ports without TLS" * (cluster.tls != TlsSpec())
+        yield f"certs/{cluster.name} gets the members' certificates{new}; older copies of that folder no longer work"
+    yield f"etcd's programs in {cluster.paths.bin} become links to their copies in {Layout.RELEASES}; the old files are kept"
+
+
 def next_steps(cluster: ClusterSpec, held: Generation) -> Iterator[str]:
     """List what can be improved now, each with one command or one line of the inventory."""
+    yield "a copy of the certificates, for another computer: run `certs.backup`"
     if cluster.tls.plain_peers:
         yield "TLS between members: set `tls.peers: on`, then run `deploy`"
     if cluster.tls.plain_clients:
@@ -63,4 +78,4 @@ def next_steps(cluster: ClusterSpec, held: Generation) -> Iterator[str]:
     if (newest := versions.newest(line)) > cluster.version:
         first = "remove `release` from the inventory, then " * cluster.release.distribution
         yield f"a newer version: {first}run `upgrade --to {newest}`"
-    yield "once you no longer want `adopt --undo`: run `adopt --finish`"
+    yield "`adopt --undo` works until settings, TLS, CAs or version change. When you no longer want it: run `adopt --finish`"

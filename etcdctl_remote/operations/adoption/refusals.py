@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from urllib.parse import urlsplit
 
 from ...codes import Coded
 from ...desired.host.hostspec import BOOTSTRAP_ONLY, Membership, flags
@@ -27,13 +28,17 @@ def refuse(cluster: ClusterSpec, now: ClusterState, found: Found) -> None:
     new = [name for name, host in now.hosts.items() if not host.token]
     if new:
         refuse_unhealthy(now)
-    with refusing(f"to have a new inventory written, run {look_command(cluster)}"):
+    others = [member for member in now.members if member.name not in now.hosts]
+    more = [urlsplit(url).hostname or "" for member in others for url in member.peer_urls[:1]]
+    with refusing(f"to have a new inventory written, run {look_command(cluster, more)}"):
         if new and (ours := [name for name, host in now.hosts.items() if state.taken_over(host)]):
             raise ValueError(
                 f"etcdctl-remote manages {', '.join(ours)} already, but has never seen {', '.join(new)}"
             )
-        if others := [member.name for member in now.members if member.name not in now.hosts]:
-            raise ValueError(f"the cluster has members that the inventory lacks: {', '.join(others)}")
+        if others:
+            raise ValueError(
+                f"the cluster has members that the inventory lacks: {', '.join(m.name for m in others)}"
+            )
         changes = {name: "; ".join(_changes(cluster, name, each)) for name, each in found.items()}
     if any(changes.values()):
         raise Refused(

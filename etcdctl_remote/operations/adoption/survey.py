@@ -7,20 +7,41 @@ from contextlib import contextmanager
 
 from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Refused, gather, unchanged
+from ...errors import Refused, UsageError, gather, unchanged
 from ...observed.state import ClusterState
 from ...pki.inspect import lacking_names
+from ...pki.keyring import Passphrase
 from ...pki.profiles import node_profiles
 from ...remote.fleet import Fleet
+from ...secret import Login
 from .installation import Installation, look
 
 Found = Mapping[str, Installation]
 """By node; by SSH host while there is no inventory."""
 
 
-def survey(fleet: Fleet, names: Collection[str]) -> dict[str, Installation]:
-    """Look at these hosts. One refusal names all that cannot be adopted."""
-    answers = fleet.spread({name: fleet.hosts[name] for name in names}, look)
+def survey(fleet: Fleet, names: Collection[str], password: Passphrase) -> dict[str, Installation]:
+    """Look at these hosts. If etcd's auth is on, get root's `password`, and look again with it."""
+    found = _survey(fleet, names, None)
+    if not any(each.auth for each in found.values()):
+        return found
+    found = _survey(fleet, names, root_login(password))
+    if any(each.member.denied for each in found.values()):
+        raise UsageError(
+            "etcd does not accept that password of its root user; nothing was changed",
+            "run the task again with the right one; `--root-password` says where it is read from",
+        )
+    return found
+
+
+def root_login(password: Passphrase) -> Login:
+    """Return root's login. The password is read once, and never stored."""
+    return Login("root", password.get("of etcd's root user"))
+
+
+def _survey(fleet: Fleet, names: Collection[str], root: Login | None) -> dict[str, Installation]:
+    """One refusal names all hosts that cannot be adopted."""
+    answers = fleet.spread({name: fleet.hosts[name] for name in names}, lambda host: look(host, root))
     if failures := {name: each for name, each in answers.items() if isinstance(each, Exception)}:
         raise unchanged(gather(failures, "adopt"))
     return {name: each for name in names if isinstance(each := answers[name], Installation)}

@@ -21,6 +21,7 @@ from ...desired.layout import Layout
 from ...errors import Failed, Problem
 from ...observed.state import ClusterState, HostState
 from ...observed.unit_state import UnitConfig
+from ...pki.keyring import Passphrase
 from ...plan.permit import ROUTINE, risks, within
 from ...plan.reconcile import writing
 from ...plan.step import Plan, Stage, Step
@@ -36,27 +37,32 @@ from ..rollout.desired_state import DesiredState, stale
 from ..rollout.restart_member import order
 from ..rollout.safety_checks import refuse_unreachable
 from ..session import Session, resolved
-from . import certificates, notes, refusals, state
+from . import certificates, login, notes, refusals, state
 from .installation import Installation
 from .restarts import give_back_stage, take_over_stage
-from .survey import Found, survey
+from .survey import Found, root_login, survey
 
-BACKUP = "a backup with a test restore is taken before the first member restarts"
+BACKUP = "a backup with a test restore is taken before the first member restarts; it includes the canary's test keys"
 WARNING = "never run the old playbook or installer on these hosts again: it would overwrite our unit and restart members"
 
 
 def take_over(
-    session: Session, consent: Consent, imports: Imports, backup: Callable[[Session], None]
+    session: Session,
+    consent: Consent,
+    imports: Imports,
+    root_password: Passphrase,
+    backup: Callable[[Session], None],
 ) -> Plan:
     """Adopt the cluster, or continue where an earlier run stopped; return the plan."""
     cluster, first = resolved(session.cluster), state.observe(session)
     refuse_unreachable(first)
     old = [name for name, host in first.hosts.items() if not host.installed or _runs_old(host)]
-    found = survey(session.fleet, old)
+    found = survey(session.fleet, old, root_password)
     first = _with_old_members(session, first, found)
     refusals.refuse(cluster, first, found)
 
-    held = certificates.certificates(session, first, found, imports)
+    auth = any(each.auth for each in found.values())
+    held = certificates.certificates(session, first, found, imports).with_shared(*[Layout.LOGIN] * auth)
     want = DesiredState(cluster, held)
     now = _with_old_members(session, state.observe(session, want), found)
     refusals.refuse_shared_directories(want, now)
@@ -67,6 +73,8 @@ def take_over(
     def run(session: Session) -> None:
         certificates.save(session, held)
         session.remember(held, now)
+        if auth and held.login:
+            login.create(session, now, held.login, root_login(root_password))
         session.execute(Plan(todo.title, tuple(_preparation(want, now, found))))
         backup(session)
         prepared = state.observe(session, want)
@@ -98,7 +106,11 @@ def plan(want: DesiredState, now: ClusterState, found: Found) -> Plan:
     title = f"adopt {cluster.name}: etcd {cluster.version} on {len(cluster.nodes)} nodes"
     if not names:
         return Plan(title)
-    return Plan(title, (*_preparation(want, now, found), *turns), (*notes.findings(found), BACKUP))
+    return Plan(
+        title,
+        (*_preparation(want, now, found), *turns),
+        (*notes.findings(found), *notes.additions(want), BACKUP),
+    )
 
 
 def _runs_old(host: HostState) -> bool:

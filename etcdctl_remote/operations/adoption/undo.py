@@ -7,6 +7,8 @@ The data is not touched.
 
 from __future__ import annotations
 
+from posixpath import dirname
+
 from ...codes import Coded
 from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec, Version
@@ -22,7 +24,7 @@ from ..consent import Consent
 from ..rollout.restart_member import order
 from ..rollout.safety_checks import refuse_unreachable
 from ..session import Session
-from . import state
+from . import login, state
 from .restarts import give_back_stage
 
 
@@ -38,7 +40,7 @@ def undo(session: Session, consent: Consent) -> Plan:
         if state.old_unit(host)
         for step in _removal(cluster, host)
     )
-    cleaning = (Stage("Remove our files", removal),) if removal else ()
+    cleaning = (*login.deletion(session, now), Stage("Remove our files", removal)) if removal else ()
     todo = Plan(f"undo the adoption of {cluster.name}", (*turns, *cleaning))
 
     def run(session: Session) -> None:
@@ -72,7 +74,8 @@ def _refuse_changed(session: Session, now: ClusterState) -> None:
     if reasons := {name: why for name in ours if (why := _changed(cluster, now.hosts[name], files[name]))}:
         raise Refused(
             Coded("not-adoptable", f"{cluster.name} cannot be given back; nothing was changed"),
-            "if only the inventory was changed, put back what `adopt` wrote, run `deploy`, then run the task again",
+            "after a change of settings or user, put back what `adopt` wrote, run `deploy`, then run the task again. "
+            "After `adopt --finish`, `tls.peers: on`, `auth: true` or new CAs there is no way back",
             reasons,
         )
 
@@ -100,10 +103,11 @@ def _removal(cluster: ClusterSpec, host: HostState) -> tuple[Step, ...]:
         paths.identity,
         paths.etcdctl_env,
         Layout.STAGED_UNIT,
+        Layout.BACKUP_DROPIN,
         Layout.release(cluster.version),
         Layout.ADOPTION,
     )
-    parents = (paths.pki, paths.config, Layout.RELEASES, Layout.OWN)
+    parents = (dirname(Layout.BACKUP_DROPIN), paths.pki, paths.config, Layout.RELEASES, Layout.OWN)
     title = f"remove {paths.config}, {Layout.release(cluster.version)} and {Layout.ADOPTION}"
     return RestorePrograms(name, state.programs(cluster)), Remove(
         name, title, files, parents, certificates=paths.pki

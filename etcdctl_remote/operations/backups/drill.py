@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 from ...backups import drill
@@ -16,7 +17,6 @@ from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Failed, Refused, Unreachable
 from ...observed.state import ClusterState, HostState
-from ...pki.generation import Generation
 from ...quantities import size
 from ..rollout.data_checks import LARGEST
 from ..session import Session, cache_dir, spool_dir
@@ -30,8 +30,6 @@ class DrillSite:
     now: ClusterState
     version: Version
     """The etcd version to restore with."""
-    certificates: Generation | None = None
-    """For a test on this computer. The default is the certificates in its store."""
 
     def restore(self, snapshot: Path, sent: Sent, compact: int = 0) -> Restored:
         """Restore it in the first place that has the binaries and enough free space."""
@@ -51,23 +49,19 @@ class DrillSite:
         )
 
     def _places(self, snapshot: Path, sent: Sent) -> Iterator[Callable[[int], Restored]]:
-        held = self.certificates or self.session.held()
-        programs = local(self.session.cluster.release, self.version, cache_dir())
-        if programs and held and held.credentials:
-            node = next(iter(held.credentials))[0]
-            yield lambda compact: drill.drill_locally(
-                programs, held.node_files(node), snapshot, spool_dir(), compact
-            )
+        if programs := local(self.session.cluster.release, self.version, cache_dir()):
+            yield partial(drill.drill_locally, programs, snapshot, spool_dir())
         for name in self._nodes():
-            config, host = self.now.hosts[name].installed, self.session.fleet.hosts[name]
-            if config:
-                pki = config.paths.certificates
-                there = Layout.release(self.version)
-                yield lambda compact: drill.drill_on_node(host, there, pki, snapshot, compact, sent)  # noqa: B023 (called at once)
+            host, there = self.session.fleet.hosts[name], Layout.release(self.version)
+            yield partial(drill.drill_on_node, host, there, snapshot, sent=sent)
 
     def _nodes(self) -> list[str]:
         """List the nodes that have this version, the leader last."""
-        able = [name for name, host in self.now.hosts.items() if str(self.version) in host.releases]
+        able = [
+            name
+            for name, host in self.now.hosts.items()
+            if host.installed and str(self.version) in host.releases
+        ]
         return sorted(able, key=lambda name: (name == self.now.leader, name))
 
 

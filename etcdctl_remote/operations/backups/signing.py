@@ -24,7 +24,7 @@ def sign_and_record(session: Session, found: Manifest) -> Manifest:
         found = signed(found, store.signer())
         if new:
             session.ui.tell(
-                f"created {key}, which signs backups from now on. Run `certs.backup` again, and give the file to colleagues "
+                f"created {key}, which signs backups from now on. Run `certs.backup`, and give the file to colleagues "
                 f"that have a copy of {store.root}"
             )
     except Problem as problem:

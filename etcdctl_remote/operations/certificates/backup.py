@@ -17,8 +17,8 @@ from ...pki import disk
 from ...pki.archive import LARGEST, StoreArchive, Tree, pack, tree, unpack, write
 from ...pki.backup_key import FILE
 from ...pki.disk import PARTIAL, exclusive, writing
-from ...pki.generation import refuse_other_nodes
 from ...pki.keyring import Keyring, Passphrase, encrypt
+from ...pki.other_nodes import refuse_other_nodes
 from ...pki.store import Store
 
 ASIDE = ".moved-aside."

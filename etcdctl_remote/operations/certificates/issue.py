@@ -22,10 +22,11 @@ from ...pki import incoming_csr, issued, rotation
 from ...pki.applications import Application, IssueOptions, application
 from ...pki.authority import Authority, Credential
 from ...pki.bundle import Bundle, bundle
-from ...pki.generation import Generation, State, refuse_other_nodes, refuse_other_signer
+from ...pki.generation import Generation, State, refuse_other_signer
 from ...pki.inspect import read_leaf
 from ...pki.issued import Issued
 from ...pki.keyring import Keyring
+from ...pki.other_nodes import refuse_other_nodes
 from ...pki.outgoing_csr import Request, describe_subject
 from ...pki.store import Store
 from ..rollout import lost_certificates

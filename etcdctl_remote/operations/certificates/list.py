@@ -13,6 +13,8 @@ from ...pki.generation import Generation
 from ...pki.issued import Issued, for_listing
 from ...pki.resealing import protection_warnings
 from ...pki.rotation import waits
+from ..clients import report
+from ..clients.deliver import departed
 from ..session import Session
 
 
@@ -31,8 +33,8 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
     return CertReport(
         cluster.name,
         survey.now,
-        judge(survey),
-        tuple(_notes(session, held, damaged, unreadable)),
+        (*judge(survey), *report.rows(session, survey)),
+        (*_notes(session, held, damaged, unreadable), *departed(session)),
         unreachable,
         damaged or unreadable,
         leaf_days=0 if pki.external else pki.leaf_days,

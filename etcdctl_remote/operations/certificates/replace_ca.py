@@ -5,8 +5,9 @@ by deploy's plan. Dangers, and what is done about them:
 
 - A leaf of the new CA before every member trusts it breaks the next reconnect: the state is recorded in the store,
   and the next one begins only when this one is verified. A killed run continues from the record.
-- An application without the new CA, or with a certificate of the old one, is cut off: the run stops before that
-  state and names the commands that help (`applications`). Only `--confirm CLUSTER` overrules it.
+- An application without the new CA, or with a certificate of the old one, is cut off. The inventory's clients get their
+  files after each state. For others the run stops, and names the commands that help (`applications`); only
+  `--confirm CLUSTER` overrules that.
 - A restart breaks a link that only an old connection kept alive: new connections are tried first.
 - Restarts need a quorum and every host. An expired CA cannot be trusted beside a new one: see `expired_ca`.
 """
@@ -27,6 +28,7 @@ from ...pki.rotation import Which
 from ...plan.permit import ROUTINE, risks, within
 from ...plan.step import Plan, Stage
 from ..carry_out import carry_out
+from ..clients import ca_replacement
 from ..consent import Asker, Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, planner, switch_certificates
@@ -97,7 +99,9 @@ def _enter(session: Session, state: Generation, agreed: Plan) -> Generation:
     apply.check_leaves(session, want, now, todo)
     apply.execute(session, want, now, within(todo, (*risks(agreed), *ROUTINE)))
     _verify(session, want, agreed)
-    return require_certificates(session)
+    reached = require_certificates(session)
+    ca_replacement.follow(session, reached)
+    return reached
 
 
 def _refuse_which(cluster: ClusterSpec, held: Generation, which: Collection[Which]) -> None:
@@ -175,7 +179,8 @@ def _plan(cluster: ClusterSpec, route: Transition, now: ClusterState) -> Plan:
     end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.reached(last)}"
     todo = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))
     todo = with_unsigned(todo, DesiredState(cluster, route.states[0]), *route.states[1:])
-    return replace(todo, notes=(*todo.notes, *route.notes), dangers=route.left_behind) if todo else todo
+    others = Plan("", notes=route.notes, dangers=route.left_behind)
+    return todo.then(others).then(ca_replacement.notes(cluster, route.states[0])) if todo else todo
 
 
 @dataclass(frozen=True)

@@ -67,6 +67,12 @@ def refuse_others(
             f"{lost_certificates.advise_restore(cluster)}. A restore moves the current folder aside. If these hosts "
             "belong to another cluster with the same name, put the right hosts in `nodes` instead",
         )
+    if cluster.paths.config == Layout.ADOPTED_CONFIG and installed.keys() == seen.keys():
+        raise NotOurs(
+            f"{cluster.name} is not adopted yet; nothing was changed",
+            "run `adopt` to take it over",
+            installed,
+        )
     adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else look_command(cluster)
     hint = "; ".join(
         [LEAVE.replace("{}", adopt, 1)] * bool(installed) + [OTHER] * (others.keys() != installed.keys())

@@ -43,7 +43,9 @@ def with_second_restart(todo: Plan, first: DesiredState, want: DesiredState, now
         return todo
     later = planner.plan(want, as_deployed(first, now)).stages
     stages = (replace(stage, title=f"Peers to https: {stage.title}") for stage in later)
-    return replace(todo, stages=(*todo.stages, *stages))
+    return todo.then(
+        Plan("", tuple(stages), ("TLS between members cannot be turned off again, and ends `adopt --undo`",))
+    )
 
 
 def second_restart(session: Session, want: DesiredState, agreed: Plan) -> None:
@@ -103,7 +105,7 @@ def refuse_plain_clients(session: Session, want: DesiredState, now: ClusterState
     if using := {name: f"http from {', '.join(clients)}" for name, clients in found.items() if clients}:
         raise Refused(
             Coded("plain-clients", f"clients still use {cluster.name} without TLS; nothing was changed"),
-            "set `tls.clients: both` and run `deploy`; then give each client a certificate and https. Patroni follows "
+            "while the cluster runs with `tls.clients: both`, give each client a certificate and https. Patroni follows "
             "the advertised URLs, so it leaves http only after a deploy with `tls.clients: preferred`. To lock these "
             f"clients out, run `deploy --confirm {cluster.name}`",
             using,

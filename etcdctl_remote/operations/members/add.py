@@ -21,6 +21,7 @@ from ...observed.matching import member_of
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage
 from ...preflight.packages import with_package_warnings
+from ..auth import node_users
 from ..backups.schedule import unscheduled
 from ..carry_out import carry_out
 from ..consent import Consent
@@ -51,13 +52,15 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     )
     if not named:
         todo = with_unreachable(todo, session.cluster, now)
+    if todo:
+        todo = node_users.first(session, now, want.generation, names, todo)
     if not todo or consent.dry_run:
         return todo
 
     def run(session: Session) -> None:
         nonlocal want
         want = new_hosts.issue_certificates(session, want)
-        session.execute(plan(want, now, names))
+        session.execute(node_users.first(session, now, want.generation, names, plan(want, now, names)))
 
     new_hosts.preflight(session, want, now, new_hosts.Turnover(names))
     carry_out(session, consent, todo, now, run)

@@ -32,6 +32,7 @@ from ...plan.quorum_view import quorum_view
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import ForgetUnit, MoveAside, Remove
 from ...preflight.packages import with_package_warnings
+from ..auth import node_users
 from ..backups.schedule import unscheduled
 from ..carry_out import carry_out
 from ..consent import Consent
@@ -64,11 +65,13 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     want = apply.with_archives(session, want, new_hosts.only(now, [new]), dry_run=consent.dry_run)
     todo = membership.with_risks(with_unsigned(plan(want, now, change), want))
     todo = with_package_warnings(todo, want.cluster, session.fleet, [new])
+    if todo:
+        todo = node_users.first(session, now, want.generation, [new], todo)
 
     def run(session: Session) -> None:
         nonlocal want
         want = new_hosts.issue_certificates(session, want)
-        session.execute(plan(want, now, change))
+        session.execute(node_users.first(session, now, want.generation, [new], plan(want, now, change)))
 
     if todo and not consent.dry_run:
         new_hosts.preflight(session, want, now, new_hosts.Turnover([new], [old]))

@@ -154,14 +154,16 @@ def _harmless(step: Step) -> bool:
 
 
 def _all_serve(job: Rebuild) -> Gate:
-    """Wait until all members are healthy with the new id. A leftover old member would report the old id."""
-    serve, new = conditions.all_serve(job.note.hosts), job.cluster_id
+    """Wait until all members are healthy with the new id. A leftover old member would report the old id.
+
+    A member that denies us is ready, so it has a quorum. The data may lack its node's user, which is created next.
+    """
+    new = job.cluster_id
 
     def gate(now: ClusterState) -> str | None:
         old = {name: id for id, names in now.cluster_ids.items() if id != new for name in names}
-        return (
-            serve(now) or "; ".join(f"{name} reports cluster id {id:x}" for name, id in old.items()) or None
-        )
+        down = conditions.all_serve([name for name in job.note.hosts if name not in now.denied])(now)
+        return down or "; ".join(f"{name} reports cluster id {id:x}" for name, id in old.items()) or None
 
     return gate
 

@@ -29,6 +29,7 @@ from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...plan.steps.recover import Unreadable
+from ..auth import tokens
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply
@@ -71,7 +72,7 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     at, cost = datetime.now(UTC), loss_note(cluster, now, logs, best)
     command = revisions.restore_command_with_bump(cluster, now, None, at)
     job = Rebuild("recover", want, now, folder / SNAPSHOT, command, at, earlier)
-    todo = plan(job, logs, best, cost)
+    todo = plan(job, logs, best, cost).then(Plan("", notes=tuple(tokens.rebuild_notes(session))))
 
     def run(session: Session) -> None:
         with hint_next_best(
@@ -178,7 +179,7 @@ def refuse_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
         raise Refused(
             f"etcd runs on {', '.join(now.uncertain)}, but does not report whether {name} has a quorum; nothing was "
             "changed",
-            "see `health` and `logs`",
+            "see `health` and `logs`. If the other members are lost for good, run `stop` first",
         )
 
 

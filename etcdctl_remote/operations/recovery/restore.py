@@ -27,8 +27,9 @@ from ...backups.drill import Restored
 from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...pki.generation import refuse_other_nodes
+from ...pki.other_nodes import refuse_other_nodes
 from ...plan.step import Plan
+from ..auth import tokens
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
 from ..carry_out import carry_out
@@ -66,14 +67,15 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:
     refuse_unrestorable(want, now)
     other_members.refuse_running(session, cluster, now)
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
-    site = DrillSite(session, now, cluster.version, want.generation)
+    site = DrillSite(session, now, cluster.version)
     trial = trial_restore(site, backup, dry_run=consent.dry_run)
 
     at, content = datetime.now(UTC), trial.content if trial else backup.content
     command = revisions.restore_command_with_bump(cluster, now, content.revision if content else None, at)
     job = Rebuild("restore", want, now, backup.path, command, at, interrupted_run(session, now))
     todo = plan(job, backup, trial)
-    todo = with_unsigned(replace(todo, notes=(*todo.notes, *_certificate_notes(session, want))), want)
+    auth = tokens.rebuild_notes(session, in_backup=trial.auth if trial else None)
+    todo = with_unsigned(replace(todo, notes=(*todo.notes, *auth, *_certificate_notes(session, want))), want)
 
     def run(session: Session) -> None:
         prepare, note, *change = plan(rebuild.with_certificates(session, job), backup, trial).stages

@@ -99,8 +99,8 @@ def snapshot_step(cluster: ClusterSpec, now: ClusterState, best: Survivor, into:
     version = version_of(cluster.paths.etcd, host) or cluster.version
     if host.installed is None:
         raise Refused(f"the etcd settings of {best.node} are unknown; nothing was changed", "see `status`")
-    places, pki = (host.installed.data, host.installed.wal), host.installed.paths.certificates
-    return SnapshotFromData(best.node, *places, Layout.release(version), pki, best.last, best.tail, into)
+    places = host.installed.data, host.installed.wal
+    return SnapshotFromData(best.node, *places, Layout.release(version), best.last, best.tail, into)
 
 
 def refuse_unread(now: ClusterState, found: Mapping[str, Survivor]) -> None:

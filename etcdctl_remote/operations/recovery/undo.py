@@ -29,6 +29,7 @@ from ...observed.state import ClusterState, quorum
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import ASIDE
 from ...plan.steps.recover import Unreadable
+from ..auth import tokens
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply
@@ -75,7 +76,9 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     at, note = datetime.now(UTC), replace(note, undone=0)
     command = revisions.restore_command_with_bump(cluster, now, None, at)
     job = Rebuild(note.task, want, now, folder / "undone.db", command, at, note)
-    todo = with_unsigned(plan(job, before, furthest(logs)), want)
+    todo = with_unsigned(plan(job, before, furthest(logs)), want).then(
+        Plan("", notes=tuple(tokens.rebuild_notes(session)))
+    )
 
     def run(session: Session) -> None:
         nonlocal job, todo

@@ -6,6 +6,7 @@ from ...backups.drill import Compacted, content_at
 from ...backups.manifest import Content
 from ...errors import Failed
 from ...observed.state import ClusterState
+from ..auth import node_users
 from ..backups.drill import describe
 from ..rollout.data_checks import LARGEST
 from ..session import Session
@@ -16,6 +17,7 @@ def verify_members(
     session: Session, now: ClusterState, backup: Content | None, command: tuple[str, ...]
 ) -> None:
     """Compare the members with each other, and with the `backup` that `command` restored if its content is known."""
+    now = node_users.after_rebuild(session, now)
     endpoints = {name: host.endpoint for name, host in now.hosts.items() if host.endpoint}
     argv = {name: host.installed.argv for name, host in now.hosts.items() if host.installed and host.endpoint}
     if not argv:

@@ -1,4 +1,4 @@
-"""With etcd's auth enabled, some versions hide the members' status from us. Check this before any member runs one."""
+"""What another version means for etcd's auth: it may hide the members' status from us, or fail with a client."""
 
 from __future__ import annotations
 
@@ -12,8 +12,17 @@ from ...observed import auth
 from ...observed.member_state import DENIAL
 from ...observed.state import ClusterState
 from ...observed.unit_state import UnitConfig
+from ...plan.step import Plan
 from ...remote.host import Command, Host
+from ..auth import tokens
+from ..clients import patroni
 from ..session import Session
+
+
+def client_warnings(session: Session, target: Version) -> Plan:
+    """Say what the restarts and the new version mean for clients."""
+    restarts = Plan("", notes=tuple(tokens.restart_notes(session)))
+    return restarts.then(patroni.warnings(session, target, auth=tokens.seen_on(session)))
 
 
 def refuse_status_denied(session: Session, now: ClusterState, stops: Collection[Version]) -> None:

@@ -39,7 +39,7 @@ from ..rollout.rolling import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
 from . import checkpoint, steps
-from .auth_check import refuse_status_denied
+from .auth_check import client_warnings, refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import put_back_stranded, stranded
 from .restarts import await_cluster_version, observe_serving, progress_reported, restart_members, verify
@@ -81,6 +81,8 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     change = replace(change, releases=releases, archives=archives)
     first = _preparation(change, now)
     todo = plan(change, first, now)
+    if todo:
+        todo = todo.then(client_warnings(session, target))
     change, finished = replace(change, agreed=risks(todo)), True
 
     def run(session: Session) -> None:

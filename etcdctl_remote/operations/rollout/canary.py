@@ -21,7 +21,8 @@ from typing import Any, Literal
 from ...desired.host.listeners import loopback
 from ...desired.inventory.model import ClusterSpec
 from ...errors import ConnectionLost, in_full
-from ...observed.gateway import ERRORS, STATUS, Gateway, decoded, encoded
+from ...observed.answers import MemberConnections
+from ...observed.gateway import ERRORS, STATUS, Closing, Connection, decoded, encoded
 from ...observed.state import clock
 from ...pki.profiles import Kind
 from ...plan.canary import CanaryReport, Tally
@@ -57,9 +58,9 @@ Role = Literal["write", "read", "look"]
 class MemberClient:
     """A member, with one connection for each role. The thread that watches the member keeps them open."""
 
-    def __init__(self, name: str, connect: Callable[[], Gateway]) -> None:
+    def __init__(self, name: str, connect: Callable[[], Connection]) -> None:
         self.name, self._connect = name, connect
-        self._open: dict[Role, Gateway] = {}
+        self._open: dict[Role, Connection] = {}
         self.error = ""
         """The last error."""
 
@@ -82,8 +83,8 @@ class MemberClient:
             return gateway.ask(path, body)
         except ERRORS as error:
             self.failed(error)
-            self._open.pop(role, None)
-            gateway.close()
+            for ended in list(self._open) if isinstance(error, Closing) else [role]:
+                self._open.pop(ended, gateway).close()
             raise
 
     def failed(self, error: Exception) -> None:
@@ -282,7 +283,7 @@ class Canary:
             asked["key"] = encoded(pairs[-1][0] + "\0")
 
 
-def connect(session: Session, name: str) -> Gateway:
+def connect(session: Session, name: str) -> Connection:
     """Connect to a member from its own host, with the current certificates on this computer.
 
     Use the loopback address, because the plan may change the member's other address. An adopted member may not listen
@@ -291,11 +292,10 @@ def connect(session: Session, name: str) -> Gateway:
     node, held = session.cluster.node(name), session.held()
     leaf = held.leaves.get((name, Kind.SERVER)) if held else None
     local = not session.cluster.listen.client and (leaf is None or loopback(node) in leaf.names)
-    return Gateway.to(
+    return (session.connections or MemberConnections(session.tls_context)).connect(
         session.fleet.hosts[name],
         loopback(node) if local else session.running(name).node(name).bind,
         session.running(name).ports.client,
-        partial(session.tls_context, name),
     )
 
 

@@ -6,7 +6,7 @@ Each check returns a sentence for every host that fails it. `ownership` decides 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from ...codes import Coded, reports
 from ...desired.inventory.model import ClusterSpec
@@ -23,12 +23,12 @@ from .membership import lost_data
 CONTINUE = "run `adopt` to finish it, or `adopt --undo` to give the members back"
 
 
-def look_command(cluster: ClusterSpec) -> str:
-    """Return the command that writes a new inventory from what runs on this inventory's hosts."""
+def look_command(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:
+    """Return the command that writes a new inventory from what runs on this inventory's hosts, and on `more`."""
     ssh = cluster.nodes[0].ssh
     login = {"--user": ssh.user, "--key": ssh.key, "--known-hosts": ssh.known_hosts}
     words = [word for flag, value in login.items() if value for word in (flag, str(value))]
-    words += [word for node in cluster.nodes for word in ("--host", node.host)]
+    words += [word for host in (*(node.host for node in cluster.nodes), *more) for word in ("--host", host)]
     target = cluster.source.with_name(f"{cluster.source.stem}-adopted.yaml")
     return f"`adopt --cluster {cluster.name} {shlex.join(words)} -i {shlex.quote(str(target))}`"
 

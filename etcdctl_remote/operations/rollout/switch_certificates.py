@@ -12,6 +12,7 @@ from dataclasses import replace
 from ...desired.host.hostspec import LISTS
 from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import NodeSpec
+from ...desired.layout import Layout
 from ...errors import Refused
 from ...observed.state import ClusterState, HostState
 from ...pki import crl
@@ -185,6 +186,20 @@ def refuse_lost_revocations(want: DesiredState, now: ClusterState) -> None:
             lacking,
         )
     _refuse_older(want, now)
+    _refuse_lost_token_key(want, now)
+
+
+def _refuse_lost_token_key(want: DesiredState, now: ClusterState) -> None:
+    """Refuse a store without the key for tokens that members were started with: they would not start again."""
+    key = f"{want.cluster.paths.certificates}/{Layout.TOKEN_KEY}"
+    using = [name for name, host in now.hosts.items() if any(key in flag for flag in host.unit.flags or ())]
+    if using and Layout.TOKEN_KEY not in want.generation.shared:
+        raise Refused(
+            f"certs/{want.cluster.name} is older than `auth: true`: it lacks the key with which {', '.join(using)} "
+            "sign tokens; nothing was changed",
+            "restore the newer certs folder (`certs.restore --from FILE`). If it is lost, put `auth` back into the "
+            "inventory as `true`, and run `deploy`",
+        )
 
 
 def _refuse_older(want: DesiredState, now: ClusterState) -> None:

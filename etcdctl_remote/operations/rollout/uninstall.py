@@ -28,6 +28,7 @@ def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
         paths.etcdctl_env,
         paths.restore_note,
         Layout.PENDING_CHANGE,
+        Layout.BACKUP_DROPIN,
         Layout.UNIT,
         paths.marker,
         paths.identity,

@@ -72,12 +72,12 @@ def _without_tls(cluster: ClusterSpec) -> Iterator[Coded]:
         yield Coded("no-tls", f"{said}: set `tls.peers: on` in the inventory, then run `deploy`")
     if cluster.tls.clients != "on":
         step = (
-            "`tls.clients: both`"
+            "set `tls.clients: both`"
             if cluster.tls.plain_clients
-            else "`tls.clients: on`, once all clients use https,"
+            else "once all clients use https, set `tls.clients: on`"
         )
         said = "clients can connect without TLS, so anything that reaches the client port can read and change the data"
-        yield Coded("no-tls", f"{said}: set {step} in the inventory, then run `deploy`")
+        yield Coded("no-tls", f"{said}: {step} in the inventory, then run `deploy`")
 
 
 def _waiting(held: Generation | None) -> tuple[str, ...]:

@@ -11,6 +11,7 @@ from ... import scripts
 from ...errors import Failed
 from ...observed.diagnosis.log_patterns import DAMAGED
 from ...observed.wal import Tail
+from ...pki.temporary_root import temporary_root
 from ...remote.host import Command, Host
 from ..step import Progress, adding_up
 from .snapshot import Incomplete, received
@@ -31,7 +32,6 @@ class SnapshotFromData:
     data: str
     wal: str
     programs: str
-    pki: str
     last: str
     """The name of the log's last file."""
     tail: Tail
@@ -44,7 +44,7 @@ class SnapshotFromData:
     def run(self, host: Host, progress: Progress) -> None:
         sent = adding_up(progress, 0)
         record = base64.b64encode(self.tail.committing).decode()
-        places = (self.data, self.wal, self.programs, self.pki)
+        places = (self.data, self.wal, self.programs, temporary_root())
         self.into.unlink(missing_ok=True)
         values = (*places, self.last, str(self.tail.end), record)
         try:

@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING
 from ... import scripts
 from ...errors import CommandFailed, Failed, Refused
 from ...observed import auth, database_copies, etcdctl
+from ...observed.gateway import Connection
 from ...observed.member_state import CORRUPT, DENIAL
 from ...quantities import seconds, size
 from ...remote.host import Command, Host, Result
 from ..step import Progress
 
 if TYPE_CHECKING:
-    from ...observed.gateway import Gateway
+    pass
 
 LOG = 64 << 20
 """Bytes that etcd allocates for its next log file. So many must stay free beside a copy of the database."""
@@ -132,6 +133,10 @@ class DisarmAlarms:
             ) from error
 
 
+_ACTIVATE, _CORRUPT = 1, 2
+"""etcd's numbers for that action and that alarm."""
+
+
 @dataclass(frozen=True)
 class RaiseCorruptAlarm:
     """Raise a CORRUPT alarm that names the faulty member. While the alarms name none, every gate stays closed.
@@ -142,7 +147,7 @@ class RaiseCorruptAlarm:
     host: str
     target: str
     member_id: int
-    connect: Callable[[], Gateway]
+    connect: Callable[[], Connection]
     diff: str = ""
 
     def __str__(self) -> str:
@@ -154,7 +159,7 @@ class RaiseCorruptAlarm:
         try:
             member = self.connect()
             try:
-                member.ask(ALARM, {"action": "ACTIVATE", "memberID": str(self.member_id), "alarm": CORRUPT})
+                member.ask(ALARM, {"action": _ACTIVATE, "memberID": str(self.member_id), "alarm": _CORRUPT})
             finally:
                 member.close()
         except ERRORS as error:

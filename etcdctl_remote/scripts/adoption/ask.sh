@@ -1,7 +1,7 @@
 #!/bin/sh
 # Ask the member of another installation with its own etcdctl, as its own user; and look for the keys of its CAs.
 # Arguments: $1 etcd's process id, $2 its data directory by its settings; then files to look for, up to `--`; then
-# etcdctl with its endpoint and certificates.
+# etcdctl with its endpoint and certificates. On standard input: USER:PASSWORD, or nothing.
 # Writes: nothing.
 #
 # A login with an unknown name fails only if etcd's auth is on. etcd 3.4 has no `auth status`.
@@ -18,13 +18,18 @@ while [ "$1" != -- ]; do
   shift
 done
 shift
+IFS= read -r login
+# shellcheck disable=SC2016 # the inner shell expands it
+log_in='IFS= read -r ETCDCTL_USER; [ -z "$ETCDCTL_USER" ] || export ETCDCTL_USER; exec "$@"'
 call() {
   name=$1; shift
-  out=$(as_process "$pid" timeout 20 "$@" --dial-timeout=3s --command-timeout=3s -w json 2>&1 </dev/null)
+  out=$(printf '%s\n' "$login" |
+    as_process "$pid" timeout 20 sh -c "$log_in" sh "$@" --dial-timeout=3s --command-timeout=3s -w json 2>&1)
   code=$?
   section "$name"; printf '%s\n' "$code" "$out" | grep -v '^@@'
 }
 call status "$@" endpoint status
 call read "$@" endpoint health
 call members "$@" member list
+login=
 call login "$@" --user=etcdctl-remote-probe:none member list

@@ -1,21 +1,22 @@
 #!/bin/sh
 # Restore a snapshot in a temporary directory, start an etcd on it that listens on sockets there, and print what
 # it holds. It also runs on the operator's computer.
-# Arguments: $1 the folder of the programs, $2 of the certificates, $3 the snapshot, or - for standard input, $4
-# bytes that have to be free, $5 where to work, $6 the revision to compact to first, or 0, $7 where former
+# Arguments: $1 the folder of the programs, $2 what `lib/temporary_root.sh` takes, $3 the snapshot, or - for standard
+# input, $4 bytes that have to be free, $5 where to work, $6 the revision to compact to first, or 0, $7 where former
 # releases worked.
 # Writes: a directory in $5, removed at the end; removes those that killed runs left.
 #
 # Exit 28: no room. Exit 65: etcd refuses the snapshot. Any other failure says nothing about the snapshot. A run
 # locks `held` in its directory as long as its shell lives, and the file gets that name only once it is locked.
-# Process ids would not do: another container may share the place. The socket is in our own directory, so the
-# server's certificate is not checked: an adopted one may lack the name `localhost`.
+# Process ids would not do: another container may share the place. etcd 3.4 has no `auth status`, so a login
+# shows whether auth is on.
 
 . lib/client.sh
 . lib/etcd_log.sh
 . lib/key_count.sh
+. lib/temporary_root.sh
 
-programs=$1 pki=$2 from=$3 need=$4 place=$5 compact=$6 former=$7
+programs=$1 root=$2 from=$3 need=$4 place=$5 compact=$6 former=$7
 umask 077
 sweep() {
   for left in drill.*; do
@@ -48,6 +49,7 @@ alone() { env -i PATH="$PATH" "$@" 4>&-; }
 # shellcheck disable=SC2086 # `$idle` is a command with its flags, or nothing
 try() { rm -f said; alone nice -n 19 $idle "$@" >said 2>&1 || failed; }
 idle=; ! command -v ionice >/dev/null || idle="ionice -c 3"
+temporary_root "$root" || exit 28
 [ "$from" != - ] || { cat >snapshot || exit 28; from=snapshot; }
 tool=$programs/etcdutl; [ -x "$tool" ] || tool=$programs/etcdctl
 try "$tool" snapshot status "$from"
@@ -69,7 +71,6 @@ ask() { as_client "$pki" alone "$programs/etcdctl" --endpoints=unixs://localhost
 until [ -S localhost:0 ] && ask --command-timeout=5s get etcdctl-remote --limit=1 >/dev/null 2>said; do
   kill -0 "$etcd" 2>/dev/null || { exit_reason >said; wait "$etcd"; failed; }
   ! rejection >&2 || exit 1
-  ! grep -q "etcdserver: \(user name\|permission denied\)" said || { cat said >&2; exit 1; }
   sleep 0.1 4>&-
 done
 revision=$(ask endpoint status -w json | tr ',{}' '\n' | sed -n 's/^"revision"://p')
@@ -77,5 +78,5 @@ revision=$(ask endpoint status -w json | tr ',{}' '\n' | sed -n 's/^"revision":/
 echo "$revision"
 holds "$revision" yes ask || exit
 ask alarm list || exit
-ask auth status 2>/dev/null | grep '^Authentication Status: true'
+! ask --user=etcdctl-remote-probe:none get x 2>&1 | grep -q 'authentication failed' || echo 'Authentication Status: true'
 exit 0

@@ -3,6 +3,8 @@
 # Arguments: $1 the kind of alarm that has to stay, or nothing; then etcdctl with its endpoint and certificates.
 # Writes: disarms the alarms.
 
+. lib/login.sh
+log_in "$@"
 never=$1; shift
 raised=$("$@" alarm list) || exit
 case $raised in

@@ -5,7 +5,9 @@
 # Writes: nothing.
 
 . lib/etcdctl.sh
+. lib/login.sh
 . lib/section.sh
+log_in "$@"
 
 # Never fall back on the loopback: clients cannot reach a member whose host has lost its address.
 has_address() { :; }

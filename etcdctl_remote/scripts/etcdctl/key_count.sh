@@ -4,5 +4,7 @@
 # Writes: nothing.
 
 . lib/key_count.sh
+. lib/login.sh
+log_in "$@"
 
 holds "$@"

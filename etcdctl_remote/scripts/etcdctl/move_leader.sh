@@ -7,6 +7,8 @@
 # itself since the plan. The transfer is tried twice, since etcd gives up after 5 s on a member that hangs for a
 # moment. A member that no longer runs (status 3, systemctl(1)) is not the leader.
 
+. lib/login.sh
+log_in "$@"
 to=$1; shift
 leads() {
   for _ in 1 2 3 4 5 6 7 8 9 10; do

@@ -4,6 +4,8 @@
 # and the sub-command.
 # Writes: what the sub-command changes in etcd.
 
+. lib/login.sh
+log_in "$@"
 passing=$1 left=$2; shift 2
 until said=$("$@" 2>&1); do
   case $said in *"$passing"*) ;; *) left=0 ;; esac

@@ -5,6 +5,8 @@
 # Writes: what the operator's sub-command writes.
 
 . lib/etcdctl.sh
+. lib/login.sh
+log_in "$@"
 
 whose=$1 program=$2; shift 2
 require_installed "$program"

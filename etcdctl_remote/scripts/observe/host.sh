@@ -26,6 +26,7 @@
 . lib/foreign.sh
 . lib/host_activity.sh
 . lib/listens.sh
+. lib/login.sh
 . lib/next_start.sh
 . lib/places.sh
 . lib/layout.sh
@@ -34,7 +35,7 @@ trap - HUP INT TERM PIPE
 ask=$1 user=$2 endpoint=$3 wait=$4 etcdctl=$bin/etcdctl pki=${current%/*}; shift 4
 call() {
   name=$1; shift
-  out=$(as_client "$config/$current" "$etcdctl" --endpoints="$endpoint" --command-timeout="$wait" \
+  out=$(log_in "--key=$config/$current/etcdctl.key"; as_client "$config/$current" "$etcdctl" --endpoints="$endpoint" --command-timeout="$wait" \
     --dial-timeout="$wait" -w json "$@" 2>&1)
   code=$?
   case $nl$out in *"$nl@@"*) out= ;; esac

@@ -8,6 +8,7 @@
 # only by its packets.
 
 . lib/section.sh
+. lib/sockets.sh
 
 # shellcheck disable=SC2016 # perl's variables
 watch='use Socket qw(inet_ntop AF_INET AF_INET6 SOCK_DGRAM);
@@ -26,7 +27,6 @@ while (defined recv($packets, my $ip, 160, 0)) {
   my $line = (substr($tcp, ($header >> 4) * 4) =~ /^[\x14-\x17]\x03/ ? "tls" : "plain") . " $server:$to $client:$from\n";
   print $line if keys %said < 100000 && !$said{$line}++;
 }'
-sockets() { ss -Htnp state established "( sport = :$1 or dport = :$1 )"; }
 section before; sockets "$1" || exit
 section packets; perl -e "$watch" "$1" "$2" 2>/dev/null
 section after; sockets "$1"

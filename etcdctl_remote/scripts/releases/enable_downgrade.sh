@@ -3,6 +3,8 @@
 # Arguments: $1 the target, as MAJOR.MINOR; then etcdctl with its endpoint and certificates.
 # Writes: enables the downgrade in etcd.
 
+. lib/login.sh
+log_in "$@"
 to=$1; shift
 status=$("$@" endpoint status -w json) || exit
 case $status in *'"enabled":true,"targetVersion":"'"$to".0'"'*) exit 0 ;; esac

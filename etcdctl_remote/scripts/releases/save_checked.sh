@@ -8,6 +8,8 @@
 # none, and its etcdctl does it. We have the lock, so no run needs an older copy. Our first release kept its copy
 # in /var/tmp, where other users may have files of that name.
 
+. lib/login.sh
+log_in "$@"
 own=$1 need=$2; shift 2
 umask 077
 mkdir -p -- "$own" || exit 1

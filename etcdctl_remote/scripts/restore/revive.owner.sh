@@ -6,8 +6,9 @@
 . lib/client.sh
 . lib/etcd_log.sh
 . lib/piped.sh
+. lib/temporary_root.sh
 
-data=$1 wal=$2 programs=$3 pki=$4 last=$5 at=$6 record=$7
+data=$1 wal=$2 programs=$3 root=$4 last=$5 at=$6 record=$7
 place=$data/restored.new log=${wal:-$data/member}/wal
 { read -r old <"$place/pid"; } 2>/dev/null && [ "/proc/$old/cwd" -ef "$place" ] && kill -9 "$old"
 rm -rf -- "$place" && mkdir -m 700 -- "$place" || exit 1
@@ -20,7 +21,7 @@ need=$(du -skL -- "$data/member" "$log" | { n=65536; while read -r size _; do n=
 cp -a --reflink=auto -- "$data/member" "$place/member" || exit 1
 [ -z "$wal" ] || cp -a --reflink=auto -- "$log" "$place/member/wal" || exit 1
 printf %s "$record" | base64 -d | dd of="$place/member/wal/$last" bs=1 seek="$at" conv=notrunc 2>/dev/null || exit 1
-cd -- "$place" || exit 1
+cd -- "$place" && temporary_root "$root" || exit 1
 env -i PATH="$PATH" ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
   "$programs/etcd" --force-new-cluster --name=copy --data-dir="$place" --quota-backend-bytes=-1 \
   --listen-client-urls=unixs://localhost:0 --advertise-client-urls=unixs://localhost:0 --listen-peer-urls=unix://peer:0 \
@@ -32,7 +33,6 @@ ask() { as_client "$pki" env -i PATH="$PATH" "$programs/etcdctl" --endpoints=uni
 until [ -S localhost:0 ] && ask get etcdctl-remote --limit=1 >/dev/null 2>said; do
   kill -0 "$etcd" 2>/dev/null || { exit_reason >&2; exit 1; }
   ! rejection >&2 || exit 1
-  ! grep -qs "etcdserver: \(user name\|permission denied\)" said || { cat said >&2; exit 1; }
   sleep 0.1
 done
 piped . ask

@@ -1,0 +1,95 @@
+"""The files that one client should have. As on nodes, each set is a directory behind the link `current`. Pure."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from ..secret import Login, Secret
+from . import client_config
+from .client_config import TlsFiles
+from .host.hostspec import generation
+from .host.spec import FileSpec
+from .inventory.model import ClientSpec, ClusterSpec
+
+CURRENT = "current"
+LOADED = "loaded"
+"""The link to the set with which the client was last reloaded. So a killed run's reload is made up for."""
+CA, CERTIFICATE, KEY = "ca.crt", "client.crt", "client.key"
+ENDPOINTS, PASSWORD = "endpoints", "password"
+SOURCE = "source"
+"""Names the cluster and the client, so that two never overwrite each other's files."""
+
+
+@dataclass(frozen=True)
+class ClientSecrets:
+    """What a client proves itself with, and the CAs that it trusts."""
+
+    bundle: bytes
+    certificate: bytes
+    key: Secret
+    login: Login | None = None
+
+
+@dataclass(frozen=True)
+class ClientFiles:
+    """One set of files."""
+
+    name: str
+    """Of its directory: the same files, the same name."""
+    files: tuple[FileSpec, ...]
+
+
+def source(cluster: ClusterSpec, client: ClientSpec) -> str:
+    """Return the text of the file `SOURCE`."""
+    return f"etcdctl-remote {cluster.name} {client.name}"
+
+
+def client_files(
+    cluster: ClusterSpec, client: ClientSpec, own: ClientSecrets, endpoints: Sequence[str]
+) -> ClientFiles:
+    """Say which files a client should have."""
+    texts = {
+        SOURCE: source(cluster, client),
+        ENDPOINTS: ",".join(endpoints),
+        **_config(cluster, client, own, endpoints),
+    }
+    contents: dict[str, bytes | Secret] = {name: f"{text}\n".encode() for name, text in texts.items()}
+    contents |= {CA: own.bundle, CERTIFICATE: own.certificate, KEY: own.key}
+    if own.login:
+        contents |= {"username": own.login.user.encode(), PASSWORD: own.login.password}
+        contents |= {
+            name: Secret(f"{text}\n".encode()) for name, text in texts.items() if name == "patroni.yml"
+        }
+    name, private = generation(contents), (0o640 if client.group else 0o600, "root", client.group or "root")
+    return ClientFiles(
+        name,
+        tuple(
+            FileSpec(f"{client.to}/{name}/{file}", content, *(private if isinstance(content, Secret) else ()))
+            for file, content in sorted(contents.items())
+        ),
+    )
+
+
+def _config(
+    cluster: ClusterSpec, client: ClientSpec, own: ClientSecrets, endpoints: Sequence[str]
+) -> dict[str, str]:
+    """Return the pieces of configuration for the client's kind, by file name."""
+    place = f"{client.to}/{CURRENT}"
+    files = TlsFiles(*(f"{place}/{name}" for name in (CA, CERTIFICATE, KEY)))
+    if client.kind == "patroni":
+        return {"patroni.yml": client_config.patroni(endpoints, files, own.login)}
+    if client.kind == "apiserver":
+        return {
+            "kubeadm.yaml": client_config.kubeadm(endpoints, files),
+            "kube-apiserver.env": client_config.apiserver(endpoints, files),
+        }
+    if client.kind == "prometheus":
+        return {
+            "prometheus.yml": client_config.prometheus(cluster, endpoints, files, f"{place}/targets.json"),
+            "targets.json": json.dumps([{"targets": client_config.targets(cluster, endpoints)}]),
+        }
+    settings = zip(("ENDPOINTS", "CACERT", "CERT", "KEY"), (",".join(endpoints), *files), strict=True)
+    return {"etcdctl.env": "\n".join(f"ETCDCTL_{name}={shlex.quote(value)}" for name, value in settings)}

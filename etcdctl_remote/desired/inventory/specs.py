@@ -1,0 +1,153 @@
+"""From a validated inventory to a `ClusterSpec`: defaults are filled in, and paths anchored at the file."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from ..etcd import settings, versions
+from ..host import service
+from ..layout import Layout
+from . import places, words
+from .clients import PATRONI_PREFIX
+from .durations import parse_duration
+from .model import (
+    BackupSpec,
+    CaKeySpec,
+    ClientSpec,
+    ClusterSpec,
+    ExternalSpec,
+    KeepSpec,
+    ListenSpec,
+    NodeSpec,
+    PkiSpec,
+    PortsSpec,
+    ReleaseSpec,
+    SshSpec,
+    TlsSpec,
+)
+
+if TYPE_CHECKING:
+    from . import schema
+
+
+def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...]) -> ClusterSpec:
+    """Build the cluster of the inventory at `path`."""
+    version = versions.wanted(model.version)
+    home = path.absolute().parent
+    archive = _local(model.release.archive, home)
+    return ClusterSpec(
+        name=model.cluster,
+        version=version,
+        nodes=tuple(_node(model, name, home) for name in model.nodes),
+        source=path,
+        release=ReleaseSpec(
+            model.release.url,
+            str(archive) if archive else None,
+            model.release.sha256,
+            distribution=model.release.source == "distribution",
+        ),
+        service=service.resolve(model.service),
+        paths=Layout(**model.paths.model_dump()),
+        ports=PortsSpec(**model.ports.model_dump()),
+        listen=ListenSpec(**{port: tuple(entries) for port, entries in model.listen}),
+        tls=TlsSpec(**model.tls.model_dump()),
+        user=model.user,
+        pki=_pki(model.pki, model.cluster, home),
+        backup=_backup(model.backup, home),
+        warnings=warnings,
+        auth=model.auth,
+        clients=tuple(_client(model, name, home) for name in model.clients),
+    )
+
+
+def _pki(model: schema.Pki, cluster: str, home: Path) -> PkiSpec:
+    key = model.ca_key
+    sealing = CaKeySpec(key.protect, key.passphrase, tuple(key.recipients), _local(key.identity, home))
+    plain = model.model_dump(exclude={"names", "ca_key", "external"})
+    external = _external(model.external, cluster, home) if model.external else None
+    return PkiSpec(**plain, names=tuple(model.names), ca_key=sealing, external=external)
+
+
+def _external(model: schema.External, cluster: str, home: Path) -> ExternalSpec:
+    folder = model.folder or (None if model.command else f"certs/{cluster}/requests")
+    return ExternalSpec(
+        trust=_anchored(model.trust, home),
+        peer_trust=_local(model.peer_trust, home),
+        folder=_local(folder, home),
+        command=tuple(model.command or ()),
+        peer_command=tuple(model.peer_command or ()),
+    )
+
+
+def _backup(model: schema.Backup, home: Path) -> BackupSpec:
+    return BackupSpec(
+        to=tuple(each if places.is_address(each) else str(_anchored(each, home)) for each in model.to),
+        encrypt=tuple(model.encrypt),
+        identity=_local(model.identity, home),
+        keep=KeepSpec(**model.keep.model_dump()),
+        max_age=parse_duration(model.max_age, "max_age"),
+    )
+
+
+def _node(model: schema.Inventory, name: str, home: Path) -> NodeSpec:
+    node = model.nodes[name]
+    dns_name = node.address if words.is_host_name(node.address or "") else None
+    return NodeSpec(
+        name=name,
+        host=node.host or node.address or "",
+        address=None if dns_name else node.address,
+        interface=node.interface,
+        dns_name=dns_name,
+        advertise=node.advertise or dns_name,
+        names=tuple(node.names),
+        settings=settings.resolve(versions.wanted(model.version), model.settings, node.settings),
+        ssh=_ssh(model.ssh, node.ssh, home),
+        written_settings=(model.settings, node.settings),
+    )
+
+
+def _client(model: schema.Inventory, name: str, home: Path) -> ClientSpec:
+    client, default = model.clients[name], f"{model.cluster}/{name}"
+    if client.hosts:
+        to = (client.to or f"{Layout.CLIENTS}/{default}").rstrip("/")
+    else:
+        to = str(_anchored(client.to or f"clients/{default}", home))
+    return ClientSpec(
+        name=name,
+        to=to,
+        kind=client.kind,
+        hosts=tuple(_client_host(model, *each, home) for each in client.hosts.items()),
+        group=client.group,
+        prefixes=tuple(client.prefix or [PATRONI_PREFIX] * (client.kind == "patroni")),
+        access=client.access,
+        reload=client.reload or "",
+        ready=client.ready or "",
+    )
+
+
+def _client_host(model: schema.Inventory, name: str, given: schema.ClientHost, home: Path) -> NodeSpec:
+    if name in model.nodes and not given.model_fields_set:
+        return _node(model, name, home)
+    node = model.nodes.get(name)
+    usual = (node.host or node.address) if node else None
+    return NodeSpec(name, given.host or given.address or usual or name, ssh=_ssh(model.ssh, given.ssh, home))
+
+
+def _ssh(common: schema.Ssh, own: schema.Ssh, home: Path) -> SshSpec:
+    """Merge the node's keys over the cluster's. A key that the node sets wins, even if it is empty."""
+    merged = common.model_dump(exclude_unset=True) | own.model_dump(exclude_unset=True)
+    merged["jump"] = tuple(merged.get("jump") or ())
+    for key in ("key", "known_hosts"):
+        merged[key] = _local(merged.get(key), home)
+    return SshSpec(**merged)
+
+
+def _local(text: str | None, home: Path) -> Path | None:
+    """Expand `~`, and anchor a relative path at the inventory."""
+    return None if text is None else _anchored(text, home)
+
+
+def _anchored(text: str, home: Path) -> Path:
+    return Path(os.path.normpath(home / Path(text).expanduser()))

@@ -1,0 +1,117 @@
+"""etcd's gRPC API through SSH, for a cluster whose JSON gateway refuses us.
+
+With auth on, the gateway takes no user from a certificate, and refuses every certificate that has a name. This class
+is asked as `Gateway` is, one request at a time.
+"""
+
+from __future__ import annotations
+
+import ssl
+import struct
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+from urllib.parse import unquote
+
+import h2.config
+import h2.connection
+import h2.events
+import h2.exceptions
+
+from .. import untrusted
+from ..remote.host import Tunnel
+from . import messages
+from .certificates.tls import stream_over
+from .certificates.wire import CLOSED, DIAL_SECONDS, LIMIT
+from .gateway import AUTHENTICATE, ROUNDS, Closing, Denied, Token, refusal
+
+LOGIN_SECONDS = 5.0
+"""Checking a password is slow on purpose."""
+
+
+class Grpc:
+    """A connection to one member's client port. After an error other than etcd's own answer it is unusable."""
+
+    def __init__(
+        self,
+        tunnel: Tunnel,
+        context: ssl.SSLContext | None,
+        address: str,
+        wait: float,
+        token: Token | None = None,
+    ) -> None:
+        """The context must offer HTTP/2. Without a `token`, the certificate names the user."""
+        self._tunnel, self._token, self._scheme = tunnel, token, "https" if context else "http"
+        self._stream, began = stream_over(tunnel, context, address, DIAL_SECONDS), time.monotonic()
+        self._stream.handshake()
+        self._patience = max(wait, ROUNDS * (time.monotonic() - began) if context else DIAL_SECONDS)
+        self._http = h2.connection.H2Connection(h2.config.H2Configuration(header_encoding=None))
+        self._http.initiate_connection()
+
+    def ask(self, path: str, body: Mapping[str, object]) -> dict[str, Any]:
+        """Send a request and return its answer; raises `gateway.ERRORS`. If access is denied, log in and try again."""
+        try:
+            return self._call(path, body, self._token.text if self._token else "")
+        except Denied:
+            if self._token is None or path == AUTHENTICATE:
+                raise
+        login = self._token.login
+        answer = self._call(AUTHENTICATE, {"name": login.user, "password": login.password})
+        self._token.text = answer.get("token", "")
+        return self._call(path, body, self._token.text)
+
+    def close(self) -> None:
+        """Close it, from any thread."""
+        with suppress(OSError, EOFError):
+            self._tunnel.close()
+
+    def _call(self, path: str, body: Mapping[str, object], token: str = "") -> dict[str, Any]:
+        method = messages.METHODS[path]
+        request = messages.encode(method.request, body)
+        headers = {
+            ":method": "POST",
+            ":scheme": self._scheme,
+            ":authority": "etcd",
+            ":path": f"/etcdserverpb.{method.name}",
+            "content-type": "application/grpc",
+            "te": "trailers",
+            **({"token": token} if token else {}),
+        }
+        self._tunnel.settimeout(max(self._patience, LOGIN_SECONDS * (path == AUTHENTICATE)))
+        self._stream.begin()
+        try:
+            number = self._http.get_next_available_stream_id()
+            self._http.send_headers(number, list(headers.items()))
+            self._http.send_data(number, struct.pack(">BI", 0, len(request)) + request, end_stream=True)
+            said, data = self._response()
+        except h2.exceptions.H2Error as error:
+            raise ConnectionError(f"not a valid gRPC response: {untrusted.line(error, 200)}") from error
+        if said.get(b"grpc-status") != b"0":
+            raise refusal(untrusted.line(unquote(said.get(b"grpc-message", b"not a gRPC response")), 200))
+        answer = messages.decode(method.answer, data[5:])
+        return {"result": answer} if method.streams else answer
+
+    def _response(self) -> tuple[dict[bytes, bytes], bytes]:
+        """Send what is pending, then read the headers, trailers and data of the one open stream."""
+        said: dict[bytes, bytes] = {}
+        data, ended = bytearray(), False
+        while not ended:
+            if pending := self._http.data_to_send():
+                self._stream.send(pending)
+            if not (received := self._stream.receive()):
+                raise Closing(CLOSED)
+            for event in self._http.receive_data(received):
+                match event:
+                    case h2.events.ResponseReceived() | h2.events.TrailersReceived():
+                        said |= dict(event.headers)
+                    case h2.events.DataReceived():
+                        data += event.data
+                        self._http.acknowledge_received_data(event.flow_controlled_length, event.stream_id)
+                    case h2.events.StreamEnded():
+                        ended = True
+                    case h2.events.ConnectionTerminated() | h2.events.StreamReset() if not ended:
+                        raise Closing(CLOSED)
+            if len(data) > LIMIT:
+                raise ConnectionError(f"its response is larger than {LIMIT >> 20} MiB")
+        return said, bytes(data)

@@ -1,0 +1,49 @@
+"""Protobuf's wire format, as far as etcd's messages use it: numbers and bytes. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+
+def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
+    """List the fields of a message by number, up to the first that is neither a number nor bytes."""
+    at = 0
+    while at < len(message):
+        tag, at = _read_varint(message, at)
+        value, at = _read_varint(message, at)
+        if tag & 7 == 2:
+            yield tag >> 3, message[at : at + value]
+            at += value
+        elif tag & 7 == 0:
+            yield tag >> 3, value
+        else:
+            return
+
+
+def message(values: Mapping[int, int | bytes]) -> bytes:
+    """Write a message from its fields, by number."""
+    return b"".join(
+        _varint(number << 3) + _varint(value)
+        if isinstance(value, int)
+        else _varint(number << 3 | 2) + _varint(len(value)) + value
+        for number, value in values.items()
+    )
+
+
+def _read_varint(data: bytes, at: int) -> tuple[int, int]:
+    """Return a number and the offset behind it. It has ten bytes at most."""
+    value = 0
+    for count, byte in enumerate(data[at : at + 10]):
+        value |= (byte & 0x7F) << 7 * count
+        at += 1
+        if byte < 0x80:
+            break
+    return value, at
+
+
+def _varint(value: int) -> bytes:
+    written = bytearray()
+    while value > 0x7F:
+        written.append(value & 0x7F | 0x80)
+        value >>= 7
+    return bytes((*written, value))

@@ -1,0 +1,39 @@
+"""Our own user in an adopted cluster that has auth on.
+
+It logs in with a password: the members' certificates may be an application's too, and etcd may take no user from them.
+"""
+
+from __future__ import annotations
+
+from ...errors import Failed
+from ...observed.accounts import MARK
+from ...observed.state import ClusterState
+from ...plan.step import Plan, Stage
+from ...secret import Login
+from ..auth import admin
+from ..auth.changes import Account, Change, granting
+from ..session import Session
+
+
+def create(session: Session, now: ClusterState, ours: Login, root: Login) -> None:
+    """Create it, before any host gets its password."""
+    found = admin.find(session, now, [ours], root)
+    if found is None:
+        raise Failed(
+            f"the etcd user {ours.user} was not created, because no member serves", "run the task again"
+        )
+    changes = granting([Account(ours.user, password=ours.password)], found.accounts)
+    session.execute(Plan("adopt", found.stages("Create our user in etcd", changes)))
+
+
+def deletion(session: Session, now: ClusterState) -> tuple[Stage, ...]:
+    """Plan to delete it. That ends our access, so the role that marks it goes first."""
+    ours = session.login()
+    try:
+        found = admin.find(session, now) if ours and not now.denied else None
+    except admin.NoRootAccess:
+        return ()
+    if ours is None or found is None or found.accounts.ours != [ours.user]:
+        return ()
+    requests = (("role/delete", {"role": MARK}), ("user/delete", {"name": ours.user}))
+    return found.stages("Delete our user in etcd", [Change(f"delete the user {ours.user}", requests)])

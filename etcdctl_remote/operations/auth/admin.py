@@ -1,0 +1,141 @@
+"""Reach etcd with the role root, from this computer, to read and change its users."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator
+from contextlib import closing
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from functools import partial
+
+from ...errors import Failed, Refused, in_full
+from ...observed import accounts, auth
+from ...observed.accounts import Accounts
+from ...observed.certificates import tls
+from ...observed.certificates.wire import reached
+from ...observed.gateway import ERRORS, Connection, Denied, Token, opening
+from ...observed.state import ClusterState
+from ...pki.authority import Credential
+from ...pki.generation import Generation
+from ...pki.issued import issued, named
+from ...pki.profiles import Kind, Profile
+from ...plan.step import Stage
+from ...plan.steps.auth import ChangeAuth
+from ...secret import Login
+from ..rollout.lost_certificates import require_certificates
+from ..session import Session
+from .changes import Change
+
+SECONDS = 10.0
+"""For one request. Each goes through etcd's log, and a new password is hashed first."""
+
+
+class NoRootAccess(Refused):
+    """etcd's auth is on, and nothing on this computer gives the role root."""
+
+    code = "auth-denied"
+
+
+@dataclass(frozen=True)
+class Identity:
+    """What a connection presents."""
+
+    certificate: Credential | None
+    login: Login | None = None
+
+
+@dataclass(frozen=True)
+class Admin:
+    """A way to a member with the role root, and what was read through it."""
+
+    node: str
+    connect: Callable[[], Connection]
+    accounts: Accounts
+
+    def stages(self, title: str, changes: Iterable[Change]) -> tuple[Stage, ...]:
+        """Return the stage that makes these changes; none if there are none."""
+        steps = tuple(ChangeAuth(self.node, each.title, each.requests, self.connect) for each in changes)
+        return (Stage(title, steps),) if steps else ()
+
+
+def connect(session: Session, node: str, identity: Identity) -> Connection:
+    """Connect to a node's member from its own host. Raises `gateway.ERRORS`."""
+    from ...observed.grpc import Grpc
+
+    cluster, held, own = session.running(node), require_certificates(session), identity.certificate
+    context = (
+        tls.presenting(own, held.ca_bundle, tls.HTTP2) if own and not cluster.tls.plain_clients else None
+    )
+    address, token = cluster.node(node).bind, Token(identity.login) if identity.login else None
+    with opening(reached(session.fleet.hosts[node], address, cluster.ports.client)) as tunnel:
+        return Grpc(tunnel, context, address, SECONDS, token)
+
+
+def answering(now: ClusterState) -> list[str]:
+    """Name the nodes whose member serves, or answers that it will not serve us."""
+    return list(dict.fromkeys((*now.serving, *now.denied)))
+
+
+def find(
+    session: Session, now: ClusterState, logins: Collection[Login] = (), root: Login | None = None
+) -> Admin | None:
+    """Read the accounts with the first identity that may, and try `logins`. None if no member serves.
+
+    `root` is root's login, if the operator gave it. NoRootAccess if every identity is denied.
+    """
+    held, errors = session.held(), {}
+    for node in answering(now) if held else ():
+        try:
+            return _through(session, node, _identities(session, node, root), logins)
+        except NoRootAccess:
+            raise
+        except ERRORS as error:
+            errors[node] = in_full(node, error) or type(error).__name__
+    if errors and now.has_quorum:
+        raise Failed("etcd's users cannot be read", "see `health`, then run the task again", errors)
+    return None
+
+
+def _through(session: Session, node: str, identities: Iterable[Identity], logins: Collection[Login]) -> Admin:
+    for identity in identities:
+        opened = partial(connect, session, node, identity)
+        try:
+            with closing(opened()) as etcd:
+                return Admin(node, opened, accounts.read(etcd, logins))
+        except Denied:
+            continue
+    cluster = session.cluster
+    raise NoRootAccess(
+        "etcd's auth is on, and no certificate or password on this computer has the role root",
+        "run the task in a terminal, where it asks for the password of etcd's root user"
+        if session.login()
+        else auth.advise_users([each.name for each in cluster.nodes], cluster.paths.etcdctl),
+    )
+
+
+def _identities(session: Session, node: str, root: Login | None) -> Iterator[Identity]:
+    """Yield what may have the role root. What needs a passphrase or a question comes last."""
+    held = require_certificates(session)
+    own = Identity(held.credentials.get((node, Kind.CLIENT)), root or held.login)
+    yield own
+    if session.running(node).knows_certificates:
+        others = (
+            each for (name, kind), each in held.credentials.items() if kind is Kind.CLIENT and name != node
+        )
+        yield from map(Identity, others)
+        yield from map(Identity, _root_certificates(session, held))
+    if held.login and session.ui.password and not root:
+        yield replace(own, login=Login("root", session.ui.password("password of etcd's root user")))
+
+
+def _root_certificates(session: Session, held: Generation) -> Iterator[Credential]:
+    """Yield those that `certs.issue --name root` made; then sign one that never leaves this process."""
+    now, signer = datetime.now(UTC), held.authorities.client
+    for one in named(issued(session.store().root), "root"):
+        if one.credential and one.accepted(held, now):
+            yield one.credential
+    if signer.key is not None:
+        yield signer.issue(
+            Profile("root", (), (), ("client",), 1, session.cluster.pki.key, ("urn:etcdctl-remote:root",)),
+            now,
+        )

@@ -1,0 +1,51 @@
+"""What etcd's simple tokens mean for clients with passwords when members restart or are rebuilt."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...desired.layout import Layout
+from ..session import Session
+
+CURE = "To avoid that, set `auth: true` in the inventory and run `deploy` first, which changes to JWT tokens"
+AT_RESTART = (
+    "etcd's auth uses simple tokens, which a member forgets when it restarts: clients with passwords must log in "
+    f"again, and Patroni may demote its primary meanwhile. {CURE}"
+)
+AT_REBUILD = (
+    "etcd's auth uses simple tokens, and afterwards etcd neither accepts nor rejects the old ones: clients with "
+    "passwords hang, and PostgreSQL stays read-only, until you restart them. `auth: true` in the inventory avoids that "
+    "for later runs, because it changes to JWT tokens"
+)
+
+
+def simple(session: Session) -> bool:
+    """Whether members give simple tokens while auth is on, by the certificate store and the inventory."""
+    held = session.readable()
+    ours = "jwt" if held and Layout.TOKEN_KEY in held.shared else "simple"
+    return any(not node.settings.get("auth-token", ours).startswith("jwt") for node in session.cluster.nodes)
+
+
+def seen_on(session: Session) -> bool:
+    """Whether the members have shown in this run that auth is on."""
+    return session.connections is not None and session.connections.auth_seen
+
+
+def restart_notes(session: Session) -> Iterator[str]:
+    """Warn before members restart."""
+    if seen_on(session) and simple(session):
+        yield AT_RESTART
+
+
+def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterator[str]:
+    """Warn before a restore, a recovery or an undo. `in_backup` is the state of auth there, if it is known."""
+    on, wanted = seen_on(session), session.cluster.auth
+    if wanted is not None:
+        yield f"afterwards etcd's auth is {'on, with the users of the inventory' if wanted else 'off'}"
+    elif on and in_backup is False:
+        yield (
+            "etcd's auth is on now, but off in the backup, so every client will have access to all keys. To keep it "
+            "on, set `auth: true` in the inventory first"
+        )
+    if wanted is not False and (on if in_backup is None else in_backup) and simple(session):
+        yield AT_REBUILD

@@ -1,0 +1,45 @@
+"""Take the inventory's clients through the states of a CA replacement."""
+
+from __future__ import annotations
+
+from ...codes import Coded
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Failed
+from ...pki import rotation
+from ...pki.generation import Generation, State
+from ...plan.step import Plan
+from ..session import Session
+from .deliver import deliver
+from .desired import Job
+
+
+def notes(cluster: ClusterSpec, first: Generation) -> Plan:
+    """Say what the clients get. An API server that nothing restarts would be locked out."""
+    if not cluster.clients or "client" not in rotation.under_way(first):
+        return Plan("")
+    names = ", ".join(client.name for client in cluster.clients)
+    dangers = tuple(
+        Coded(
+            "locks-out",
+            f"{client.name} has no `reload`, and reads its CAs only when it starts: it will be locked out",
+        )
+        for client in cluster.clients
+        if client.kind == "apiserver" and not client.reload
+    )
+    note = (
+        f"after each state, these clients get their new files and are reloaded, one host at a time: {names}"
+    )
+    return Plan("", notes=(note, *dangers), dangers=dangers)
+
+
+def follow(session: Session, reached: Generation) -> None:
+    """Give the clients the files of this state. Failed unless all are seen to have them: the next state needs that."""
+    if not session.cluster.clients or "client" not in rotation.under_way(reached):
+        return
+    if rotation.of(reached).state is not State.TRUST_NEW and (behind := deliver(session, Job())):
+        raise Failed(
+            f"paused after {rotation.reached(reached)}; the cluster keeps working. The next state would lock out clients",
+            "fix that, or remove a host that is lost for good from `clients`. Then continue with `rotate-certs --ca`",
+            {str(place): why for place, why in behind.items()},
+            rerun=True,
+        )

@@ -1,0 +1,169 @@
+"""Bring the clients, and etcd's auth, to what the inventory says.
+
+Dangers, and what is done about them:
+- New files that do not work lock a client out: its access is granted and tried before it gets them.
+- A reload takes an instance down: one host at a time, and a client's first failure ends its turn.
+- Enabling auth locks out what is not prepared: it comes last, once every client has its files. All are tried again at
+  once, and if one is denied, auth is turned off again.
+- The run may be killed: secrets are saved first, and the link `loaded` shows which reload is still owed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from datetime import UTC, datetime
+from typing import NoReturn, cast
+
+from ...errors import Failed, Problem, UsageError
+from ...pki import client_certificates
+from ...pki.issued import issued
+from ...plan.step import Plan
+from ...remote.host import Host
+from ...remote.local import ThisComputer
+from ..auth.admin import Admin
+from ..auth.changes import DISABLE, ENABLE, Change
+from ..progress import LAPTOP
+from ..session import Session
+from . import desired, notes, patroni, planner, state, trial
+from .desired import DesiredClients, Job
+from .state import ClientState, Place
+
+GRANT, RESTRICT = "Give the clients access in etcd", "Limit access to etcd"
+
+
+def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredClients, ClientState]:
+    """Observe, and work out what is wanted. With `ahead`, as if the members were those of the inventory already."""
+    cluster, want = session.cluster, desired.stored(session, job)
+    seen = state.observe(session, [*want.logins.values(), *filter(None, [session.login()])])
+    nodes = [node for node in cluster.nodes if node.name != job.leaving]
+    listed = {member.name: member.client_urls[0] for member in seen.now.voters if member.started}
+    planned = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
+    urls = planned if ahead or not listed else listed
+    keeping = dict.fromkeys(
+        (*(node.name for node in nodes), *(name for name in listed if name != job.leaving))
+    )
+    want = replace(want, nodes=tuple(keeping), endpoints=tuple(url for _, url in sorted(urls.items())))
+    return desired.with_logins(want, seen.accounts.users, renew=job.new_passwords), seen
+
+
+def forecast(session: Session, want: DesiredClients, seen: ClientState) -> Plan:
+    """Plan it all, to be shown. `deliver` plans each part again when its turn comes."""
+    files, admin = (
+        planner.deliveries(want, seen),
+        seen.admin or Admin(want.cluster.nodes[0].name, _unconnected, seen.accounts),
+    )
+    last = planner.restrictions(want, seen, files.left_out)
+    enables = ENABLE in last and seen.admin is not None
+    dangers = (
+        *notes.unreloaded(want, seen),
+        *(notes.shut_out(session, want, seen, files) if enables else ()),
+    )
+    todo = Plan(
+        f"update the clients of {want.cluster.name}",
+        (
+            *admin.stages(GRANT, planner.access(want, seen)),
+            *files.stages.values(),
+            *admin.stages(RESTRICT, last),
+        ),
+        (*notes.notes(want, seen, files), *dangers),
+        tuple(map(str, files.left_out)),
+        bool(files.left_out),
+        dangers,
+    )
+    return todo.then(patroni.warnings(session, want.cluster.version, auth=True)) if enables else todo
+
+
+def deliver(session: Session, job: Job) -> dict[Place, str]:
+    """Do it all, within `carry_out`. Return why some places are still behind; Failed if auth is not as wanted."""
+    want, seen = survey(session, job)
+    if seen.denied and (want.auth is not None or job.rebuilds):
+        raise seen.denied
+    want = desired.saved(session, want)
+    _change(session, seen, GRANT, planner.access(want, seen))
+    files = planner.deliveries(want, seen)
+    failed = _deliver_files(session, want, seen, files)
+
+    settled = Job(job.sets_auth, leaving=job.leaving)
+    want, seen = survey(session, settled)
+    behind = planner.deliveries(want, seen).behind | failed
+    last = planner.restrictions(want, seen, behind)
+    if ENABLE in last:
+        _refuse_denied(session, want, seen, "etcd's auth was not enabled")
+    _change(session, seen, RESTRICT, last)
+    if want.auth is not None:
+        _verify_auth(session, settled, behind, enabled=ENABLE in last)
+    return behind
+
+
+def departed(session: Session) -> tuple[str, ...]:
+    """Report the clients that have left the inventory. A damaged register is left to `certs`."""
+    try:
+        held, register = session.held(), issued(session.store().root)
+    except UsageError:
+        return ()
+    return (
+        tuple(client_certificates.departed(session.cluster, held, register, datetime.now(UTC)))
+        if held
+        else ()
+    )
+
+
+def _deliver_files(
+    session: Session, want: DesiredClients, seen: ClientState, todo: planner.Deliveries
+) -> dict[Place, str]:
+    """Run each client's stages until one fails; return the failures."""
+    fleet, _ = session.client_hosts()
+    here = cast(Host, ThisComputer(LAPTOP, want.cluster.source.absolute().parent))
+    failed: dict[Place, str] = {}
+    for client in want.cluster.clients:
+        stages = {place: stage for place, stage in todo.stages.items() if place.client == client.name}
+        if stages and (why := trial.failure(session, want, seen, client)):
+            failed |= dict.fromkeys(stages, f"keeps its old files, because {why}")
+            continue
+        there = replace(session, fleet=fleet if client.hosts else replace(fleet, hosts={LAPTOP: here}))
+        for place, stage in stages.items():
+            try:
+                there.execute(Plan(stage.title, (stage,)))
+            except Problem as problem:
+                session.still_ours()
+                failed[place] = state.described(place, problem)
+                break
+    return failed
+
+
+def _change(session: Session, seen: ClientState, title: str, changes: Iterable[Change]) -> None:
+    if not (changes := tuple(changes)):
+        return
+    if seen.admin is None:
+        raise seen.denied or Failed("etcd's users were not changed, because no member serves", "see `health`")
+    session.execute(Plan(title, seen.admin.stages(title, changes)))
+
+
+def _refuse_denied(session: Session, want: DesiredClients, seen: ClientState, result: str) -> None:
+    tried = {client.name: trial.failure(session, want, seen, client) for client in want.cluster.clients}
+    if failures := {name: why for name, why in tried.items() if why}:
+        raise Failed(f"{result}, because not every client has access", "fix that", failures)
+
+
+def _verify_auth(session: Session, job: Job, behind: Iterable[Place], *, enabled: bool) -> None:
+    """Observe again: nothing may be left to change. If auth was just `enabled`, every client must have access."""
+    want, seen = survey(session, job)
+    if enabled:
+        try:
+            _refuse_denied(session, want, seen, "etcd's auth was turned off again")
+        except Failed:
+            _change(session, seen, "Turn auth off again", [DISABLE])
+            raise
+    left = planner.restrictions(want, seen, tuple(behind))
+    left += planner.access(want, seen) if seen.accounts.enabled or not want.auth else []
+    if seen.admin is None:
+        raise seen.denied or Failed(
+            "etcd's auth could not be checked, because no member serves", "see `health`"
+        )
+    if left:
+        raise Failed(f"etcd's auth is not as the inventory says; left to do: {left[0].title}")
+
+
+def _unconnected() -> NoReturn:
+    raise ConnectionError("no member serves")

@@ -1,0 +1,138 @@
+"""What the clients should have: certificates, logins, accounts in etcd, and files."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+
+from ...desired.client_files import ClientFiles, ClientSecrets, client_files
+from ...desired.inventory.model import ClientSpec, ClusterSpec
+from ...observed.accounts import READ, READWRITE, ROLE_PREFIX, Permission
+from ...pki import client_certificates, passwords, shared_secrets
+from ...pki.generation import EXPIRED, Due, Generation
+from ...pki.issued import Issued
+from ...secret import Login, Secret
+from ..auth import node_users
+from ..auth.changes import ROOT, Account
+from ..session import Session
+
+
+@dataclass(frozen=True)
+class Job:
+    """What a task does for the clients, after its own plan."""
+
+    sets_auth: bool = False
+    """Whether it applies the inventory's `auth`. Other tasks only deliver files, and delete the users of former nodes."""
+    rebuilds: bool = False
+    """Whether the task replaces etcd's data, and with it the users."""
+    due: Due = EXPIRED
+    new_passwords: bool = False
+    leaving: str = ""
+    """The node that the task removes."""
+
+
+@dataclass(frozen=True)
+class DesiredClients:
+    """All that the clients' part of a plan is computed from, besides the observation."""
+
+    cluster: ClusterSpec
+    held: Generation | None
+    """None before the first deploy."""
+    auth: bool | None
+    """What this task makes of etcd's auth; None: it stays as it is."""
+    logins: Mapping[str, Login]
+    certificates: Mapping[str, Issued] = field(default_factory=dict)
+    due: Mapping[str, str] = field(default_factory=dict)
+    """The clients whose certificate has yet to be issued, each with the reason."""
+    nodes: tuple[str, ...] = ()
+    """The nodes that keep their users."""
+    endpoints: tuple[str, ...] = ()
+
+    def files(self, client: ClientSpec) -> ClientFiles:
+        """Return a client's files. A certificate that is still due is empty: such a plan is only shown."""
+        one = None if client.name in self.due else self.certificates[client.name]
+        certificate, key = (one.certificate_pem, one.key_pem) if one else (b"", None)
+        bundle = self.held.ca_bundle if self.held else b""
+        own = ClientSecrets(bundle, certificate, key or Secret(b""), self.logins.get(client.name))
+        return client_files(self.cluster, client, own, self.endpoints)
+
+    def account(self, client: ClientSpec) -> Account | None:
+        """Return a client's user and role; None for one that reads no keys, such as Prometheus."""
+        if not _uses_keys(client):
+            return None
+        login, one = self.logins.get(client.name), self.certificates.get(client.name)
+        user = login.user if login else (one and one.leaf.subject) or client.name
+        if client.kind == "apiserver":
+            return Account(user)
+        access, verb = (READ, "read") if client.access == "read" else (READWRITE, "read and write")
+        return Account(
+            user,
+            f"{ROLE_PREFIX}{client.name}",
+            login.password if login else None,
+            frozenset(Permission.on_prefix(prefix, access) for prefix in client.prefixes),
+            f"{verb} {', '.join(prefix or 'all keys' for prefix in client.prefixes)}",
+        )
+
+    @property
+    def node_accounts(self) -> list[Account]:
+        """The users of the nodes."""
+        return node_users.accounts(self.cluster, self.held, self.nodes)
+
+    @property
+    def accounts(self) -> list[Account]:
+        """All users that `auth: true` needs. etcd demands one that is called root."""
+        return [Account(ROOT), *self.node_accounts, *filter(None, map(self.account, self.cluster.clients))]
+
+
+def needs_password(cluster: ClusterSpec, client: ClientSpec) -> bool:
+    """Whether etcd cannot know this client by its certificate."""
+    return _uses_keys(client) and (client.uses_gateway or not cluster.knows_certificates)
+
+
+def _uses_keys(client: ClientSpec) -> bool:
+    return client.kind == "apiserver" or bool(client.prefixes)
+
+
+def stored(session: Session, job: Job) -> DesiredClients:
+    """Read what the certificate store has for the clients, and work out which certificates are due."""
+    cluster, held, store = session.cluster, session.held(), session.store()
+    present = client_certificates.newest(store) if cluster.clients else {}
+    due = client_certificates.due(cluster, held, present, datetime.now(UTC), job.due)
+    logins = passwords.read(store) if cluster.clients else {}
+    return DesiredClients(cluster, held, cluster.auth if job.sets_auth else None, logins, present, due)
+
+
+def with_logins(want: DesiredClients, taken: Collection[str], *, renew: bool) -> DesiredClients:
+    """Give each client the login that `want.auth` calls for. `taken` are the names of etcd's users.
+
+    A new password comes with a new user, NAME@2, so that the old one works until every host has been reloaded.
+    """
+    if want.auth is None:
+        return want
+
+    def login(name: str) -> Login:
+        had = want.logins.get(name)
+        if had and not renew:
+            return had
+        users = itertools.chain([name], (f"{name}@{number}" for number in itertools.count(2)))
+        later = itertools.islice(users, int(had.user.partition("@")[2] or 1) if had else 0, None)
+        return Login(next(user for user in later if user not in taken), shared_secrets.password())
+
+    names = [
+        client.name for client in want.cluster.clients if want.auth and needs_password(want.cluster, client)
+    ]
+    return replace(want, logins={name: login(name) for name in names})
+
+
+def saved(session: Session, want: DesiredClients) -> DesiredClients:
+    """Issue the certificates that are due, and save them and the passwords: no host gets what the store lacks."""
+    store, held = session.store(), want.held
+    if want.auth is not None and want.logins != passwords.read(store):
+        passwords.write(store, want.logins)
+    if held is None or held.authorities.client.key_lost or not want.due:
+        return want
+    due = [client for client in want.cluster.clients if client.name in want.due]
+    client_certificates.issue(store, want.cluster, held, due, datetime.now(UTC))
+    return replace(want, certificates=client_certificates.newest(store), due={})

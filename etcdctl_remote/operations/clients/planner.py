@@ -1,0 +1,114 @@
+"""Plan the clients' part of a task: first their access, then their files, last what takes access away. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from ...desired.client_files import CA, CERTIFICATE, CURRENT, ENDPOINTS, LOADED, PASSWORD, ClientFiles
+from ...desired.host.spec import DirSpec, LinkSpec
+from ...desired.inventory.model import ClientSpec
+from ...observed import auth
+from ...observed.accounts import MARK
+from ...observed.delivered import Delivered
+from ...pki import shared_secrets
+from ...plan.step import Stage, Step
+from ...plan.steps.clients import Reload, WriteFolder
+from ...plan.steps.node import WriteFiles
+from ..auth.changes import DISABLE, ENABLE, Change, granting, removing
+from .desired import DesiredClients, needs_password
+from .state import ClientState, Place, places_of
+
+_TITLES = {CERTIFICATE: "certificate", CA: "CAs", ENDPOINTS: "endpoints", PASSWORD: "password"}
+
+
+@dataclass(frozen=True)
+class Deliveries:
+    """The stage of each place that lacks something, in their order, and why others get nothing."""
+
+    stages: Mapping[Place, Stage]
+    left_out: Mapping[Place, str]
+
+    @property
+    def behind(self) -> dict[Place, str]:
+        """The places that do not have their files yet."""
+        return {**dict.fromkeys(self.stages, "does not have its new files yet"), **self.left_out}
+
+
+def access(want: DesiredClients, seen: ClientState) -> list[Change]:
+    """Plan the changes in etcd that lock no client out."""
+    if want.auth:
+        return list(granting(want.accounts, seen.accounts))
+    return [DISABLE] if want.auth is False and seen.accounts.enabled else []
+
+
+def deliveries(want: DesiredClients, seen: ClientState) -> Deliveries:
+    """Plan one stage for each place, so that a client is reloaded on one host at a time."""
+    stages, left_out = {}, dict(seen.problems)
+    for client in want.cluster.clients:
+        files = want.files(client)
+        for place in (place for place in places_of(client) if place in seen.places):
+            if reason := _would_lock_out(want, seen, client, seen.places[place]):
+                left_out[place] = reason
+            elif steps := tuple(_steps(client, place.host, files, seen.places[place])):
+                stages[place] = Stage(f"Give {client.name} its files on {place.host}", steps)
+    return Deliveries(stages, left_out)
+
+
+def restrictions(want: DesiredClients, seen: ClientState, behind: Collection[Place]) -> list[Change]:
+    """Plan to delete what is no longer wanted, and to enable auth. Both wait for the clients that are `behind`."""
+    has = seen.accounts
+    if want.auth is None:
+        kept = {shared_secrets.USER, *map(auth.user, want.nodes)} | {each.user for each in want.node_accounts}
+        return list(
+            removing([user for user in has.ours if user.startswith(auth.user("")) and user not in kept], has)
+        )
+    if want.auth is False:
+        return list(removing(has.ours, has, ()))
+    waiting = {place.client for place in behind}
+    unwanted = [user for user in has.ours if user.partition("@")[0] not in waiting]
+    users, roles = {each.user for each in want.accounts}, {each.role for each in want.accounts}
+    changes = list(removing({*unwanted} - users, has, {*roles, MARK}))
+    return changes if has.enabled or waiting else [*changes, ENABLE]
+
+
+def _would_lock_out(want: DesiredClients, seen: ClientState, client: ClientSpec, has: Delivered) -> str:
+    """Say why the files from this certificate store would not work; empty if they will."""
+    if client.name in want.due and want.held and want.held.authorities.client.key_lost:
+        return "it needs a certificate, but the CA's key is not on this computer; run `rotate-certs --ca` to get a new CA"
+    if want.auth is not None or not needs_password(want.cluster, client):
+        return ""
+    login, on = want.logins.get(client.name), seen.accounts.enabled
+    if login and on and login not in seen.accounts.logins:
+        return "etcd does not accept its password from the certificate store; run `deploy` with `auth: true`"
+    if not login and PASSWORD in has.files and (on or seen.admin is None):
+        return "the certificate store lacks its password; restore the newer certs folder, or run `deploy` with `auth: true`"
+    return ""
+
+
+def _steps(client: ClientSpec, host: str, files: ClientFiles, has: Delivered) -> Iterator[Step]:
+    """The first files are followed by no reload: the application has yet to be pointed to them."""
+    reloads = bool(has.current and (client.reload or client.ready))
+    differs = has.current != files.name or not all(map(has.has, files.files))
+    if differs:
+        links, title = (CURRENT,) if reloads else (CURRENT, LOADED), _title(client, files, has)
+        if client.hosts:
+            folder = (DirSpec(f"{client.to}/{files.name}", 0o755),)
+            yield WriteFiles(
+                host,
+                title,
+                files.files,
+                folder,
+                tuple(LinkSpec(f"{client.to}/{link}", files.name) for link in links),
+            )
+        else:
+            yield WriteFolder(host, title, Path(client.to), files, links)
+    if reloads and (differs or has.loaded != files.name):
+        yield Reload(host, client, files.name)
+
+
+def _title(client: ClientSpec, files: ClientFiles, has: Delivered) -> str:
+    changed = {file.path.rpartition("/")[2] for file in files.files if not has.has(file)}
+    what = [title for name, title in _TITLES.items() if name in changed] if has.current else []
+    return f"write {client.to}/{CURRENT}" + (f": new {', '.join(what)}" if what else "")

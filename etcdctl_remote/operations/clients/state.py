@@ -1,0 +1,107 @@
+"""Observe the clients' directories and etcd's accounts. A client's host that fails is named, and stops nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from ...desired.client_files import SOURCE, source
+from ...desired.inventory.model import ClientSpec, ClusterSpec
+from ...errors import Problem, Refused, bare, gather
+from ...observed import delivered
+from ...observed.accounts import Accounts
+from ...observed.delivered import Delivered
+from ...observed.state import ClusterState
+from ...secret import Login
+from ..auth import admin, tokens
+from ..auth.admin import Admin, NoRootAccess
+from ..progress import LAPTOP
+from ..session import Session
+
+
+class Place(NamedTuple):
+    """One client on one of its hosts, or on this computer."""
+
+    client: str
+    host: str
+
+    def __str__(self) -> str:
+        return f"{self.client}@{self.host}"
+
+
+@dataclass(frozen=True)
+class ClientState:
+    """One observation of the cluster and its clients."""
+
+    now: ClusterState
+    places: Mapping[Place, Delivered]
+    problems: Mapping[Place, str]
+    """Why a place cannot get its files, with what helps."""
+    admin: Admin | None = None
+    """None if auth is not used, no member serves, or we are `denied`."""
+    denied: NoRootAccess | None = None
+
+    @property
+    def accounts(self) -> Accounts:
+        """Empty if they were not read."""
+        return self.admin.accounts if self.admin else Accounts()
+
+
+def places_of(client: ClientSpec) -> list[Place]:
+    """List a client's places, in the inventory's order."""
+    return [Place(client.name, name) for name in [host.name for host in client.hosts] or [LAPTOP]]
+
+
+def observe(session: Session, logins: Collection[Login]) -> ClientState:
+    """Observe it all, and try these logins."""
+    now = session.observe()
+    asks = session.cluster.auth is not None or now.denied or tokens.seen_on(session)
+    try:
+        return ClientState(now, *directories(session), admin.find(session, now, logins) if asks else None)
+    except NoRootAccess as problem:
+        return ClientState(now, *directories(session), denied=problem)
+
+
+def directories(session: Session) -> tuple[dict[Place, Delivered], dict[Place, str]]:
+    """Look at every place at once. Return what is there, and the problems of the others."""
+    fleet, unreachable = session.client_hosts()
+    clients = {client.name: client for client in session.cluster.clients}
+
+    def look(place: Place) -> Delivered:
+        client = clients[place.client]
+        if client.hosts and place.host in unreachable:
+            raise unreachable[place.host]
+        found = (
+            delivered.on_host(fleet.hosts[place.host], client)
+            if client.hosts
+            else delivered.on_this_computer(client)
+        )
+        _refuse_others_files(session.cluster, client, found)
+        return found
+
+    places = {str(place): place for client in clients.values() for place in places_of(client)}
+    answers = {places[name]: answer for name, answer in fleet.spread(places, look).items()}
+    if bugs := {
+        str(at): each
+        for at, each in answers.items()
+        if isinstance(each, Exception) and not isinstance(each, Problem)
+    }:
+        raise gather(bugs, "look at the clients")
+    return (
+        {place: each for place, each in answers.items() if isinstance(each, Delivered)},
+        {place: described(place, each) for place, each in answers.items() if isinstance(each, Problem)},
+    )
+
+
+def described(place: Place, problem: Problem) -> str:
+    """Put a problem and its hint into one line."""
+    return "; ".join(filter(None, (bare(place.host, problem), problem.hint)))
+
+
+def _refuse_others_files(cluster: ClusterSpec, client: ClientSpec, found: Delivered) -> None:
+    if found.current and found.texts[SOURCE].strip() != source(cluster, client).encode():
+        raise Refused(
+            f"{client.to}/current does not hold the files of {client.name} for {cluster.name}",
+            f"move it aside, or set `clients.{client.name}.to` to another directory",
+        )

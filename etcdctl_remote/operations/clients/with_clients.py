@@ -1,0 +1,82 @@
+"""Let a task look after the clients too: their part is shown with its plan, confirmed with it, and done after it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+
+from ...errors import Failed, Problem, Refused
+from ...plan.step import Plan
+from ..auth import tokens
+from ..carry_out import confirmed
+from ..consent import Consent
+from ..session import Session
+from .deliver import deliver, departed, forecast, survey
+from .desired import Job
+from .state import Place
+
+Operation = Callable[[Session, Consent], Plan]
+
+
+def with_clients(operation: Operation, job: Job) -> Operation:
+    """Return the operation, followed by the `job`."""
+
+    def run(session: Session, consent: Consent) -> Plan:
+        shown: list[Plan] = []
+
+        def extend(todo: Plan) -> Plan:
+            if not shown:
+                shown.append(_forecast(session, job, ahead=bool(todo)))
+            return consent.extend(todo).then(shown[0])
+
+        own = operation(session, replace(consent, extend=extend))
+        asked, todo = bool(shown), extend(own)
+        if consent.dry_run or not (_concerned(session) if asked else shown[0]):
+            return todo
+        if not asked:
+            replace(consent, extend=lambda plan: plan).given(todo)
+        return _with_result(todo, shown[0], _finish(session, job))
+
+    return run
+
+
+def new_passwords(session: Session, consent: Consent) -> Plan:
+    """The operation of `rotate-certs --passwords`: all its work is the clients' part."""
+    want, seen = survey(session, Job(sets_auth=True))
+    if not (want.auth and seen.accounts.enabled):
+        raise Refused(
+            f"the clients of {want.cluster.name} have no passwords in use; nothing was changed",
+            "set `auth: true` in the inventory and run `deploy`; if that is done, see `health`",
+        )
+    note = "each client gets a new user with its new password; the old user is deleted once all its hosts are reloaded"
+    return Plan(
+        f"change the passwords of the clients of {want.cluster.name}", notes=(note,) * bool(want.logins)
+    )
+
+
+def _concerned(session: Session) -> bool:
+    return bool(session.cluster.clients) or session.cluster.auth is not None or tokens.seen_on(session)
+
+
+def _forecast(session: Session, job: Job, *, ahead: bool) -> Plan:
+    left = Plan("", notes=departed(session))
+    return forecast(session, *survey(session, job, ahead=ahead)).then(left) if _concerned(session) else left
+
+
+def _finish(session: Session, job: Job) -> Mapping[Place, str]:
+    """A failure here must not advise the task itself again: a second restore would cost the undo."""
+    try:
+        return deliver(confirmed(session), job)
+    except Problem as problem:
+        again = f"run `{'deploy' if job.sets_auth else 'rotate-certs'}`, which finishes the clients' part"
+        raise Failed(
+            problem.what, "; then ".join(filter(None, (problem.hint, again))), problem.hosts, rerun=True
+        ) from problem
+
+
+def _with_result(todo: Plan, shown: Plan, behind: Mapping[Place, str]) -> Plan:
+    """Add the places that turned out to stay behind. The task then exits with 1."""
+    more = {str(place): why for place, why in behind.items() if str(place) not in shown.left_out}
+    notes = [f"{place} is left out: {why}" for place, why in more.items()]
+    again = ["run `rotate-certs` when that is fixed, or `deploy` if `auth` was changed"] * bool(behind)
+    return todo.then(Plan("", notes=(*notes, *again), left_out=tuple(more), incomplete=bool(behind)))

@@ -1,0 +1,49 @@
+"""The secrets for etcd's auth that all nodes of a cluster get beside their certificates. Each is made once."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Mapping
+
+from ..desired.inventory.model import ClusterSpec
+from ..desired.layout import Layout
+from ..secret import Login, Secret
+from .authority import key_pem, new_key
+from .inspect import Leaf
+from .profiles import Kind, common_name
+
+USER = "etcdctl-remote"
+"""The user of our tasks, where they log in with a password."""
+TITLES = {Layout.TOKEN_KEY: "key that signs etcd's tokens", Layout.LOGIN: f"password of the etcd user {USER}"}
+
+
+def needed(cluster: ClusterSpec, leaves: Mapping[tuple[str, Kind], Leaf]) -> tuple[str, ...]:
+    """Name the secrets that the inventory's `auth` needs.
+
+    An adopted certificate must not get the role root, since applications may have the same one.
+    """
+    if not cluster.auth:
+        return ()
+    adopted = not cluster.pki.external and any(
+        kind is Kind.CLIENT and leaf.subject != common_name("etcdctl", node)
+        for (node, kind), leaf in leaves.items()
+    )
+    return (Layout.TOKEN_KEY, *([Layout.LOGIN] if adopted or not cluster.knows_certificates else []))
+
+
+def new(name: str) -> Secret:
+    """Create the content of one of the files."""
+    if name == Layout.TOKEN_KEY:
+        return key_pem(new_key("ecdsa-p256"))
+    return Secret(b"%s:%s\n" % (USER.encode(), password().reveal))
+
+
+def password() -> Secret:
+    """Create a password that needs no quotes in any file."""
+    return Secret(f"p{secrets.token_hex(20)}".encode())
+
+
+def login_in(shared: Mapping[str, Secret]) -> Login | None:
+    """Read the login among these files, if there is one."""
+    content = shared.get(Layout.LOGIN)
+    return Login(USER, Secret(content.reveal.partition(b":")[2].strip())) if content else None

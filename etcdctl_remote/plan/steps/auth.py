@@ -1,0 +1,48 @@
+"""The step that changes etcd's users, roles or auth. It disturbs no member."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from contextlib import closing
+from dataclasses import dataclass, field
+
+from ...errors import Failed, in_full
+from ...observed.gateway import ERRORS, Connection
+from ...remote.host import Host
+from ..step import Progress
+
+Request = tuple[str, Mapping[str, object]]
+"""A path below /v3/auth/, and its body."""
+_DONE = re.compile("already exists|not granted")
+"""etcd's answers to a request that was executed before."""
+
+
+@dataclass(frozen=True)
+class ChangeAuth:
+    """Send requests to the member on a host, from this computer: no password reaches a shell."""
+
+    host: str
+    title: str
+    requests: tuple[Request, ...]
+    connect: Callable[[], Connection] = field(repr=False, compare=False)
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return self.title
+
+    def run(self, host: Host, progress: Progress) -> None:
+        try:
+            with closing(self.connect()) as etcd:
+                for path, body in self.requests:
+                    _send(etcd, f"/v3/auth/{path}", body)
+        except ERRORS as error:
+            raise Failed(f"{self.host}: {self}: {in_full(self.host, error)}", "see `health`") from error
+
+
+def _send(etcd: Connection, path: str, body: Mapping[str, object]) -> None:
+    try:
+        etcd.ask(path, body)
+    except ConnectionError as answer:
+        if not _DONE.search(str(answer)):
+            raise

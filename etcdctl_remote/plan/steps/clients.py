@@ -1,0 +1,78 @@
+"""Steps for a client: write its folder on this computer, and reload it. On its hosts, `WriteFiles` writes."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from ... import scripts
+from ...desired.client_files import LOADED, ClientFiles
+from ...desired.inventory.model import ClientSpec
+from ...errors import CommandFailed
+from ...pki import disk
+from ...remote.host import Command, Host
+from ..step import Progress
+
+READY_SECONDS = 120
+RELOAD_SECONDS = 300
+NOT_READY = 75
+"""The script's exit code."""
+
+
+@dataclass(frozen=True)
+class WriteFolder:
+    """Write a set of files on this computer, and switch the links to it. The set before it stays."""
+
+    host: str
+    title: str
+    folder: Path
+    files: ClientFiles = field(repr=False)
+    links: tuple[str, ...]
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return self.title
+
+    def run(self, host: Host, progress: Progress) -> None:
+        place, links = self.folder / self.files.name, [self.folder / name for name in self.links]
+        with disk.writing("the client's files", self.folder, "choose a folder that you can write to"):
+            disk.directory(place)
+            for file in self.files.files:
+                disk.put(Path(file.path), file.data)
+            kept = {links[0].resolve(), place.resolve()}
+            for link in links:
+                disk.link(link, self.files.name)
+            for old in self.folder.iterdir():
+                if re.fullmatch("[0-9a-f]{16}", old.name) and old.is_dir() and old.resolve() not in kept:
+                    disk.remove(old)
+
+
+@dataclass(frozen=True)
+class Reload:
+    """Run a client's `reload`, and wait until its `ready` succeeds."""
+
+    host: str
+    client: ClientSpec = field(repr=False)
+    files: str
+    """The name of the set that it then uses."""
+    diff: str = ""
+
+    def __str__(self) -> str:
+        commands = {"run": self.client.reload, "wait for": self.client.ready}
+        return ", then ".join(f"{verb} '{command}'" for verb, command in commands.items() if command)
+
+    def run(self, host: Host, progress: Progress) -> None:
+        client, key = self.client, f"clients.{self.client.name}"
+        words = (f"{client.to}/{LOADED}", self.files, client.reload, client.ready, str(READY_SECONDS))
+        try:
+            timeout = RELOAD_SECONDS + READY_SECONDS
+            host.run(Command(scripts.load("clients/reload"), words, about=str(self), timeout=timeout))
+        except CommandFailed as error:
+            failed = (
+                f"`{key}.ready` did not succeed in {READY_SECONDS} s"
+                if error.exit_status == NOT_READY
+                else f"`{key}.reload` failed"
+            )
+            error.hint = f"{failed}: fix the application or that command"
+            raise

@@ -1,0 +1,35 @@
+"""This computer as a host, for the one script that runs beside a client's folder here."""
+
+from __future__ import annotations
+
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+from ..errors import CommandFailed, TimedOut
+from .host import Command, Result
+
+
+@dataclass(frozen=True)
+class ThisComputer:
+    """Of `Host` it has only `name` and `run`. Commands run as the operator, in `folder`."""
+
+    name: str
+    folder: Path
+
+    def run(self, command: Command) -> Result:
+        """Run to the end; CommandFailed on a non-zero exit."""
+        words = ["sh", "-c", command.script, "sh", *command.args]
+        try:
+            done = subprocess.run(  # noqa: S603
+                words, cwd=self.folder, capture_output=True, timeout=command.timeout, check=False
+            )
+        except subprocess.TimeoutExpired:
+            raise TimedOut(
+                f"{self.name}: {command.about}: not finished after {command.timeout:g} s"
+            ) from None
+        if done.returncode:
+            raise CommandFailed(
+                self.name, command.about, done.returncode, done.stderr.decode("utf-8", "replace")
+            )
+        return Result(0, done.stdout, done.stderr)

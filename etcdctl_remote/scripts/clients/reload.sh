@@ -1,0 +1,15 @@
+#!/bin/sh
+# Run a client's `reload` from the inventory, wait for its `ready`, and record which files it now uses. It also runs on
+# the operator's computer.
+# Arguments: $1 the link that records it, $2 the name of the files' directory, $3 `reload`, $4 `ready`, $5 the
+# seconds to wait for that.
+# Writes: the link, and whatever the two commands write.
+#
+# Exit 75: `ready` did not succeed.
+sh -c "$3" </dev/null >&2 || exit 1
+end=$(($(date +%s) + $5))
+until said=$(sh -c "$4" </dev/null 2>&1); do
+  [ "$(date +%s)" -lt "$end" ] || { printf '%s\n' "$said" >&2; exit 75; }
+  sleep 1
+done
+ln -sfn -- "$2" "$1"

@@ -1,0 +1,44 @@
+"""Declare clients in a lab's inventory, and use the files that they get."""
+
+from __future__ import annotations
+
+import json
+
+from etcdctl_remote.lab.hosts import execute
+
+from . import drive
+
+# etcdctl is the application; it takes all it knows from the delivered files.
+_AS_CLIENT = """set -a; . "$1/etcdctl.env"; [ ! -f "$1/password" ] || ETCDCTL_USER=$(cat "$1/username"):$(cat "$1/password")
+shift; exec /usr/local/bin/etcdctl --command-timeout=20s --dial-timeout=20s "$@" 2>&1"""
+
+
+def declare(lab, auth=None, **clients):
+    drive.edit(lab, auth=json.dumps(auth), clients=json.dumps(clients))
+
+
+def directory(lab, client):
+    return f"/etc/etcd-clients/{lab.name}/{client}/current"
+
+
+def read(lab, node, client, name):
+    return execute(node, 'cat "$1"', f"{directory(lab, client)}/{name}").strip()
+
+
+def ask(lab, node, client, *words):
+    """Return etcdctl's answer, or its last line if it fails."""
+    return execute(node, f"({_AS_CLIENT}) | tail -n 1", directory(lab, client), *words).strip()
+
+
+def users(node):
+    return execute(node, "etcdctl.sh user list").split()
+
+
+def auth_state(node):
+    """Return whether auth is on, and its revision, which every change raises."""
+    found = json.loads(execute(node, "etcdctl.sh auth status -w json"))
+    return found.get("enabled", False), found.get("authRevision", 0)
+
+
+def assert_canary_ran(done):
+    assert " writes acknowledged" in done.out or "no write was lost" in done.out, done

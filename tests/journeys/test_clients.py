@@ -1,0 +1,55 @@
+"""Applications are declared, auth is turned on, and both last through a change of members and a restore."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import declared_clients as clients
+from tests.cluster import drive
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+
+def test_clients_get_their_files_and_keep_their_access(lab_factory):
+    lab = lab_factory(2)
+    n1, n2 = lab.nodes
+    drive.name_only(lab, "n1")
+    declared = {
+        "app": {
+            "hosts": ["n1"],
+            "prefix": "/app/",
+            "reload": "echo x >>/run/reloads",
+            "ready": "test -s /run/reloads",
+        },
+        "pg": {
+            "kind": "gateway",
+            "hosts": {"db": n2.address},
+            "group": "ops",
+            "prefix": "/service/",
+            "access": "read",
+        },
+    }
+    clients.declare(lab, True, **declared)
+    drive.deploy(lab)
+    drive.assert_converged(lab)
+    assert clients.auth_state(n1)[0]
+    assert clients.ask(lab, n1, "app", "put", "/app/a", "1") == "OK"
+    assert "permission denied" in clients.ask(lab, n1, "app", "put", "/service/a", "1")
+    assert execute(n1, f"stat -L -c '%a %U:%G' {drive.PKI}/etcdctl.key") == "600 root:root\n"
+    assert (
+        execute(n2, 'stat -L -c "%a %U:%G" "$1/password"', clients.directory(lab, "pg")) == "640 root:ops\n"
+    )
+    drive.must(lab, "backup")
+
+    drive.name_only(lab, "n1", "n2")
+    assert "app gets the new endpoints" in drive.must(lab, "add-node", "-y").err
+    assert clients.read(lab, n2, "pg", "endpoints") == f"https://{n1.address}:2379,https://{n2.address}:2379"
+    assert execute(n1, "cat /run/reloads") == "x\n"
+
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)  # older than n2
+    assert clients.users(n2) == ["app", "etcdctl-n1", "etcdctl-n2", "pg", "root"]
+    assert clients.ask(lab, n1, "app", "get", "/app/a") == "1"
+    assert clients.ask(lab, n2, "pg", "get", "/service/a") == ""
+    assert "permission denied" in clients.ask(lab, n2, "pg", "put", "/service/a", "1")
+    drive.assert_converged(lab)
