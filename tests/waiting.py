@@ -10,12 +10,16 @@ PATIENCE = 120.0
 """Seconds after which an event does not come any more. It measures nothing: a test that is well never sees it."""
 
 
-def until(true: Callable[[], object], missing: Callable[[], object] | str = "it did not come true") -> None:
+def until(
+    true: Callable[[], object],
+    missing: Callable[[], object] | str = "it did not come true",
+    pause: float = 0.01,
+) -> None:
     """Wait until something is true; `missing` is what to say, or gives it, where it never is."""
     end = time.monotonic() + PATIENCE
     while not true():
         assert time.monotonic() < end, missing() if callable(missing) else missing
-        time.sleep(0.01)
+        time.sleep(pause)
 
 
 def blocked(pid: int) -> bool:

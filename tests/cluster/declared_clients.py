@@ -41,4 +41,13 @@ def auth_state(node):
 
 
 def assert_canary_ran(done):
-    assert " writes acknowledged" in done.out or "no write was lost" in done.out, done
+    assert " writes acknowledged, none lost" in done.out, done
+
+
+def enable_by_hand(lab, *with_users):
+    """Turn auth on as the manual of etcd does. Root's password is `secret`."""
+    lines = ["user add root:secret", "user grant-role root root"]
+    for node in with_users:
+        lines += [f"user add etcdctl-{node.name} --no-password", f"user grant-role etcdctl-{node.name} root"]
+    for words in (*lines, "auth enable"):
+        execute(lab.nodes[0], f"etcdctl.sh {words}")

@@ -67,12 +67,6 @@ def succeeds(lab, *words):
         return ""
 
 
-def test_auth_is_refused(lab):
-    for words in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
-        etcdctl(lab, *words)
-    refused(lab, "auth is enabled")
-
-
 def test_hosts_with_different_layouts_are_refused(lab):
     move = "mv /var/lib/etcd /srv/etcd; sed -i s,/var/lib/etcd,/srv/etcd, /etc/etcd.env"
     execute(lab.nodes[2], f"systemctl stop etcd; {move}; systemctl start etcd")

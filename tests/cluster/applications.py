@@ -1,0 +1,255 @@
+"""Patroni with PostgreSQL, kube-apiserver and Prometheus on a lab node. They know etcd only from our delivered files."""
+
+from __future__ import annotations
+
+import io
+import shutil
+import subprocess
+import sys
+import tarfile
+import tempfile
+import time
+from contextlib import contextmanager
+from functools import partial
+from itertools import pairwise
+from pathlib import Path
+
+import pytest
+import yaml
+
+from etcdctl_remote.lab import releases
+from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.lab.image import SUITES
+from etcdctl_remote.lab.machine import debian_mirror
+from tests import waiting
+
+from . import debian_packages, declared_clients
+
+NEWEST_PATRONI, KUBERNETES = "4.1.5", "1.34.3"
+PACKAGES = ("patroni", "postgresql", "python3-etcd", "python3-dnspython", "prometheus", "curl")
+PACE = {"ttl": 90, "loop_wait": 2, "retry_timeout": 40}
+"""A recovery has no quorum for some seconds. Patroni has to be set to outlast that, or it rightly demotes."""
+KUBECTL = "curl -sfk -m 20 -H 'Authorization: Bearer lab' https://localhost:6443"
+UNITS = ("sql-writer", "sql", "kube-apiserver", "scraper")
+
+until = partial(waiting.until, pause=0.5)
+
+_WRITER = """import time, psycopg2
+with open("/var/lib/postgresql/written", "a", buffering=1) as seen:
+    while True:
+        try:
+            opened = psycopg2.connect("host=127.0.0.1 user=postgres connect_timeout=2")
+            opened.autocommit = True
+            while True:
+                opened.cursor().execute("create table if not exists t (); insert into t default values")
+                print(time.time(), file=seen)
+                time.sleep(0.2)
+        except psycopg2.Error:
+            time.sleep(0.2)
+"""
+
+
+def declared(host):
+    """Return the `clients` of the inventory."""
+    hosts, ready = {"apps": host.address}, f"{KUBECTL}/readyz"
+    return {
+        "pg": {"kind": "patroni", "hosts": hosts, "group": "postgres", "reload": "systemctl reload sql"},
+        "kube": {"kind": "apiserver", "hosts": hosts, "reload": "systemctl restart kube-apiserver", "ready": ready},
+        "metrics": {"kind": "prometheus", "hosts": hosts, "group": "prometheus"},
+    }  # fmt: skip
+
+
+@contextmanager
+def installed(lab, node, *, newest):
+    """Install Debian's packages and Kubernetes' programs; with `newest`, that Patroni over Debian's."""
+    debian_packages.offer(node, _packages(lab.os, node))
+    write(node, "/etc/postgresql-common.conf", b"create_main_cluster = false\n")
+    script = """mkdir -p /etc/postgresql-common; mv /etc/postgresql-common.conf /etc/postgresql-common/createcluster.conf
+    export DEBIAN_FRONTEND=noninteractive; apt-get update -qq
+    apt-get install -qq -y --no-install-recommends -o Dpkg::Options::=--force-confold \
+        -o Dpkg::Options::=--force-unsafe-io "$@" >/dev/null
+    systemctl disable -q --now prometheus patroni; rm -rf /srv/mirror"""
+    execute(node, script, *PACKAGES)
+    for program in _kubernetes():
+        write(node, f"/opt/{program.name}", program.read_bytes(), 0o755)
+    if newest:
+        write(node, "/opt/patroni.tar", _newest_patroni())
+        execute(node, "mkdir /opt/newest && tar -C /opt/newest -xf /opt/patroni.tar")
+        main = "import sys\nsys.path.insert(0, '/opt/newest')\nfrom patroni.__main__ import main\nmain()\n"
+        write(node, "/usr/local/bin/patroni", f"#!/usr/bin/python3\n{main}".encode(), 0o755)
+    try:
+        yield execute(node, "PATH=/usr/local/bin:$PATH patroni --version").strip()
+    finally:
+        execute(node, 'systemctl stop "$@"; pkill -KILL -u postgres; :', *UNITS)
+
+
+def start(lab, node):
+    """Point all three to the delivered files, start them, and wait until they work."""
+    files = {name: declared_clients.directory(lab, name) for name in declared(node)}
+    _configure_patroni(node, files["pg"])
+    scraper = (
+        f"prometheus --config.file={files['metrics']}/prometheus.yml --storage.tsdb.path=/var/lib/prometheus"
+    )
+    services = {
+        "sql": "User=postgres\nExecStart=patroni /etc/sql\nExecReload=kill -s HUP $MAINPID\nKillMode=process",
+        "sql-writer": "User=postgres\nExecStart=python3 /etc/sql/writer.py",
+        "scraper": f"User=prometheus\nExecStart={scraper}",
+        "kube-apiserver": f"EnvironmentFile={files['kube']}/kube-apiserver.env\nTimeoutStopSec=3\n"
+        f"ExecStart=/opt/kube-apiserver {' '.join(_kubeadm_flags(node, files['kube']))} $KUBE_ETCD_ARGS",
+    }
+    for name, text in services.items():
+        write(node, f"/etc/systemd/system/{name}.service", f"[Service]\n{text}\n".encode())
+    execute(node, 'systemctl daemon-reload && systemctl start "$@"', *UNITS)
+    until(lambda: len(writes(node)) > 5, lambda: patroni_log(node)[-6000:])
+    until(
+        lambda: execute(node, f"{KUBECTL}/readyz; :") == "ok",
+        lambda: execute(node, "journalctl -u kube-apiserver -n 30"),
+    )
+
+
+def _configure_patroni(node, files):
+    local = {
+        "listen": "127.0.0.1:5432",
+        "connect_address": "127.0.0.1:5432",
+        "data_dir": "/var/lib/postgresql/data",
+    }
+    own = {
+        "scope": "sql",
+        "name": "pg1",
+        "restapi": {"listen": "127.0.0.1:8008", "connect_address": "127.0.0.1:8008"},
+        "bootstrap": {"dcs": PACE, "initdb": ["no-sync"]},
+        "postgresql": {
+            **local,
+            "bin_dir": execute(node, "echo /usr/lib/postgresql/*/bin").strip(),
+            "authentication": {
+                "superuser": {"username": "postgres"},
+                "replication": {"username": "postgres"},
+            },
+            "pg_hba": ["local all all trust", "host all all 127.0.0.1/32 trust"],
+        },
+    }
+    execute(node, 'mkdir /etc/sql && ln -s "$1/patroni.yml" /etc/sql/etcd.yml', files)
+    write(node, "/etc/sql/own.yml", yaml.safe_dump(own).encode())
+    write(node, "/etc/sql/writer.py", _WRITER.encode())
+
+
+def _kubeadm_flags(node, files):
+    """Have kubeadm write the API server's manifest from our section. Its flags for etcd must be those of our variable."""
+    script = """set -e; { cat "$1/kubeadm.yaml"; echo "kubernetesVersion: v$2"; echo ---
+    echo "apiVersion: kubeadm.k8s.io/v1beta4"; echo "kind: InitConfiguration"
+    echo "localAPIEndpoint: {advertiseAddress: $3}"; } >/etc/kubeadm.yaml
+    for phase in 'certs all' 'control-plane apiserver'; do
+        /opt/kubeadm init phase $phase --config /etc/kubeadm.yaml >&2
+    done
+    echo lab,admin,1,system:masters >/etc/kubernetes/tokens.csv; cat /etc/kubernetes/manifests/kube-apiserver.yaml"""
+    _, *flags = yaml.safe_load(execute(node, script, files, KUBERNETES, node.address))["spec"]["containers"][
+        0
+    ]["command"]
+    for_etcd = {flag for flag in flags if flag.startswith("--etcd-")}
+    assert for_etcd == set(execute(node, '. "$1/kube-apiserver.env"; echo "$KUBE_ETCD_ARGS"', files).split())
+    return [*(flag for flag in flags if flag not in for_etcd), "--token-auth-file=/etc/kubernetes/tokens.csv"]
+
+
+def writes(node):
+    return [float(line) for line in execute(node, "cat /var/lib/postgresql/written 2>/dev/null; :").split()]
+
+
+def patroni_log(node):
+    return execute(node, "journalctl --sync; journalctl -q -u sql -o cat")
+
+
+def assert_working(node, name, since):
+    """Patroni has renewed its lease and was never demoted, and the API server writes. Return the longest gap in SQL."""
+    leading = patroni_log(node).count("the leader with the lock")
+    until(
+        lambda: patroni_log(node).count("the leader with the lock") > leading + 1,
+        lambda: f"after {name}: {patroni_log(node)[-6000:]}",
+    )
+    log = patroni_log(node)
+    assert "demot" not in log.lower(), log[-6000:]
+    body = f'{{"metadata": {{"name": "after-{time.monotonic_ns()}"}}}}'
+    create = (
+        f"{KUBECTL}/api/v1/namespaces/default/configmaps -H 'Content-Type: application/json' -d \"$1\"; :"
+    )
+    until(lambda: "resourceVersion" in execute(node, create, body), f"the API server writes after {name}")
+    return max(
+        after - before
+        for before, after in pairwise([since, *(at for at in writes(node) if at > since), time.time()])
+    )
+
+
+def scraped(node):
+    """Return the addresses of Prometheus' targets, each with its health."""
+    targets = yaml.safe_load(execute(node, "curl -sf localhost:9090/api/v1/targets"))["data"]["activeTargets"]
+    return {each["labels"]["instance"].rpartition(":")[0]: each["health"] for each in targets}
+
+
+@contextmanager
+def _kept(name):
+    """Yield a folder that is kept between runs, and a temporary one to fill it from if it does not exist."""
+    folder = releases.cache() / name
+    with tempfile.TemporaryDirectory(dir=folder.parent) as work:
+        yield folder, None if folder.exists() else Path(work)
+
+
+def _packages(os, node):
+    with _kept(f"applications-{SUITES[os]}") as (folder, work):
+        if work:
+            if (mirror := debian_mirror()) is None:
+                pytest.skip("this machine has no Debian package source")
+            (work / "status").write_text(execute(node, "cat /var/lib/dpkg/status"))
+            apt = [
+                *releases._private_apt(mirror, SUITES[os], work / "apt"),
+                f"-oDir::State::status={work}/status",
+            ]
+            for words in (
+                ("update",),
+                ("install", "-y", "--download-only", "--no-install-recommends", *PACKAGES),
+            ):
+                subprocess.run([*apt, *words], check=True, capture_output=True)
+            (work / "apt/cache/archives").rename(folder)
+    return sorted(folder.glob("*.deb"))
+
+
+def _kubernetes():
+    names = ("kube-apiserver", "kubeadm")
+    with _kept(f"kubernetes-{KUBERNETES}") as (folder, work):
+        if work:
+            if not shutil.which("micromamba"):
+                pytest.skip("kube-apiserver comes from conda-forge, and there is no micromamba here")
+            words = (
+                "create",
+                "-y",
+                "-q",
+                "-p",
+                work / "env",
+                "-c",
+                "conda-forge",
+                f"kubernetes-server={KUBERNETES}",
+            )
+            subprocess.run(["micromamba", *words], check=True, capture_output=True)
+            (work / "kept").mkdir()
+            for name in names:
+                shutil.copy(work / "env/bin" / name, work / "kept")
+            (work / "kept").rename(folder)
+    return [folder / name for name in names]
+
+
+def _newest_patroni():
+    with _kept(f"patroni-{NEWEST_PATRONI}") as (folder, work):
+        if work:
+            words = (
+                "install",
+                "-q",
+                "--no-deps",
+                "--no-compile",
+                "--target",
+                work / "kept",
+                f"patroni=={NEWEST_PATRONI}",
+            )
+            subprocess.run([sys.executable, "-m", "pip", *words], check=True, capture_output=True)
+            (work / "kept").rename(folder)
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w") as tar:
+        tar.add(folder / "patroni", "patroni")
+    return packed.getvalue()

@@ -1,0 +1,75 @@
+"""A cluster with auth on is adopted, given root's password."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab import releases
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, declared_clients, drive, installers
+from tests.cluster.installers import INSTALLERS, installed
+
+pytestmark = pytest.mark.cluster
+
+SOURCE = ("--root-password", "env:ROOT_PASSWORD")
+PIGSTY = replace(
+    INSTALLERS["kubespray"], version="3.6.18", user="etcd", settings={"client-cert-auth": "false"}
+)
+
+
+@pytest.mark.parametrize(
+    "installer", [PIGSTY, INSTALLERS["percona"], INSTALLERS["ansible-role"]], ids=["pigsty", "http", "3.4"]
+)
+def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeypatch, installer):
+    lab = lab_factory(version=installer.version)
+    node, confirm = lab.nodes[0], ("--confirm", lab.name)
+
+    def as_root(*words):
+        return installers.etcdctl(node, installer, "--user=root:se:c ret", *words).split()
+
+    with installed(lab, installer, tmp_path):
+        for words in (
+            ("user", "add", "root:se:c ret"),
+            ("user", "grant-role", "root", "root"),
+            ("auth", "enable"),
+        ):
+            installers.etcdctl(node, installer, *words)
+        assert "password of etcd's root user is required" in adopting.look(lab).err
+        monkeypatch.setenv("ROOT_PASSWORD", "wrong")
+        assert "does not accept that password" in adopting.look(lab, *SOURCE).err
+        monkeypatch.setenv("ROOT_PASSWORD", "se:c ret")
+        assert adopting.look(lab, *SOURCE).code == 0
+        before = adopting.files(lab)
+        done = drive.must(lab, "adopt", "-y", *SOURCE)
+        declared_clients.assert_canary_ran(done)
+        assert as_root("user", "list") == ["etcdctl-remote", "root"]
+        drive.must(lab, "adopt", "--undo", "-y")
+        assert (as_root("user", "list"), as_root("role", "list"), adopting.files(lab) ^ before) == (
+            ["root"],
+            ["root"],
+            set(),
+        )
+
+        drive.must(lab, "adopt", "-y", *SOURCE)
+        assert "se:c ret" not in done.err + "".join(path.read_text() for path in lab.state.glob("*.jsonl"))
+        assert ("--client-cert-auth=false" in execute(node, "systemctl cat etcd")) is (installer is PIGSTY)
+        drive.assert_converged(lab)
+        assert drive.get(node, "precious") == "kept"
+        adopting.edit(lab, release={"archive": releases.pattern()})
+        for words in (
+            ("health",),
+            ("status",),
+            ("backup",),
+            ("defrag", "-y"),
+            ("replace-node", "--name", "n2", *confirm),
+        ):
+            drive.must(lab, *words)
+        drive.must(lab, "restore", "--from", "latest", *confirm)
+        drive.must(lab, "rotate-certs", "--ca", *confirm)
+        adopting.edit(lab, auth=True, clients={"app": {"hosts": ["n1"], "prefix": "/app/"}})
+        drive.deploy(lab)
+        assert declared_clients.ask(lab, node, "app", "put", "/app/a", "1") == "OK"
+        assert "permission denied" in declared_clients.ask(lab, node, "app", "get", "precious")
+        drive.assert_converged(lab)

@@ -1,0 +1,75 @@
+"""Real applications, set up only from the delivered files, through every task. Nothing is done for them by hand."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import applications, drive
+from tests.cluster import declared_clients as clients
+from tests.lab import faults
+from tests.reporting import SUMMARY_LINE
+from tests.waiting import until
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone]
+
+
+@pytest.mark.parametrize(
+    ("os", "newest", "versions"),
+    [
+        pytest.param("debian12", True, ("3.6.18", "3.7.5"), id="newest"),
+        # Debian's versions of Patroni do not log in as later patches of etcd demand; the plan says so.
+        pytest.param("debian12", False, ("3.4.23", "3.5.16"), id="debian12"),
+        pytest.param("debian13", False, ("3.4.23", "3.5.16"), id="debian13"),
+    ],
+)
+def test_applications_last_through_every_task(lab_factory, release, record_property, os, newest, versions):
+    release(versions[1])
+    lab = lab_factory(6, version=versions[0], os=os)
+    host, confirm = lab.node("n6"), ("--confirm", lab.name)
+    drive.name_only(lab, "n1", "n2", "n3")
+    with applications.installed(lab, host, newest=newest) as patroni:
+        clients.declare(lab, **applications.declared(host))
+        drive.deploy(lab)
+        applications.start(lab, host)
+
+        def task(*words, before=lambda: None):
+            since = time.time()
+            before()
+            done = drive.must(lab, *words)
+            gap = applications.assert_working(host, words[0], since)
+            shown = " ".join(word for word in words if word != lab.name)
+            record_property(
+                SUMMARY_LINE, f"{patroni}: {shown}: {done.seconds:.0f} s, longest gap in SQL {gap:.1f} s"
+            )
+            return done
+
+        clients.declare(lab, True, **applications.declared(host))
+        task("deploy", "-y")
+        assert clients.auth_state(lab.nodes[0])[0] if newest else "pg" in clients.users(lab.nodes[0])
+        task("rotate-certs", "--force", "-y")
+        task("rotate-certs", "--ca", "-y")
+        clients.assert_canary_ran(task("restart", "-y"))
+        task("upgrade", "--to", versions[1], *confirm)
+        drive.must(lab, "backup")
+        drive.name_only(lab, "n1", "n2", "n3", "n4")
+        task("add-node", "-y")
+        drive.name_only(lab, "n1", "n2", "n3", "n4", "n5")
+        task("replace-node", "--name", "n3", "--with", "n5", "-y")
+        members = [lab.node(name) for name in ("n1", "n2", "n4", "n5")]
+        task("restore", "--from", "latest", *confirm)
+        task("recover", *confirm, before=lambda: [lose_data(node) for node in members[2:]])
+        if newest:
+            task("rotate-certs", "--passwords", "-y")
+        else:
+            assert "will demote its primary" in drive.must(lab, "upgrade", "--to", "3.5.37", "-n").out
+        drive.assert_converged(lab)
+        up = dict.fromkeys((node.address for node in members), "up")
+        until(lambda: applications.scraped(host) == up, lambda: applications.scraped(host), pause=1.0)
+
+
+def lose_data(node):
+    faults.kill(node)
+    execute(node, "systemctl stop etcd; rm -rf /var/lib/etcd/*")

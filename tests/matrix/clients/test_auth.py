@@ -1,0 +1,142 @@
+"""`auth: true` and back, and every task while auth is on: by the inventory, or by hand."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.cluster import declared_clients as clients
+from tests.cluster import drive, secrets
+from tests.waiting import until
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+DECLARED = {
+    "app": {"hosts": ["n1"], "prefix": ["/app/", "/other/"]},
+    "pg": {"kind": "gateway", "hosts": ["n1"], "prefix": "/service/", "reload": "true"},
+}
+
+
+def test_auth_waits_for_undeclared_clients_and_leads_back(lab3):
+    n1, n2, _ = lab3.nodes
+    clients.declare(lab3, **DECLARED)
+    drive.deploy(lab3)
+    drive.must(lab3, "backup")
+    drive.must(lab3, "backup.schedule", "-y")
+    execute(n1, "etcdctl.sh user add theirs:secret")
+    execute(n2, "systemd-run -q -u etcd-watcher /usr/local/bin/etcdctl.sh watch x")
+    clients.declare(lab3, True, **DECLARED)
+    until(lambda: f"{n2.address} is connected" in drive.run(lab3, "plan").out)
+    assert drive.run(lab3, "deploy", "-y").code == 2
+    done = drive.must(lab3, "deploy", "--confirm", lab3.name)
+    assert "did not create stay as they are: theirs" in done.err
+    state = clients.auth_state(n1)
+    assert (state[0], "jwt" in execute(n1, "systemctl cat etcd")) == (True, True)
+    assert "nothing to do" in drive.deploy(lab3).out
+    clients.assert_canary_ran(drive.must(lab3, "restart", "-y"))
+    for words in (
+        ("defrag", "-y"),
+        ("move-leader", "-y"),
+        ("backup",),
+        ("status",),
+        ("check",),
+        ("rotate-certs", "--force", "-y"),
+    ):
+        drive.must(lab3, *words)
+    assert clients.auth_state(n1) == state
+    scheduled_backup_works(lab3)
+
+    old = clients.read(lab3, n1, "pg", "password")
+    drive.must(lab3, "rotate-certs", "--passwords", "-y")
+    assert (clients.read(lab3, n1, "pg", "username"), clients.read(lab3, n1, "pg", "password") != old) == (
+        "pg@2",
+        True,
+    )
+    assert clients.ask(lab3, n1, "pg", "put", "/service/a", "1") == "OK"
+    assert "pg" not in clients.users(n1)
+
+    first = min(one["name"] for one in drive.document(lab3, "backup.list")["backups"])
+    drive.must(lab3, "restore", "--from", first, "--confirm", lab3.name)  # from before auth
+    assert clients.auth_state(n1)[0]
+    assert clients.ask(lab3, n1, "pg", "put", "/service/a", "2") == "OK"
+    drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
+    assert clients.ask(lab3, n1, "pg", "get", "/service/a") == "1"
+
+    clients.declare(lab3, True, app={**DECLARED["app"], "prefix": "/app/"})
+    drive.deploy(lab3)
+    assert "permission denied" in clients.ask(lab3, n1, "app", "get", "/other/a")
+    assert clients.users(n1) == ["app", "etcdctl-n1", "etcdctl-n2", "etcdctl-n3", "root", "theirs"]
+    clients.declare(lab3, None, app=DECLARED["app"])
+    drive.assert_converged(lab3)
+    clients.declare(lab3, False, app=DECLARED["app"])
+    drive.deploy(lab3)
+    assert (clients.auth_state(n1)[0], clients.users(n1), execute(n1, "etcdctl.sh role list")) == (
+        False,
+        ["theirs"],
+        "",
+    )
+    drive.assert_converged(lab3)
+    drive.must(lab3, "destroy", "--confirm", lab3.name)
+
+
+def scheduled_backup_works(lab):
+    """It runs as etcd's user, which cannot read the key."""
+    script = "rm -f /var/backups/etcd-*/*; systemctl start etcd-backup; ls /var/backups/etcd-*/ /run"
+    found = "".join(each(lab.nodes, lambda node: execute(node, script)))
+    assert (".db" in found, "backup-key" in found) == (True, False), found
+
+
+@pytest.mark.parametrize("version", ["3.4.23", "3.5.37", "3.6.18"])
+def test_tasks_create_the_users_that_auth_by_hand_lacks(lab_factory, version):
+    lab = lab_factory(4, version=version)
+    n1, confirm = lab.node("n1"), ("--confirm", lab.name)
+    drive.name_only(lab, "n1", "n2", "n3")
+    drive.deploy(lab)
+    drive.must(lab, "backup")
+    clients.enable_by_hand(lab)
+    done = drive.must(lab, "restart", "-y")
+    clients.assert_canary_ran(done)
+    drive.assert_line(done, "simple tokens", "`auth: true`")
+    assert "off in the backup" in drive.must(lab, "restore", "--from", "latest", "-n").out
+    drive.must(lab, "backup")
+    drive.name_only(lab, "n1", "n2", "n3", "n4")
+    drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
+    assert clients.users(n1) == ["etcdctl-n1", "etcdctl-n2", "etcdctl-n4", "root"]
+    drive.assert_line(drive.must(lab, "restore", "--from", "latest", *confirm), "simple tokens", "read-only")
+    assert clients.users(lab.node("n4")) == ["etcdctl-n1", "etcdctl-n2", "etcdctl-n4", "root"]
+    drive.assert_converged(lab)
+
+
+def test_without_the_cas_key_the_commands_are_printed(lab_factory):
+    lab = lab_factory(1)
+    drive.deploy(lab)
+    clients.enable_by_hand(lab)
+    for key in lab.state.glob("certs/*/ca/*/*.key"):
+        key.unlink()
+    done = drive.run(lab, "restart", "--confirm", lab.name)
+    assert done.code == 4, done
+    assert "--user root user add etcdctl-n1 --no-password" in done.err
+
+
+def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
+    """The passwords are encrypted like the CA keys."""
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    secrets.opened_by("a passphrase")
+    env, words = {"PHRASE": "a passphrase"}, ("--confirm", lab.name)
+    drive.edit(lab, pki="{ca_key: {protect: passphrase, passphrase: 'env:PHRASE'}}")
+    clients.declare(lab, True, **DECLARED)
+    assert drive.run(lab, "deploy", *words, env=env).code == 0
+    store = lab.state / "certs" / lab.name
+    assert [path.name for path in store.glob("passwords*")] == ["passwords.key.age"]
+    shutil.copy(store / "passwords.key.age", tmp_path)
+    assert drive.run(lab, "rotate-certs", "--passwords", "-y", env=env).code == 0
+    shutil.copy(tmp_path / "passwords.key.age", store)
+    done = drive.run(lab, "rotate-certs", "-y", env=env)
+    assert (done.code, "does not accept its password" in done.err) == (1, True), done
+    assert clients.ask(lab, node, "pg", "put", "/service/a", "1") == "OK"
+    assert drive.run(lab, "deploy", *words, env=env).code == 0
+    assert clients.ask(lab, node, "pg", "put", "/service/a", "2") == "OK"

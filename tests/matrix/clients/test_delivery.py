@@ -1,0 +1,82 @@
+"""Clients get their files, one host at a time, and one that fails or is away holds up only itself."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import declared_clients as clients
+from tests.cluster import drive
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+NOTE = "echo x >>/run/etcd-reloads"
+
+
+def reloads(*nodes):
+    return [execute(node, "cat /run/etcd-reloads 2>/dev/null; :").count("x") for node in nodes]
+
+
+def on_disk(lab):
+    rows = drive.run(lab, "certs", "-o", "json").json()["certificates"]
+    return {f"{row['node']} {row['place']}": row["verdict"] for row in rows if "@" in row["place"]}
+
+
+def test_a_failed_ready_stops_that_client_only_and_its_reload_is_made_up_for(lab3):
+    n1, n2, n3 = lab3.nodes
+    drive.name_only(lab3, "n1")
+    hosts = {"a": n2.address, "b": n3.address}
+    clients.declare(
+        lab3,
+        web={"hosts": hosts, "reload": f"{NOTE}; test ! -e /run/etcd-broken"},
+        local={"reload": "cp clients/*/local/current/client.crt copied.crt"},
+        typo={"hosts": ["n1"], "group": "no-such-group"},
+    )
+    assert (
+        "typo@n1 is left out: there is no group no-such-group"
+        in drive.run(lab3, "deploy", "--confirm", lab3.name).err
+    )
+    assert reloads(n2, n3) == [0, 0]
+    execute(n1, "groupadd no-such-group")
+    execute(n2, "touch /run/etcd-broken")
+    done = drive.run(lab3, "rotate-certs", "--force", "-y")
+    assert (done.code, reloads(n2, n3)) == (1, [1, 0]), done
+    drive.assert_line(done, "web@a", "`clients.web.reload` failed")
+    assert (lab3.state / "copied.crt").read_text().startswith("-----BEGIN CERTIFICATE")
+    assert on_disk(lab3) == {
+        "web disk@a": "not loaded",
+        "web disk@b": "differs from laptop",
+        "local disk@laptop": "ok",
+        "typo disk@n1": "ok",
+    }
+    execute(n2, "rm /run/etcd-broken")
+    drive.must(lab3, "rotate-certs", "--if-needed", "-y")
+    assert (reloads(n2, n3), set(on_disk(lab3).values())) == ([2, 1], {"ok"})
+    assert drive.must(lab3, "rotate-certs", "--if-needed", "-y").out == ""
+
+    clients.declare(lab3)
+    drive.assert_line(drive.deploy(lab3), "web is no longer in the inventory", "`certs.revoke --name web`")
+    drive.must(lab3, "certs.revoke", "--name", "web", "--confirm", lab3.name)
+    assert "client web" not in drive.deploy(lab3).err
+
+
+def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
+    lab = lab_factory(4)
+    n1, away = lab.node("n1"), lab.node("n4")
+    drive.shorten_connect_timeout(lab)
+    drive.name_only(lab, "n1", "n2", "n3")
+    clients.declare(lab, app={"hosts": [{"name": "db", "ip": away.address}, "n1"], "reload": NOTE})
+    drive.deploy(lab)
+    first = drive.served(n1, 2379).issuer
+    execute(away, "systemctl stop ssh")
+    done = drive.run(lab, "rotate-certs", "--ca", "-y")
+    assert (done.code, drive.served(n1, 2379).issuer) == (1, first), done
+    drive.assert_line(done, "paused after state 1 of 3")
+    assert (reloads(n1), "app@db" in done.err) == ([1], True)
+    assert clients.ask(lab, n1, "app", "put", "a", "1") == "OK"
+    execute(away, "systemctl start ssh")
+    drive.must(lab, "rotate-certs", "--ca", "-y")
+    assert drive.served(n1, 2379).issuer != first
+    assert clients.read(lab, away, "app", "ca.crt").count("BEGIN") == 1
+    assert clients.ask(lab, n1, "app", "put", "a", "2") == "OK"
+    drive.assert_converged(lab)
