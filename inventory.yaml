@@ -84,6 +84,20 @@ tls: {clients: on, peers: on}
 
 user: etcd                          # system user and group, created if missing
 
+# The applications that use the cluster, and etcd's auth: see docs/clients.md.
+auth: true                          # false turns it off; without this key it stays as it is
+clients:
+  pg:
+    kind: patroni                   # or apiserver, prometheus, gateway; default: grpc
+    hosts:                          # or a list of names; without hosts, a folder on this computer
+      db1: {address: 172.27.129.121, host: db1.example, ssh: {port: 2222}}
+    to: /etc/patroni/etcd           # default: /etc/etcd-clients/demo/pg
+    group: postgres                 # may read the key and the password
+    prefix: /service/               # or a list
+    access: readwrite               # or read
+    reload: systemctl reload patroni           # runs when its files changed, one host at a time
+    ready: curl -sf localhost:8008/liveness    # must succeed before the next host
+
 # Certificates. No host ever gets a CA key.
 pki:
   peer_ca: separate                 # or same: one CA, so any client could act as a member

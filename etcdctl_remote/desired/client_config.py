@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 import yaml
 
 from ..secret import Login
-from .inventory.model import ClusterSpec, url
+from .inventory.model import ClusterSpec
 
 
 class TlsFiles(NamedTuple):
@@ -69,8 +69,8 @@ def prometheus(
 def targets(cluster: ClusterSpec, endpoints: Sequence[str]) -> list[str]:
     """Return the address and port at which each member serves its metrics."""
     port = cluster.ports.metrics
-    urls = (url(urlsplit(each).hostname or "", port) if port else each for each in endpoints)
-    return [urlsplit(each).netloc for each in urls]
+    places = [urlsplit(each).netloc for each in endpoints]
+    return [f"{each.rpartition(':')[0]}:{port}" if port else each for each in places]
 
 
 def _yaml(content: object) -> str:

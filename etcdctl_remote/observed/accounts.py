@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
 from ..secret import Login
-from .gateway import AUTHENTICATE, Connection, Denied
+from .gateway import AUTHENTICATE, Denied, MemberApi
 
 MARK = "etcdctl-remote"
 """A role without permissions, which marks the users that we created. It is part of every backup, as they are."""
@@ -51,7 +51,7 @@ class Accounts:
         return sorted(name for name, roles in self.users.items() if MARK in roles)
 
 
-def read(etcd: Connection, logins: Collection[Login] = ()) -> Accounts:
+def read(etcd: MemberApi, logins: Collection[Login] = ()) -> Accounts:
     """Read it all, and try these logins. Needs the role root while auth is on; raises `gateway.ERRORS`."""
     users = {
         name: frozenset(etcd.ask("/v3/auth/user/get", {"name": name}).get("roles", ()))
@@ -68,14 +68,14 @@ def read(etcd: Connection, logins: Collection[Login] = ()) -> Accounts:
     )
 
 
-def _permissions(etcd: Connection, role: str) -> frozenset[Permission]:
+def _permissions(etcd: MemberApi, role: str) -> frozenset[Permission]:
     found = etcd.ask("/v3/auth/role/get", {"role": role}).get("perm", ())
     return frozenset(
         Permission(one.get("key", ""), one.get("range_end", ""), one.get("permType", READ)) for one in found
     )
 
 
-def _enabled(etcd: Connection) -> bool:
+def _enabled(etcd: MemberApi) -> bool:
     try:
         return etcd.ask("/v3/auth/status", {}).get("enabled") is True
     except ConnectionError as error:
@@ -91,7 +91,7 @@ def _enabled(etcd: Connection) -> bool:
     return False
 
 
-def _works(etcd: Connection, login: Login) -> bool:
+def _works(etcd: MemberApi, login: Login) -> bool:
     try:
         etcd.ask(AUTHENTICATE, {"name": login.user, "password": login.password})
     except Denied:

@@ -21,7 +21,7 @@ from ..secret import Login
 from . import etcdctl, gateway
 from .certificates.tls import HTTP1, HTTP2
 from .certificates.wire import DIAL_SECONDS
-from .gateway import STATUS, WAIT, Connection, Denied, Disabled, Gateway, Token, encoded, opening
+from .gateway import STATUS, WAIT, Denied, Disabled, Gateway, MemberApi, Token, encoded, opening
 from .member_state import Endpoint, Member
 from .state import HostState
 
@@ -71,7 +71,7 @@ class MemberConnections:
         `Problem`. `login` returns our user and password, where no certificate names our user.
         """
         self._context, self._login = context, login
-        self._kept: dict[tuple[str, str, int], Connection] = {}
+        self._kept: dict[tuple[str, str, int], MemberApi] = {}
         self._tokens: dict[Login, Token] = {}
         self._refused: Denied | None = None
         self.given_up: set[str] = set()
@@ -87,7 +87,7 @@ class MemberConnections:
         if self._login() is None:
             self.given_up.add(node)
 
-    def connect(self, host: Host, address: str, port: int, wait: float = WAIT) -> Connection:
+    def connect(self, host: Host, address: str, port: int, wait: float = WAIT) -> MemberApi:
         """Connect from a host to a member, as etcdctl on that host would. Raises `ERRORS`."""
         login = self._login()
         if not (login or self._refused):
@@ -124,7 +124,7 @@ class MemberConnections:
             return self._asked(place, self.connect(host, address, port, SECONDS))
         return None
 
-    def _asked(self, place: tuple[str, str, int], connection: Connection) -> Answers:
+    def _asked(self, place: tuple[str, str, int], connection: MemberApi) -> Answers:
         """A gRPC connection is not kept: a member that stops would wait for it."""
         try:
             found = asked(connection)
@@ -136,7 +136,7 @@ class MemberConnections:
         return found
 
 
-def asked(gateway: Connection) -> Answers:
+def asked(gateway: MemberApi) -> Answers:
     """Ask for the status and the member list; raises `ERRORS`.
 
     The list proves a quorum. etcd 3.4 returns it from memory, so there we also make a linearizable read.

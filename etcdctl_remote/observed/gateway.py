@@ -59,7 +59,7 @@ class Token:
     text: str = field(default="", repr=False)
 
 
-class Connection(Protocol):
+class MemberApi(Protocol):
     """A connection to a member: a `Gateway`, or `grpc.Grpc`."""
 
     def ask(self, path: str, body: Mapping[str, object]) -> dict[str, Any]: ...

@@ -32,7 +32,7 @@ def due(
             return "new"
         if one.leaf.serial in held.revocations.serials:
             return "revoked"
-        if bool(one.leaf.subject) != bool(profile.common_name) and not held.authorities.client.outside:
+        if one.leaf.subject != profile.common_name:
             return "its kind changed"
         reasons = why_renew(one.leaf, profile, held.authorities.client, now, asked.within)
         return "; ".join(map(str, reasons)) or "requested" * asked.force

@@ -15,8 +15,9 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
+from ..desired.layout import Layout
 from ..errors import UsageError
-from ..secret import Secret
+from ..secret import Login, Secret
 from . import chain, crl, shared_secrets
 from .authority import RESTORE, Authority, Credential, plain_name
 from .generation import Authorities, Formed, Generation, Rotation, Slot, State, from_cas
@@ -184,6 +185,12 @@ def formed_at(root: Path, token: str) -> Path:
 def shared_at(root: Path, token: str) -> Path:
     """Return the directory with the secrets that all nodes of the cluster with this token get."""
     return root / "shared" / token
+
+
+def former_logins(root: Path) -> list[Login]:
+    """Return our logins in all clusters that this store has had. A backup of a destroyed one knows only its own."""
+    contents = (private_key(path, root) for path in sorted(root.glob(f"shared/*/{Layout.LOGIN}")))
+    return [login for each in contents if each and (login := shared_secrets.login_in({Layout.LOGIN: each}))]
 
 
 def _formed(path: Path) -> Formed | None:

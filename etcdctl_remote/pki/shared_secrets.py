@@ -24,7 +24,7 @@ def needed(cluster: ClusterSpec, leaves: Mapping[tuple[str, Kind], Leaf]) -> tup
     """
     if not cluster.auth:
         return ()
-    adopted = not cluster.pki.external and any(
+    adopted = any(
         kind is Kind.CLIENT and leaf.subject != common_name("etcdctl", node)
         for (node, kind), leaf in leaves.items()
     )

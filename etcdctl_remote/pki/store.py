@@ -15,7 +15,7 @@
     current            → generations/0003
     .lock
 
-A file in a directory named by a number or a token never changes. Everything that can change (leaves, trust, token,
+A numbered directory never changes. Everything that can change (leaves, trust, token,
 the signing CA) changes at once, when `current` is pointed elsewhere. So a reader needs no lock, and a crash
 leaves either the old state or the new one.
 """
@@ -238,7 +238,7 @@ class Store:
     def _save_shared(self, generation: Generation) -> None:
         place = reading.shared_at(self.root, generation.token)
         for name, content in generation.shared.items():
-            if not (place / name).exists():
+            if reading.private_key(place / name, self.root) != content:
                 disk.directory(place)
                 disk.put(place / name, content.reveal)
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, replace
 from typing import Protocol
 
 from ..codes import Coded, code_of
@@ -119,6 +119,15 @@ class Plan:
 
     def __bool__(self) -> bool:
         return bool(self.steps)
+
+    def with_notes(self, notes: Iterable[str]) -> Plan:
+        """Return the plan with more notes."""
+        return replace(self, notes=(*self.notes, *notes))
+
+    def with_dangers(self, dangers: Iterable[Coded]) -> Plan:
+        """Return the plan with more dangers. They are shown as notes too."""
+        found = tuple(dangers)
+        return replace(self.with_notes(found), dangers=(*self.dangers, *found))
 
     def then(self, other: Plan) -> Plan:
         """Return this plan followed by another one, under this title."""

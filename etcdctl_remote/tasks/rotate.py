@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     force="also renew certificates that are not due",
     if_needed="print nothing if no certificate is due (for cron)",
     back="undo the last change of certificates; after --ca, members then trust the old CA again",
-    passwords="change the passwords of the clients, and nothing else",
+    passwords="change the passwords of the clients; no member is touched",
     ca="replace the CAs and all node certificates",
     ca_only="replace only one CA: client or peer",
     pause_before_leaves="with --ca: pause when members trust both CAs, so you can give clients the new CA bundle",

@@ -209,6 +209,8 @@ def wrong_rights(modes: dict[str, str]) -> Iterator[str]:
     group = modes[root].rpartition(":")[2]
     for path, about in modes.items():
         right = wanted(Path(path).relative_to(root), about, group)
+        if Path(path).name == "token.key":
+            right = f"f 400 {group}:{group}"
         if _only_roots(Path(path), about, modes):
             right = "f 600 root:root"
         if about != right:

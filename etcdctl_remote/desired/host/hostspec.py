@@ -163,6 +163,8 @@ def _certificates(place: str, cluster: ClusterSpec, pki: Pki) -> Iterator[FileSp
     for name, content in sorted(pki.items()):
         if name == root_key(cluster, pki):
             yield FileSpec(f"{place}/{name}", content, 0o600)
+        elif name == Layout.TOKEN_KEY:  # it can sign a token for root, so the group may not read it
+            yield FileSpec(f"{place}/{name}", content, 0o400, cluster.user, cluster.user)
         elif name.endswith(".key"):
             yield FileSpec(f"{place}/{name}", content, 0o640, group=cluster.user)
         else:

@@ -8,17 +8,19 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 
+from ...codes import Coded
 from ...errors import Failed, Refused, in_full
 from ...observed import accounts, auth
 from ...observed.accounts import Accounts
 from ...observed.certificates import tls
 from ...observed.certificates.wire import reached
-from ...observed.gateway import ERRORS, Connection, Denied, Token, opening
+from ...observed.gateway import ERRORS, Denied, Gateway, MemberApi, Token, opening
 from ...observed.state import ClusterState
 from ...pki.authority import Credential
 from ...pki.generation import Generation
 from ...pki.issued import issued, named
 from ...pki.profiles import Kind, Profile
+from ...pki.reading import former_logins
 from ...plan.step import Stage
 from ...plan.steps.auth import ChangeAuth
 from ...secret import Login
@@ -33,11 +35,9 @@ SECONDS = 10.0
 class NoRootAccess(Refused):
     """etcd's auth is on, and nothing on this computer gives the role root."""
 
-    code = "auth-denied"
-
 
 @dataclass(frozen=True)
-class Identity:
+class Caller:
     """What a connection presents."""
 
     certificate: Credential | None
@@ -49,7 +49,7 @@ class Admin:
     """A way to a member with the role root, and what was read through it."""
 
     node: str
-    connect: Callable[[], Connection]
+    connect: Callable[[], MemberApi]
     accounts: Accounts
 
     def stages(self, title: str, changes: Iterable[Change]) -> tuple[Stage, ...]:
@@ -58,16 +58,17 @@ class Admin:
         return (Stage(title, steps),) if steps else ()
 
 
-def connect(session: Session, node: str, identity: Identity) -> Connection:
-    """Connect to a node's member from its own host. Raises `gateway.ERRORS`."""
+def connect(session: Session, node: str, caller: Caller, *, gateway: bool = False) -> MemberApi:
+    """Connect to a node's member from its own host: by gRPC, or to its JSON gateway. Raises `gateway.ERRORS`."""
     from ...observed.grpc import Grpc
 
-    cluster, held, own = session.running(node), require_certificates(session), identity.certificate
-    context = (
-        tls.presenting(own, held.ca_bundle, tls.HTTP2) if own and not cluster.tls.plain_clients else None
-    )
-    address, token = cluster.node(node).bind, Token(identity.login) if identity.login else None
+    cluster, held, own = session.running(node), require_certificates(session), caller.certificate
+    speaks = tls.HTTP1 if gateway else tls.HTTP2
+    context = tls.presenting(own, held.ca_bundle, speaks) if own and not cluster.tls.plain_clients else None
+    address, token = cluster.node(node).bind, Token(caller.login) if caller.login else None
     with opening(reached(session.fleet.hosts[node], address, cluster.ports.client)) as tunnel:
+        if gateway:
+            return Gateway(tunnel, context, address, SECONDS)
         return Grpc(tunnel, context, address, SECONDS, token)
 
 
@@ -79,14 +80,14 @@ def answering(now: ClusterState) -> list[str]:
 def find(
     session: Session, now: ClusterState, logins: Collection[Login] = (), root: Login | None = None
 ) -> Admin | None:
-    """Read the accounts with the first identity that may, and try `logins`. None if no member serves.
+    """Read the accounts with the first caller that may, and try `logins`. None if no member serves.
 
-    `root` is root's login, if the operator gave it. NoRootAccess if every identity is denied.
+    `root` is root's login, if the operator gave it. NoRootAccess if every caller is denied.
     """
     held, errors = session.held(), {}
     for node in answering(now) if held else ():
         try:
-            return _through(session, node, _identities(session, node, root), logins)
+            return _through(session, node, _callers(session, node, root), logins)
         except NoRootAccess:
             raise
         except ERRORS as error:
@@ -96,9 +97,9 @@ def find(
     return None
 
 
-def _through(session: Session, node: str, identities: Iterable[Identity], logins: Collection[Login]) -> Admin:
-    for identity in identities:
-        opened = partial(connect, session, node, identity)
+def _through(session: Session, node: str, callers: Iterable[Caller], logins: Collection[Login]) -> Admin:
+    for caller in callers:
+        opened = partial(connect, session, node, caller)
         try:
             with closing(opened()) as etcd:
                 return Admin(node, opened, accounts.read(etcd, logins))
@@ -106,24 +107,30 @@ def _through(session: Session, node: str, identities: Iterable[Identity], logins
             continue
     cluster = session.cluster
     raise NoRootAccess(
-        "etcd's auth is on, and no certificate or password on this computer has the role root",
+        Coded(
+            "auth-denied",
+            "etcd's auth is on, and no certificate or password on this computer has the role root",
+        ),
         "run the task in a terminal, where it asks for the password of etcd's root user"
         if session.login()
         else auth.advise_users([each.name for each in cluster.nodes], cluster.paths.etcdctl),
     )
 
 
-def _identities(session: Session, node: str, root: Login | None) -> Iterator[Identity]:
+def _callers(session: Session, node: str, root: Login | None) -> Iterator[Caller]:
     """Yield what may have the role root. What needs a passphrase or a question comes last."""
     held = require_certificates(session)
-    own = Identity(held.credentials.get((node, Kind.CLIENT)), root or held.login)
+    own = Caller(held.credentials.get((node, Kind.CLIENT)), root or held.login)
     yield own
     if session.running(node).knows_certificates:
         others = (
             each for (name, kind), each in held.credentials.items() if kind is Kind.CLIENT and name != node
         )
-        yield from map(Identity, others)
-        yield from map(Identity, _root_certificates(session, held))
+        yield from map(Caller, others)
+        yield from map(Caller, _root_certificates(session, held))
+    yield from (
+        replace(own, login=former) for former in former_logins(session.store().root) if former != held.login
+    )
     if held.login and session.ui.password and not root:
         yield replace(own, login=Login("root", session.ui.password("password of etcd's root user")))
 

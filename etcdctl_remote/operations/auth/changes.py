@@ -48,10 +48,10 @@ def granting(wanted: Iterable[Account], has: Accounts) -> Iterator[Change]:
     for account in wanted:
         if requests := tuple(_role(account, has)):
             yield Change(f"let the role {account.role} {account.access}", requests)
-        if not has.users.get(account.user):  # one without a role is left from an interrupted run
+        if account.user not in has.users:
             known = "with a password" if account.password else "without a password"
             title = f"create the user {account.user} {known}, with the role {account.role}"
-            yield Change(title, (*mark, *_new_user(account, has)))
+            yield Change(title, (*mark, *_new_user(account)))
             mark = []
         else:
             yield from _corrections(account, has)
@@ -85,12 +85,9 @@ def _role(account: Account, has: Accounts) -> Iterator[Request]:
             yield "role/revoke", {"role": account.role, "key": one.key, "range_end": one.end}
 
 
-def _new_user(account: Account, has: Accounts) -> Iterator[Request]:
-    if account.user not in has.users:
-        how = {"password": account.password} if account.password else {"options": {"no_password": True}}
-        yield "user/add", {"name": account.user, **how}
-    elif account.password:
-        yield _password(account)
+def _new_user(account: Account) -> Iterator[Request]:
+    how = {"password": account.password} if account.password else {"options": {"no_password": True}}
+    yield "user/add", {"name": account.user, **how}
     for role in (MARK, account.role):
         yield "user/grant", {"user": account.user, "role": role}
 

@@ -27,17 +27,12 @@ WITHOUT_USERS = ("start", "stop", "destroy", "restore", "recover", "adopt")
 """The tasks that ask nothing of etcd's auth first, or look after the users themselves."""
 
 
-def accounts(cluster: ClusterSpec, held: Generation | None, nodes: Collection[str]) -> list[Account]:
-    """Return the accounts that these nodes need. An external CA may have given a certificate another name."""
+def accounts(held: Generation | None, nodes: Collection[str]) -> list[Account]:
+    """Return the accounts that these nodes need. An adopted certificate gets none."""
     if held and held.login:
         return [Account(held.login.user, password=held.login.password)]
-    leaves = {node: held.leaves.get((node, Kind.CLIENT)) if held else None for node in nodes}
-    names = {node: leaf.subject if leaf else auth.user(node) for node, leaf in leaves.items()}
-    return [
-        Account(name)
-        for node, name in names.items()
-        if name and (name == auth.user(node) or cluster.pki.external)
-    ]
+    leaves = {auth.user(node): held.leaves.get((node, Kind.CLIENT)) if held else None for node in nodes}
+    return [Account(user) for user, leaf in leaves.items() if leaf is None or leaf.subject == user]
 
 
 def missing(session: Session, now: ClusterState, held: Generation, nodes: Collection[str]) -> Plan:
@@ -47,7 +42,7 @@ def missing(session: Session, now: ClusterState, held: Generation, nodes: Collec
     found = admin.find(session, now, [held.login] if held.login else []) if seen else None
     if found is None or not found.accounts.enabled:
         return Plan(title)
-    changes = granting(accounts(session.cluster, held, nodes), found.accounts)
+    changes = granting(accounts(held, nodes), found.accounts)
     return Plan(title, found.stages("Create the etcd users of the nodes", changes))
 
 

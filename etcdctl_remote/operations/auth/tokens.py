@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from ...desired.layout import Layout
 from ..session import Session
 
-CURE = "To avoid that, set `auth: true` in the inventory and run `deploy` first, which changes to JWT tokens"
+FIX = "To avoid that, set `auth: true` in the inventory and run `deploy` first, which changes to JWT tokens"
 AT_RESTART = (
     "etcd's auth uses simple tokens, which a member forgets when it restarts: clients with passwords must log in "
-    f"again, and Patroni may demote its primary meanwhile. {CURE}"
+    f"again, and Patroni may demote its primary meanwhile. {FIX}"
 )
 AT_REBUILD = (
     "etcd's auth uses simple tokens, and afterwards etcd neither accepts nor rejects the old ones: clients with "

@@ -14,15 +14,15 @@ from __future__ import annotations
 import base64
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import Failed, Problem, Refused, UsageError, bare, gather
-from ...observed.state import HostState
-from ...pki import from_nodes
+from ...observed.state import ClusterState, HostState
+from ...pki import from_nodes, shared_secrets
 from ...pki.archive import StoreArchive, write
 from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
@@ -30,6 +30,7 @@ from ...remote.host import Command, Host
 from ...remote.sudo_log import LOOK, recording
 from ..ownership import has_our_name
 from ..rollout import lost_certificates
+from ..rollout.switch_certificates import other_secrets
 from ..session import Session
 from .backup import signing_key_file, staged, swap_in
 
@@ -47,13 +48,17 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
     """Rebuild the certificate store from the hosts' files; an existing store is moved aside."""
     session.require_a_host()
     cluster, store = session.cluster, session.store()
-    seen = session.observe({node.name: (cluster.paths.identity,) for node in cluster.nodes})
+    paths = (
+        cluster.paths.identity,
+        *(f"{cluster.paths.certificates}/{name}" for name in shared_secrets.TITLES),
+    )
+    seen = session.observe({node.name: paths for node in cluster.nodes})
     hosts = {
         name: host for name, host in seen.hosts.items() if has_our_name(cluster, host) and host.installed
     }
     token = _token(session, hosts)
     if _store_is_complete(session, token):
-        return Recovered()
+        return _with_shared_secrets(session, replace(seen, hosts=hosts))
     files, without = _read(session, hosts)
     with staged(store) as restored:
         write(StoreArchive(cluster.name, signing_key_file(store.root)), restored.root)
@@ -65,6 +70,18 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
         f"{done} (certificates read from {' '.join(files)})",
         tuple(_notes(cluster, generation, files, {**seen.unreachable, **without})),
     )
+
+
+def _with_shared_secrets(session: Session, seen: ClusterState) -> Recovered:
+    """Add the secrets for etcd's auth to a store that is older than they are."""
+    held = lost_certificates.require_certificates(session)
+    if not other_secrets(session.cluster, held, seen):
+        return Recovered()
+    shared = read_generation(session, seen.hosts).shared
+    session.save(
+        replace(held, shared={**held.shared, **shared}, issued=("the nodes' secrets for etcd's auth",))
+    )
+    return Recovered(f"{session.store().root} now has the nodes' secrets for etcd's auth")
 
 
 def read_generation(session: Session, hosts: Mapping[str, HostState]) -> Generation:

@@ -17,6 +17,7 @@ from typing import NoReturn, cast
 
 from ...errors import Failed, Problem, UsageError
 from ...pki import client_certificates
+from ...pki.generation import EXPIRED
 from ...pki.issued import issued
 from ...plan.step import Plan
 from ...remote.host import Host
@@ -44,34 +45,27 @@ def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredC
         (*(node.name for node in nodes), *(name for name in listed if name != job.leaving))
     )
     want = replace(want, nodes=tuple(keeping), endpoints=tuple(url for _, url in sorted(urls.items())))
-    return desired.with_logins(want, seen.accounts.users, renew=job.new_passwords), seen
+    return desired.with_logins(want, seen.accounts, renew=job.new_passwords), seen
 
 
 def forecast(session: Session, want: DesiredClients, seen: ClientState) -> Plan:
     """Plan it all, to be shown. `deliver` plans each part again when its turn comes."""
-    files, admin = (
-        planner.deliveries(want, seen),
-        seen.admin or Admin(want.cluster.nodes[0].name, _unconnected, seen.accounts),
-    )
-    last = planner.restrictions(want, seen, files.left_out)
-    enables = ENABLE in last and seen.admin is not None
-    dangers = (
-        *notes.unreloaded(want, seen),
-        *(notes.shut_out(session, want, seen, files) if enables else ()),
-    )
-    todo = Plan(
-        f"update the clients of {want.cluster.name}",
-        (
-            *admin.stages(GRANT, planner.access(want, seen)),
-            *files.stages.values(),
-            *admin.stages(RESTRICT, last),
-        ),
-        (*notes.notes(want, seen, files), *dangers),
-        tuple(map(str, files.left_out)),
-        bool(files.left_out),
-        dangers,
-    )
-    return todo.then(patroni.warnings(session, want.cluster.version, auth=True)) if enables else todo
+    if seen.denied and want.auth is not None:
+        raise seen.denied
+    files = planner.deliveries(want, seen)
+    first, last = planner.access(want, seen), planner.restrictions(want, seen, files.left_out)
+    admin = seen.admin or Admin(want.cluster.nodes[0].name, _unconnected, seen.accounts)
+    stages = (*admin.stages(GRANT, first), *files.stages.values(), *admin.stages(RESTRICT, last))
+    title, left_out = f"update the clients of {want.cluster.name}", tuple(map(str, files.left_out))
+    todo = Plan(title, stages, tuple(notes.notes(want, seen, files)), left_out, incomplete=bool(left_out))
+    todo = todo.with_dangers(notes.dangers(want, seen))
+    if not want.auth or seen.accounts.enabled:
+        return todo
+    if ENABLE not in last:
+        todo = todo.with_notes(["etcd's auth stays off until every client with a password has its files"])
+    elif seen.admin:
+        todo = todo.then(notes.shut_out(session, want, seen, files))
+    return todo.then(patroni.warnings(session, want.cluster.version, auth=True))
 
 
 def deliver(session: Session, job: Job) -> dict[Place, str]:
@@ -84,7 +78,7 @@ def deliver(session: Session, job: Job) -> dict[Place, str]:
     files = planner.deliveries(want, seen)
     failed = _deliver_files(session, want, seen, files)
 
-    settled = Job(job.sets_auth, leaving=job.leaving)
+    settled = replace(job, due=EXPIRED, new_passwords=False)
     want, seen = survey(session, settled)
     behind = planner.deliveries(want, seen).behind | failed
     last = planner.restrictions(want, seen, behind)

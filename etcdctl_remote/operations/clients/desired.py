@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Collection, Mapping
+import re
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
+from ... import untrusted
 from ...desired.client_files import ClientFiles, ClientSecrets, client_files
 from ...desired.inventory.model import ClientSpec, ClusterSpec
-from ...observed.accounts import READ, READWRITE, ROLE_PREFIX, Permission
+from ...observed.accounts import READ, READWRITE, ROLE_PREFIX, Accounts, Permission
 from ...pki import client_certificates, passwords, shared_secrets
 from ...pki.generation import EXPIRED, Due, Generation
 from ...pki.issued import Issued
@@ -49,6 +51,8 @@ class DesiredClients:
     nodes: tuple[str, ...] = ()
     """The nodes that keep their users."""
     endpoints: tuple[str, ...] = ()
+    was_on: bool = False
+    """Whether the clients had their passwords before this task replaced the data, so that auth waits for none."""
 
     def files(self, client: ClientSpec) -> ClientFiles:
         """Return a client's files. A certificate that is still due is empty: such a plan is only shown."""
@@ -62,8 +66,8 @@ class DesiredClients:
         """Return a client's user and role; None for one that reads no keys, such as Prometheus."""
         if not _uses_keys(client):
             return None
-        login, one = self.logins.get(client.name), self.certificates.get(client.name)
-        user = login.user if login else (one and one.leaf.subject) or client.name
+        login = self.logins.get(client.name)
+        user = login.user if login else client.name
         if client.kind == "apiserver":
             return Account(user)
         access, verb = (READ, "read") if client.access == "read" else (READWRITE, "read and write")
@@ -78,11 +82,11 @@ class DesiredClients:
     @property
     def node_accounts(self) -> list[Account]:
         """The users of the nodes."""
-        return node_users.accounts(self.cluster, self.held, self.nodes)
+        return node_users.accounts(self.held, self.nodes)
 
     @property
     def accounts(self) -> list[Account]:
-        """All users that `auth: true` needs. etcd demands one that is called root."""
+        """All users that `auth: true` needs. etcd demands one that is called root; it has no password."""
         return [Account(ROOT), *self.node_accounts, *filter(None, map(self.account, self.cluster.clients))]
 
 
@@ -101,29 +105,41 @@ def stored(session: Session, job: Job) -> DesiredClients:
     present = client_certificates.newest(store) if cluster.clients else {}
     due = client_certificates.due(cluster, held, present, datetime.now(UTC), job.due)
     logins = passwords.read(store) if cluster.clients else {}
-    return DesiredClients(cluster, held, cluster.auth if job.sets_auth else None, logins, present, due)
+    return DesiredClients(
+        cluster, held, cluster.auth if job.sets_auth else None, logins, present, due, was_on=job.rebuilds
+    )
 
 
-def with_logins(want: DesiredClients, taken: Collection[str], *, renew: bool) -> DesiredClients:
-    """Give each client the login that `want.auth` calls for. `taken` are the names of etcd's users.
+def with_logins(want: DesiredClients, has: Accounts, *, renew: bool) -> DesiredClients:
+    """Give each client the login that `want.auth` calls for.
 
-    A new password comes with a new user, NAME@2, so that the old one works until every host has been reloaded.
+    A new password comes with a new user, NAME@2, so that the old one works until every host has been reloaded. If
+    etcd has a later user than the store, the store is an old copy: its password may have been changed for a reason.
     """
     if want.auth is None:
         return want
 
     def login(name: str) -> Login:
-        had = want.logins.get(name)
-        if had and not renew:
+        had, in_etcd = want.logins.get(name), [_number(user) for user in has.ours if client_of(user) == name]
+        latest = max((*in_etcd, _number(had.user) if had else 0))
+        if had and _number(had.user) == latest and not renew:
             return had
-        users = itertools.chain([name], (f"{name}@{number}" for number in itertools.count(2)))
-        later = itertools.islice(users, int(had.user.partition("@")[2] or 1) if had else 0, None)
-        return Login(next(user for user in later if user not in taken), shared_secrets.password())
+        users = (name if number == 1 else f"{name}@{number}" for number in itertools.count(latest + 1))
+        return Login(next(user for user in users if user not in has.users), shared_secrets.password())
 
     names = [
         client.name for client in want.cluster.clients if want.auth and needs_password(want.cluster, client)
     ]
     return replace(want, logins={name: login(name) for name in names})
+
+
+def client_of(user: str) -> str:
+    """Return the name of the client that one of our users would belong to."""
+    return user.partition("@")[0]
+
+
+def _number(user: str) -> int:
+    return int(untrusted.matching(re.compile("[0-9]{1,9}"), user.partition("@")[2]) or 1)
 
 
 def saved(session: Session, want: DesiredClients) -> DesiredClients:

@@ -9,11 +9,12 @@ from ... import untrusted
 from ...codes import Coded
 from ...desired.client_files import CURRENT, ENDPOINTS
 from ...desired.inventory.model import ClientSpec
+from ...observed.accounts import MARK
 from ...observed.connections import connected
 from ...observed.ports import ports_of
-from ...plan.step import Fact
+from ...plan.step import Fact, Plan
 from ..session import Session
-from .desired import DesiredClients
+from .desired import DesiredClients, client_of
 from .planner import Deliveries
 from .state import ClientState, Place, places_of
 
@@ -32,8 +33,6 @@ def notes(want: DesiredClients, seen: ClientState, todo: Deliveries) -> Iterator
         if any(has.current for has in changed) and not client.reload and client.kind != "prometheus":
             yield f"{client.name} has no `reload`: if it reads its files only when it starts, restart it afterwards"
     yield from (f"{place} is left out: {why}" for place, why in todo.left_out.items())
-    if want.auth and not seen.accounts.enabled and todo.left_out:
-        yield "etcd's auth stays off until every client has its files"
     wanted = {each.user for each in want.accounts} if want.auth else seen.accounts.users
     if others := sorted(seen.accounts.users.keys() - {*wanted, *seen.accounts.ours}):
         yield Fact(
@@ -41,47 +40,60 @@ def notes(want: DesiredClients, seen: ClientState, todo: Deliveries) -> Iterator
         )
 
 
-def unreloaded(want: DesiredClients, seen: ClientState) -> Iterator[Coded]:
-    """Warn of clients whose old password ends, and that nothing makes read the new one."""
-    for client in want.cluster.clients:
-        login = want.logins.get(client.name)
-        old = [
-            user
-            for user in seen.accounts.ours
-            if login and user.partition("@")[0] == client.name and user != login.user
-        ]
-        if old and seen.accounts.enabled and not client.reload:
+def dangers(want: DesiredClients, seen: ClientState) -> Iterator[Coded]:
+    """Warn of a password that ends without a reload, and of a client's name that is another's user already."""
+    has = seen.accounts
+    for client in want.cluster.clients if want.auth else ():
+        if (account := want.account(client)) is None:
+            continue
+        replaced = any(client_of(user) == client.name and user != account.user for user in has.ours)
+        if replaced and has.enabled and not client.reload:
             yield Coded(
-                "locks-out",
-                f"{client.name} has no `reload`: it is locked out until it reads its new password",
+                "locks-out", f"{client.name} has no `reload`: it is locked out until it reads its new login"
             )
+        if account.user in has.users and not has.users[account.user] & {MARK, account.role}:
+            said = f"etcdctl-remote did not create the user {account.user}, but would give it the role {account.role}"
+            yield Coded("existing-user", f"{said}; if that is another application's user, rename the client")
 
 
-def shut_out(session: Session, want: DesiredClients, seen: ClientState, todo: Deliveries) -> Iterator[Coded]:
+def shut_out(session: Session, want: DesiredClients, seen: ClientState, todo: Deliveries) -> Plan:
     """Name the addresses that are connected now, and that enabling auth would shut out."""
-    members = {name: host for name, host in seen.now.hosts.items() if host.unit.running}
-
-    def ask(name: str) -> set[str]:
-        port, pid = ports_of(members[name], want.cluster.ports).client, members[name].unit.pid
-        found, own = connected(session.fleet.hosts[name], port, pid), session.running(name).node(name).bind
-        return {own if ipaddress.ip_address(address).is_loopback else address for address in found}
-
-    found = session.fleet.each(lambda host: ask(host.name), members, doing="list the connected clients")
-    clients = {client.name: client for client in want.cluster.clients}
-    for address in sorted(set().union(*found.values())):
+    clients, found = {client.name: client for client in want.cluster.clients}, Plan("")
+    for address in _connected(session, seen):
         there = [place for place, has in seen.places.items() if address in has.addresses]
         reasons = [
             why for place in there if (why := _unprepared(want, seen, todo, clients[place.client], place))
         ]
-        if reasons or not there:
+        if there and not reasons:
+            names = ", ".join(map(str, there))
+            found = found.with_notes(
+                [f"{address} is taken to be {names}: other programs on that host are shut out"]
+            )
+        else:
             why = "; ".join(reasons) or "no client of the inventory is on that host"
-            yield Coded("locks-out", f"{address} is connected, and auth may shut it out: {why}")
+            found = found.with_dangers(
+                [Coded("locks-out", f"{address} is connected, and auth may shut it out: {why}")]
+            )
+    return found
+
+
+def _connected(session: Session, seen: ClientState) -> list[str]:
+    """A connection over a node's loopback counts as coming from that node."""
+    members = {name: host for name, host in seen.now.hosts.items() if host.unit.running}
+
+    def ask(name: str) -> set[str]:
+        port, pid = ports_of(members[name], session.cluster.ports).client, members[name].unit.pid
+        found, own = connected(session.fleet.hosts[name], port, pid), session.running(name).node(name).bind
+        return {own if ipaddress.ip_address(address).is_loopback else address for address in found}
+
+    found = session.fleet.each(lambda host: ask(host.name), members, doing="list the connected clients")
+    return sorted(set().union(*found.values()))
 
 
 def _unprepared(
     want: DesiredClients, seen: ClientState, todo: Deliveries, client: ClientSpec, place: Place
 ) -> str:
-    if not seen.places[place].current:
+    if want.account(client) and not seen.places[place].current:
         return (
             f"{place} does not use our files yet, so first run `deploy` without `auth`, and point it to them"
         )

@@ -32,7 +32,7 @@ def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
         {name: host for name, host in fleet.hosts.items() if name in names},
         lambda host: host.run(command).text,
     )
-    notes, dangers = [], []
+    todo = Plan("")
     for name, text in said.items():
         found = (
             re.search(r"patroni ([0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4})", text)
@@ -40,14 +40,16 @@ def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
             else None
         )
         if found is None:
-            notes.append(
-                f"{name}: Patroni's version could not be read, so it was not compared with etcd {etcd}"
+            todo = todo.with_notes(
+                [f"{name}: Patroni's version could not be read, so it was not compared with etcd's"]
             )
             continue
         patroni, prefix = Version.parse(found[1]), f"{name}: Patroni {found[1]}"
-        dangers += [Coded("locks-out", f"{prefix} {why}") for why in failures(patroni, etcd) if auth]
-        notes += [f"{prefix} {why}" for why in weaknesses(patroni, auth=auth)]
-    return Plan("", notes=(*dangers, *notes), dangers=tuple(dangers))
+        todo = todo.with_dangers(
+            Coded("locks-out", f"{prefix} {why}") for why in failures(patroni, etcd) if auth
+        )
+        todo = todo.with_notes(f"{prefix} {why}" for why in weaknesses(patroni, auth=auth))
+    return todo
 
 
 def failures(patroni: Version, etcd: Version) -> Iterator[str]:

@@ -17,7 +17,7 @@ from ...plan.step import Stage, Step
 from ...plan.steps.clients import Reload, WriteFolder
 from ...plan.steps.node import WriteFiles
 from ..auth.changes import DISABLE, ENABLE, Change, granting, removing
-from .desired import DesiredClients, needs_password
+from .desired import DesiredClients, client_of, needs_password
 from .state import ClientState, Place, places_of
 
 _TITLES = {CERTIFICATE: "certificate", CA: "CAs", ENDPOINTS: "endpoints", PASSWORD: "password"}
@@ -67,10 +67,11 @@ def restrictions(want: DesiredClients, seen: ClientState, behind: Collection[Pla
     if want.auth is False:
         return list(removing(has.ours, has, ()))
     waiting = {place.client for place in behind}
-    unwanted = [user for user in has.ours if user.partition("@")[0] not in waiting]
+    unwanted = [user for user in has.ours if client_of(user) not in waiting]
     users, roles = {each.user for each in want.accounts}, {each.role for each in want.accounts}
     changes = list(removing({*unwanted} - users, has, {*roles, MARK}))
-    return changes if has.enabled or waiting else [*changes, ENABLE]
+    unprepared = waiting & want.logins.keys() and not want.was_on
+    return changes if has.enabled or unprepared else [*changes, ENABLE]
 
 
 def _would_lock_out(want: DesiredClients, seen: ClientState, client: ClientSpec, has: Delivered) -> str:

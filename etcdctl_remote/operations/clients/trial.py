@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from contextlib import closing
 
 from ...desired.inventory.model import ClientSpec
 from ...errors import in_full
-from ...observed.gateway import ERRORS, STATUS, Denied
+from ...observed.accounts import Permission
+from ...observed.gateway import AUTHENTICATE, ERRORS, STATUS, Denied, MemberApi
+from ...secret import Login
 from ..auth import admin
 from ..session import Session
 from .desired import DesiredClients
@@ -18,22 +21,33 @@ def failure(session: Session, want: DesiredClients, seen: ClientState, client: C
 
     While auth is off, etcd checks only the certificate. Without `want.auth`, a user is not ours to judge.
     """
-    one, account = want.certificates[client.name], want.account(client) if want.auth else None
-    if account and client.uses_gateway and one.leaf.subject and want.cluster.knows_certificates:
-        return f"its CA has given its certificate the name {one.leaf.subject}, which etcd's gateway refuses with auth on"
-    identity, why = admin.Identity(one.credential, want.logins.get(client.name)), ""
+    caller = admin.Caller(want.certificates[client.name].credential, want.logins.get(client.name))
+    account, why = want.account(client) if want.auth else None, ""
     for node in seen.now.serving:
         try:
-            with closing(admin.connect(session, node, identity)) as etcd:
-                etcd.ask(STATUS, {})
-                for keys in account.permissions if account else ():
-                    etcd.ask(
-                        "/v3/kv/range",
-                        {"key": keys.key, "range_end": keys.end, "limit": 1, "keys_only": True},
-                    )
+            with closing(admin.connect(session, node, caller)) as etcd:
+                _read(etcd, account.permissions if account else ())
+            if account and client.uses_gateway:
+                with closing(admin.connect(session, node, caller, gateway=True)) as etcd:
+                    _log_in(etcd, caller.login if seen.accounts.enabled else None)
             return ""
         except ERRORS as error:
             if isinstance(error, Denied) and not account:
                 return ""
             why = f"{node} does not accept it: {in_full(node, error) or type(error).__name__}; see `certs` and `logs`"
     return why
+
+
+def _read(etcd: MemberApi, permissions: Collection[Permission]) -> None:
+    """Some versions give their status only to root, so it is asked only if there are no keys to read."""
+    for keys in permissions:
+        etcd.ask("/v3/kv/range", {"key": keys.key, "range_end": keys.end, "limit": 1, "keys_only": True})
+    if not permissions:
+        etcd.ask(STATUS, {})
+
+
+def _log_in(gateway: MemberApi, login: Login | None) -> None:
+    if login:
+        gateway.ask(AUTHENTICATE, {"name": login.user, "password": login.password.reveal.decode()})
+    else:
+        gateway.ask(STATUS, {})

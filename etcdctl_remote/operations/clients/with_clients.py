@@ -35,7 +35,8 @@ def with_clients(operation: Operation, job: Job) -> Operation:
             return todo
         if not asked:
             replace(consent, extend=lambda plan: plan).given(todo)
-        return _with_result(todo, shown[0], _finish(session, job))
+        planned = shown[0] if shown[0].left_out else replace(shown[0], incomplete=False)
+        return _with_result(own.then(planned), planned, _finish(session, job))
 
     return run
 
@@ -59,8 +60,16 @@ def _concerned(session: Session) -> bool:
 
 
 def _forecast(session: Session, job: Job, *, ahead: bool) -> Plan:
-    left = Plan("", notes=departed(session))
-    return forecast(session, *survey(session, job, ahead=ahead)).then(left) if _concerned(session) else left
+    """Only a task that is about auth is refused for the clients' sake: nothing here may hold up a repair."""
+    todo = Plan("")
+    try:
+        if _concerned(session):
+            todo = forecast(session, *survey(session, job, ahead=ahead))
+    except Problem as problem:
+        if job.sets_auth and not job.rebuilds:
+            raise
+        todo = Plan("", notes=(f"the clients' part cannot be planned now: {problem.what}",), incomplete=True)
+    return todo.with_notes(departed(session))
 
 
 def _finish(session: Session, job: Job) -> Mapping[Place, str]:

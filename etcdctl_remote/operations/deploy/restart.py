@@ -35,7 +35,7 @@ def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     """Restart all members, or those named; return the plan that was carried out."""
     want = DesiredState(resolved(session.cluster), require_certificates(session))
     now = session.with_unusable(apply.observe(session, want, links=True))
-    todo = plan(want, now, nodes).then(Plan("", notes=tuple(tokens.restart_notes(session))))
+    todo = plan(want, now, nodes).with_notes(tokens.restart_notes(session))
 
     def run(session: Session) -> None:
         _verify(todo, now, session.execute(todo, now) or session.observe())

@@ -16,6 +16,7 @@ from ..rollout.check_settings import refuse_unstartable
 from ..rollout.desired_state import DesiredState
 from ..rollout.misplaced_data import in_place
 from ..rollout.safety_checks import refuse_unfit_hosts
+from ..rollout.switch_certificates import refuse_other_secrets
 from ..session import Session
 
 
@@ -55,6 +56,7 @@ def refuse_unfit_nodes(want: DesiredState, now: ClusterState, names: Sequence[st
     for name in names:
         _refuse_address(want, now, want.cluster.node(name))
     refuse_unfit_hosts(want, now, names)
+    refuse_other_secrets(want, now)
 
 
 def _refuse_address(want: DesiredState, now: ClusterState, node: NodeSpec) -> None:

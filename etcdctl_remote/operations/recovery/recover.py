@@ -72,7 +72,7 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     at, cost = datetime.now(UTC), loss_note(cluster, now, logs, best)
     command = revisions.restore_command_with_bump(cluster, now, None, at)
     job = Rebuild("recover", want, now, folder / SNAPSHOT, command, at, earlier)
-    todo = plan(job, logs, best, cost).then(Plan("", notes=tuple(tokens.rebuild_notes(session))))
+    todo = plan(job, logs, best, cost).with_notes(tokens.rebuild_notes(session))
 
     def run(session: Session) -> None:
         with hint_next_best(

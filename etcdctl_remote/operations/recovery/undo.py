@@ -76,9 +76,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     at, note = datetime.now(UTC), replace(note, undone=0)
     command = revisions.restore_command_with_bump(cluster, now, None, at)
     job = Rebuild(note.task, want, now, folder / "undone.db", command, at, note)
-    todo = with_unsigned(plan(job, before, furthest(logs)), want).then(
-        Plan("", notes=tuple(tokens.rebuild_notes(session)))
-    )
+    todo = with_unsigned(plan(job, before, furthest(logs)), want).with_notes(tokens.rebuild_notes(session))
 
     def run(session: Session) -> None:
         nonlocal job, todo

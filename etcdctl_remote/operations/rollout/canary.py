@@ -22,7 +22,7 @@ from ...desired.host.listeners import loopback
 from ...desired.inventory.model import ClusterSpec
 from ...errors import ConnectionLost, in_full
 from ...observed.answers import MemberConnections
-from ...observed.gateway import ERRORS, STATUS, Closing, Connection, decoded, encoded
+from ...observed.gateway import ERRORS, STATUS, Closing, MemberApi, decoded, encoded
 from ...observed.state import clock
 from ...pki.profiles import Kind
 from ...plan.canary import CanaryReport, Tally
@@ -58,9 +58,9 @@ Role = Literal["write", "read", "look"]
 class MemberClient:
     """A member, with one connection for each role. The thread that watches the member keeps them open."""
 
-    def __init__(self, name: str, connect: Callable[[], Connection]) -> None:
+    def __init__(self, name: str, connect: Callable[[], MemberApi]) -> None:
         self.name, self._connect = name, connect
-        self._open: dict[Role, Connection] = {}
+        self._open: dict[Role, MemberApi] = {}
         self.error = ""
         """The last error."""
 
@@ -283,7 +283,7 @@ class Canary:
             asked["key"] = encoded(pairs[-1][0] + "\0")
 
 
-def connect(session: Session, name: str) -> Connection:
+def connect(session: Session, name: str) -> MemberApi:
     """Connect to a member from its own host, with the current certificates on this computer.
 
     Use the loopback address, because the plan may change the member's other address. An adopted member may not listen

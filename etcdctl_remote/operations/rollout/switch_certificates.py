@@ -11,11 +11,11 @@ from dataclasses import replace
 
 from ...desired.host.hostspec import LISTS
 from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
-from ...desired.inventory.model import NodeSpec
-from ...desired.layout import Layout
+from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
 from ...observed.state import ClusterState, HostState
-from ...pki import crl
+from ...pki import crl, shared_secrets
+from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan import conditions
 from ...plan.reconcile import files
@@ -186,20 +186,30 @@ def refuse_lost_revocations(want: DesiredState, now: ClusterState) -> None:
             lacking,
         )
     _refuse_older(want, now)
-    _refuse_lost_token_key(want, now)
+    refuse_other_secrets(want, now)
 
 
-def _refuse_lost_token_key(want: DesiredState, now: ClusterState) -> None:
-    """Refuse a store without the key for tokens that members were started with: they would not start again."""
-    key = f"{want.cluster.paths.certificates}/{Layout.TOKEN_KEY}"
-    using = [name for name, host in now.hosts.items() if any(key in flag for flag in host.unit.flags or ())]
-    if using and Layout.TOKEN_KEY not in want.generation.shared:
+def refuse_other_secrets(want: DesiredState, now: ClusterState) -> None:
+    """Refuse a store without the nodes' key for tokens, or their login. With others, members and tasks are denied."""
+    if other := other_secrets(want.cluster, want.generation, now):
         raise Refused(
-            f"certs/{want.cluster.name} is older than `auth: true`: it lacks the key with which {', '.join(using)} "
-            "sign tokens; nothing was changed",
-            "restore the newer certs folder (`certs.restore --from FILE`). If it is lost, put `auth` back into the "
-            "inventory as `true`, and run `deploy`",
+            f"certs/{want.cluster.name} is older than etcd's auth: it lacks secrets that the nodes use; nothing was changed",
+            "restore the newer certs folder (`certs.restore --from FILE`), or run `certs.restore --from-hosts`, which "
+            "adds them to this one",
+            other,
         )
+
+
+def other_secrets(cluster: ClusterSpec, held: Generation, now: ClusterState) -> dict[str, str]:
+    """Name the members that have a shared secret which the store lacks. A single damaged copy does not count."""
+    for name, title in shared_secrets.TITLES.items():
+        found = {
+            node: host.paths.get(f"{cluster.paths.certificates}/{name}") for node, host in now.hosts.items()
+        }
+        sums = {node: file.sha256 for node, file in found.items() if file and file.sha256}
+        if sums and FileSpec("", held.shared.get(name, b"")).sha256 not in sums.values():
+            return dict.fromkeys(sums, f"has another {title}")
+    return {}
 
 
 def _refuse_older(want: DesiredState, now: ClusterState) -> None:
@@ -261,8 +271,8 @@ def list_path(want: DesiredState, file: str) -> str:
 
 
 def bundle_paths(want: DesiredState) -> tuple[str, ...]:
-    """Name the paths that `other_bundle` needs in an observation."""
-    return tuple(f"{want.cluster.paths.certificates}/{name}" for name in BUNDLES)
+    """Name the paths that `other_bundle` and `refuse_other_secrets` need in an observation."""
+    return tuple(f"{want.cluster.paths.certificates}/{name}" for name in (*BUNDLES, *shared_secrets.TITLES))
 
 
 def _title(want: DesiredState, spec: HostSpec, host: HostState) -> str:

@@ -8,7 +8,7 @@ from contextlib import closing
 from dataclasses import dataclass, field
 
 from ...errors import Failed, in_full
-from ...observed.gateway import ERRORS, Connection
+from ...observed.gateway import ERRORS, MemberApi
 from ...remote.host import Host
 from ..step import Progress
 
@@ -25,7 +25,7 @@ class ChangeAuth:
     host: str
     title: str
     requests: tuple[Request, ...]
-    connect: Callable[[], Connection] = field(repr=False, compare=False)
+    connect: Callable[[], MemberApi] = field(repr=False, compare=False)
     diff: str = ""
 
     def __str__(self) -> str:
@@ -40,7 +40,7 @@ class ChangeAuth:
             raise Failed(f"{self.host}: {self}: {in_full(self.host, error)}", "see `health`") from error
 
 
-def _send(etcd: Connection, path: str, body: Mapping[str, object]) -> None:
+def _send(etcd: MemberApi, path: str, body: Mapping[str, object]) -> None:
     try:
         etcd.ask(path, body)
     except ConnectionError as answer:

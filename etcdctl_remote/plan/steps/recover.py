@@ -11,7 +11,6 @@ from ... import scripts
 from ...errors import Failed
 from ...observed.diagnosis.log_patterns import DAMAGED
 from ...observed.wal import Tail
-from ...pki.temporary_root import temporary_root
 from ...remote.host import Command, Host
 from ..step import Progress, adding_up
 from .snapshot import Incomplete, received
@@ -42,6 +41,8 @@ class SnapshotFromData:
         return f"copy {self.data}/member, start a temporary etcd on the copy, and save a snapshot of it"
 
     def run(self, host: Host, progress: Progress) -> None:
+        from ...pki.temporary_root import temporary_root
+
         sent = adding_up(progress, 0)
         record = base64.b64encode(self.tail.committing).decode()
         places = (self.data, self.wal, self.programs, temporary_root())

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from ... import scripts
 from ...errors import CommandFailed, Failed, Refused
 from ...observed import auth, database_copies, etcdctl
-from ...observed.gateway import Connection
+from ...observed.gateway import MemberApi
 from ...observed.member_state import CORRUPT, DENIAL
 from ...quantities import seconds, size
 from ...remote.host import Command, Host, Result
@@ -147,7 +147,7 @@ class RaiseCorruptAlarm:
     host: str
     target: str
     member_id: int
-    connect: Callable[[], Connection]
+    connect: Callable[[], MemberApi]
     diff: str = ""
 
     def __str__(self) -> str:

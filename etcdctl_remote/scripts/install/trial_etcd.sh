@@ -10,6 +10,7 @@
 # the list, and exits.
 
 
+. lib/client.sh
 release=$1 at=$2 name=$3 pki=$4; shift 4
 end() { printf '\n@@%s\n' "$1"; exit 0; }
 while [ "$1" != -- ]; do
@@ -58,8 +59,8 @@ join "$peer" "$@" || {
   case $said in *"could not retrieve cluster information"*) end 82 ;; esac
   end 1
 }
-own=$pki/etcdctl; [ -r "$own.key" ] || own=$pki/server  # with etcd's auth, only root can read that key
-said=$("$release/etcdctl" --cacert="$pki/ca.crt" --cert="$own.crt" --key="$own.key" --endpoints="$client" \
+[ -r "$pki/etcdctl.key" ] || client_files=server  # with etcd's auth, only root can read that key
+said=$(as_client "$pki" "$release/etcdctl" --endpoints="$client" \
   --dial-timeout=5s --command-timeout=5s put tried "$name" 2>&1) || {
   require_alive
   refused || printf '%s\n' "$said"

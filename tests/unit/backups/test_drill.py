@@ -39,7 +39,7 @@ def drilled(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0) -> 
     """Restore on a node where the script ends so."""
     (tmp_path / "x.db").touch()
     host: Any = CannedHost("n1", {"run a test restore": command_result(text, errors, exit)})
-    return drill_on_node(host, "/opt/etcd/v3.6.14", "/etc/etcd/pki/current", tmp_path / "x.db")
+    return drill_on_node(host, "/opt/etcd/v3.6.14", tmp_path / "x.db")
 
 
 def test_drill_reports_content_at_the_revision_of_the_snapshot(tmp_path: Path) -> None:
@@ -90,7 +90,7 @@ def on_node(tmp_path: Path) -> Restored:
         "n1", path=f"{tmp_path}/bin:{LocalHost.path}", rename=lambda arg: places.get(arg, arg)
     )
     places = {Layout.OWN: str(tmp_path / "drills"), Layout.FORMER_DRILLS: str(tmp_path / "former")}
-    return drill_on_node(host, str(tmp_path / "bin"), "/etc/etcd/pki/current", tmp_path / "x.db")
+    return drill_on_node(host, str(tmp_path / "bin"), tmp_path / "x.db")
 
 
 def test_leftovers_of_the_first_release_are_removed_unless_symlinked(tmp_path: Path) -> None:
@@ -117,7 +117,7 @@ def test_concurrent_drills_do_not_remove_each_others_folders(tmp_path: Path) -> 
         on_node(tmp_path)
     asked: Any = CannedHost("n1")
     with suppress(Failed):
-        drill_on_node(asked, str(tmp_path / "bin"), "/etc/etcd/pki/current", tmp_path / "x.db")
+        drill_on_node(asked, str(tmp_path / "bin"), tmp_path / "x.db")
     (tmp_path / "drill").write_text(asked.asked[0].script)
     words = shlex.join([*asked.asked[0].args[:4], str(tmp_path / "drills"), "0", ""])
     again = f'[ -n "$AGAIN" ] || AGAIN=1 sh {tmp_path}/drill {words} </dev/null >>{tmp_path}/others 2>&1'
@@ -150,7 +150,7 @@ def test_drill_on_a_node_reserves_disk_space_for_the_member(tmp_path: Path) -> N
     """One disk may have both, and etcd ends where it has no room for the next piece of its log."""
     (tmp_path / "x.db").touch()
     host: Any = CannedHost("n1", {"run a test restore": command_result("6\n" + HASH % 6 + KEYS % 6)})
-    drill_on_node(host, "/opt/etcd/v3.6.14", "/etc/etcd/pki/current", tmp_path / "x.db")
+    drill_on_node(host, "/opt/etcd/v3.6.14", tmp_path / "x.db")
     assert int(host.asked[0].args[3]) == ROOM + MARGIN
 
 

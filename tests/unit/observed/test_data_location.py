@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.observed import wal
+from etcdctl_remote.observed import protobuf, wal
 from etcdctl_remote.observed.diagnosis.obstacles import missing_files
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import Question, command
@@ -30,7 +30,7 @@ def member(place: Path, ids: tuple[int, int], log: Path | None = None) -> None:
     (place / "member" / "snap" / "db").write_bytes(b"something")
     log = log / "wal" if log else place / "member" / "wal"
     log.mkdir(parents=True)
-    head, _ = wal._record(wal.METADATA, wal._message({1: ids[1], 2: ids[0]}), 0)
+    head, _ = wal._record(wal.METADATA, protobuf.message({1: ids[1], 2: ids[0]}), 0)
     (log / "0000000000000000-0000000000000000.wal").write_bytes(head + b"entries" * 1000)
 
 

@@ -50,6 +50,9 @@ HARMLESS = {
     "SwapData": "looks itself that no etcd has the data",
     "TakeBackup": "reads, behind all else that the host has to do",
     "SnapshotFromData": "starts a copy, in its own directory and on sockets there",
+    "ChangeAuth": "changes users and roles, which no member needs",
+    "Reload": "is about a client",
+    "WriteFolder": "is about a client",
     "WriteFiles": "what runs has read them",
 }
 """Steps that take no gate, and why nobody notices them."""

@@ -98,7 +98,7 @@ def test_there_are_two_ways_to_start_a_program_over_ssh() -> None:
 
 
 def test_no_argument_is_a_program_for_a_shell() -> None:
-    """Only the script that reads a command evaluates text, and only one module spells `-c`: with a script after it."""
+    """Only the script that reads a command evaluates text, and only two modules spell `-c`: with a script after it."""
     assert [name for name in TEXTS if re.search(r"\beval\b", code(name))] == ["ssh/boot"]
     after = {
         file: node.elts[at + 2]
@@ -110,6 +110,7 @@ def test_no_argument_is_a_program_for_a_shell() -> None:
     }
     assert {file: loaded(word) for file, word in after.items()} == {
         "backups/drill.py": "backups/drill",
+        "remote/local.py": None,  # the script of a `Command`
     }
 
 
@@ -125,7 +126,7 @@ def test_no_python_string_is_a_shell_program() -> None:
 
 
 def test_templates_contain_only_the_known_shell_code() -> None:
-    """Two scripts and four lines of units, all in `templates`."""
+    """Two scripts and some lines of units, all in `templates`."""
     texts = {path.name: path.read_text("utf-8") for path in render.templates().iterdir()}
     assert {name for name, text in texts.items() if ".sh." in name or text.startswith("#!")} == {
         "etcd-backup.sh.j2",
@@ -139,6 +140,8 @@ def test_templates_contain_only_the_known_shell_code() -> None:
         "ExecStartPre=+/bin/sh -c '[ ! -L {{ marker }} ] || ls {{ log }}/*.wal >/dev/null'",
         "ExecStartPre=+/bin/sh -c '[ -L {{ marker }} ] && exec rm -f {{ first_start }}; "
         "echo ETCDCTL_REMOTE_FIRST_START=--initial-cluster-state=new >{{ first_start }}'",
+        "ExecStartPre=+/usr/bin/install -m 400 -o {{ user }} {{ key }} /run/etcdctl-remote.backup-key",
+        "ExecStopPost=+/bin/rm -f /run/etcdctl-remote.backup-key",
     ]
 
 
@@ -148,7 +151,7 @@ def test_shellcheck_has_no_warning_for_the_rendered_scripts() -> None:
         "SC1007,SC1090,SC3012,SC3045"  # `a= b=`; a sourced variable; `\\<` and `ulimit -v`, which dash has
     )
     backup = schedule.files(parse_inventory(), schedule.Schedule(("n1",)), "n1")[0].data.decode()
-    for text in (backup, render.etcdctl_sh(parse_inventory())):
+    for text in (backup, render.etcdctl_sh(parse_inventory(), login=True)):
         words = ["shellcheck", "--norc", "--shell=sh", "--severity=warning", f"--exclude={known}", "-"]
         done = subprocess.run(words, input=text, capture_output=True, text=True, check=False)
         assert (done.returncode, done.stdout) == (0, "")

@@ -62,7 +62,13 @@ def test_the_example_shows_every_key() -> None:
     """Every key of the schema stands in the example; `ssh` of a node shares the cluster's keys."""
     tree = yaml.safe_load(_instead())
     written = _written(tree).union(*(_written(node, "nodes.") for node in tree["nodes"].values()))
-    keys = {key for key in _every_key(schema.Inventory) if not key.startswith("nodes.ssh.")}
+    client = tree["clients"]["pg"]
+    written |= _written(client, "clients.") | _written(client["hosts"]["db1"], "clients.hosts.")
+    keys = {
+        key
+        for key in _every_key(schema.Inventory)
+        if not key.startswith(("nodes.ssh.", "clients.hosts.ssh."))
+    }
     assert len(keys) > 35
     assert keys - written == set()
 

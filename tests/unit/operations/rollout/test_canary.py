@@ -388,7 +388,7 @@ def test_canary_connects_through_the_hosts_loopback_address(
     """By the loopback of its host: a plan may give it another address, which the inventory learns last."""
     dialled: list[tuple[str, int]] = []
 
-    def to(host: NamedHost, address: str, port: int, context: object) -> None:
+    def to(host: NamedHost, address: str, port: int, context: object, wait: float) -> None:
         dialled.append((address, port))
 
     monkeypatch.setattr(Gateway, "to", to)

@@ -359,7 +359,7 @@ def test_timeouts_allow_a_large_snapshot_over_a_slow_link(tmp_path: Path) -> Non
 def drill_there(host: Any, snapshot: Path) -> None:
     """Send it for a drill; the answer does not matter."""
     with suppress(Failed):
-        drill_on_node(host, "/opt/etcd", "/etc/etcd/pki", snapshot)
+        drill_on_node(host, "/opt/etcd", snapshot)
 
 
 def test_data_is_not_swapped_while_etcd_runs_or_nothing_is_prepared(make: Make) -> None:
