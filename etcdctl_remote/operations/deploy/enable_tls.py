@@ -106,7 +106,8 @@ def refuse_plain_clients(session: Session, want: DesiredState, now: ClusterState
         raise Refused(
             Coded("plain-clients", f"clients still use {cluster.name} without TLS; nothing was changed"),
             "while the cluster runs with `tls.clients: both`, give each client a certificate and https. Patroni follows "
-            "the advertised URLs, so it leaves http only after a deploy with `tls.clients: preferred`. To lock these "
+            "the advertised URLs, so it leaves http only after a deploy with `tls.clients: preferred`, within ten times its "
+            "ttl. A silent connection may be one that its client no longer uses: `restart` closes those. To lock these "
             f"clients out, run `deploy --confirm {cluster.name}`",
             using,
         )

@@ -133,7 +133,11 @@ def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_pro
         refused = deploy(lab3, "on")
         assert (refused.code, "`tls.clients: preferred`" in refused.err) == (4, True), refused
         assert deploy(lab3, "preferred").code == 0
-        postgres.until(lambda: deploy(lab3, "on").code == 0, 420, lambda: running.log)
+        # Patroni reads the advertised URLs within ten times its ttl, and leaves its old connections open.
+        time.sleep(10 * postgres.TTL + 10)
+        drive.document(lab3, "restart", "--yes")
+        ended = deploy(lab3, "on")
+        assert ended.code == 0, ended
         time.sleep(postgres.TTL + 10)
         assert running.ask("select pg_is_in_recovery()") == "False"
         assert running.ask("select pg_postmaster_start_time()") == since
