@@ -41,7 +41,7 @@ _WANTED = {
     re.compile(rf"|pki|{_FILES}"): "d 750",
     re.compile(r"member|pki/current"): "l 777",
     re.compile(
-        rf"identity|before-restore|{_FILES}/((server|peer|etcdctl|(peer-)?ca)\.crt|(peer-)?ca\.crl)"
+        rf"identity|before-restore|backup\.sh|{_FILES}/((server|peer|etcdctl|(peer-)?ca)\.crt|(peer-)?ca\.crl)"
     ): "f 644",
     re.compile(r"etcdctl\.env"): "f 640",
     _OWN_KEY: "f 640",

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -149,17 +149,38 @@ def test_member_paused_until_the_end_leaves_lost_writes_unknown(
     until(lambda: etcd.etcdctl("endpoint", "status"))
 
 
-def test_canary_reports_enabled_auth_and_writes_nothing(etcd: TlsMember) -> None:
-    """With etcd's auth on the gateway is nobody: it is said why, and nothing is written."""
-    for words in ("user add root:x", "user grant-role root root", "auth enable"):
-        assert etcd.etcdctl(*words.split())
-    heard: list[Event] = []
+@contextmanager
+def auth_on(etcd: TlsMember, *users: str) -> Iterator[None]:
+    """With users that have the role root."""
+    for user in ("root", *users):
+        assert etcd.etcdctl("user", "add", f"{user}:x") and etcd.etcdctl("user", "grant-role", user, "root")
+    assert etcd.etcdctl("auth", "enable")
     try:
-        with with_canary(etcd.session(heard), RESTARTS) as canary:
-            until(lambda: "auth" in canary.trouble)
+        yield
     finally:
         assert etcd.etcdctl("auth", "disable", "--user=root:x")
+        for user in ("root", *users):
+            assert etcd.etcdctl("user", "delete", user)
+
+
+def test_canary_reports_that_auth_denies_it_and_writes_nothing(etcd: TlsMember) -> None:
+    """The node has no user."""
+    heard: list[Event] = []
+    with auth_on(etcd), with_canary(etcd.session(heard), RESTARTS) as canary:
+        until(lambda: "auth" in canary.trouble)
     assert seen(heard).acknowledged == 0
+
+
+@pytest.mark.usefixtures("long_timeouts")
+def test_canary_works_with_auth_on(etcd: TlsMember) -> None:
+    """By gRPC, where the node's certificate names its user."""
+    heard: list[Event] = []
+    before = etcd.left()
+    with auth_on(etcd, "etcdctl-n1"), with_canary(etcd.session(heard), RESTARTS) as canary:
+        sung(canary, 20)
+    found = seen(heard)
+    assert (found.lost, found.stale, found.why) == (0, 0, "")
+    assert [key for key in etcd.left() if key not in before] == []
 
 
 def test_canary_does_not_delay_the_shutdown_of_a_member(
@@ -190,14 +211,15 @@ def test_canary_does_not_delay_the_shutdown_of_a_member(
     assert any(quickly(tmp_path / attempt) for attempt in ("one", "two", "three"))
 
 
-def test_canary_names_the_setting_when_the_gateway_is_disabled(programs: Release, tmp_path: Path) -> None:
-    """The setting is named."""
+@pytest.mark.usefixtures("long_timeouts")
+def test_canary_works_without_the_gateway(programs: Release, tmp_path: Path) -> None:
+    """By gRPC."""
     version = FOR_TESTS[0]
     with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as found:
         heard: list[Event] = []
         with with_canary(found.session(heard), RESTARTS) as canary:
-            until(lambda: "enable-grpc-gateway" in canary.trouble)
-        assert seen(heard).why == "n1: the member's JSON gateway is disabled (`enable-grpc-gateway`)"
+            sung(canary)
+        assert (seen(heard).lost, seen(heard).why, found.left()) == (0, "", [])
 
 
 def test_canary_reports_a_refused_connection_without_waiting(

@@ -7,9 +7,8 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -18,9 +17,8 @@ from etcdctl_remote.backups.drill import NoRoom, Restored, Unrestorable, drill_l
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.plan.steps.snapshot import members
-from etcdctl_remote.secret import Secret
-from tests.contract.node_certificates import issue_node_files
 from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.contract.tls_member import running_member
 from tests.lab.fixture_types import NEWEST, Release
 from tests.waiting import PATIENCE, until
 
@@ -34,10 +32,9 @@ class Saved:
     programs: Path
     snapshot: Path
     place: Path
-    files: Mapping[str, bytes | Secret]
 
     def drill(self, compact: int = 0) -> Restored:
-        return drill_locally(self.programs, self.files, self.snapshot, self.place, compact)
+        return drill_locally(self.programs, self.snapshot, self.place, compact)
 
     def left(self) -> list[str]:
         """List what is there besides the snapshot: files, and processes."""
@@ -77,9 +74,7 @@ def made(
             tool = (release / "etcdctl", f"--endpoints=http://{client}")
             subprocess.run([*tool, *words.split()], cwd=place, check=True, capture_output=True)
     (place / "drills").mkdir()
-    return Saved(
-        release, place / "saved.db", place / "drills", issue_node_files(place / "pki", datetime.now(UTC))
-    )
+    return Saved(release, place / "saved.db", place / "drills")
 
 
 @pytest.fixture
@@ -159,35 +154,33 @@ def test_killed_process_does_not_mark_the_snapshot_unrestorable(
     assert saved.left() == []
 
 
-@newest
-def test_drill_fails_on_expired_certificates(saved: Saved, tmp_path: Path) -> None:
-    """The copy and we do not take each other's: that is told, instead of asking for ever."""
-    old = issue_node_files(tmp_path / "old", datetime.now(UTC) - timedelta(days=4000))
-    with pytest.raises(Failed, match="certificate has expired"):
-        replace(saved, files=old).drill()
-    assert saved.left() == []
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_drill_reads_a_snapshot_with_auth_on_as_root(programs: Release, tmp_path: Path, version: str) -> None:
+    """No user of ours needs to be in it."""
+    with running_member(programs(version), tmp_path, version) as etcd:
+        for words in ("put a 1", "user add root:x", "user grant-role root root", "auth enable"):
+            assert etcd.etcdctl(*words.split())
+        assert etcd.etcdctl("--user=root:x", "snapshot", "save", str(tmp_path / "saved.db"))
+    found = drill_locally(programs(version), tmp_path / "saved.db", tmp_path / "drills")
+    assert (found.auth, found.content.keys) == (True, 1)
 
 
 DRILL = """
 import sys
 from pathlib import Path
 from etcdctl_remote.backups.drill import drill_locally
-programs, pki, snapshot, place = map(Path, sys.argv[1:])
-drill_locally(programs, {path.name: path.read_bytes() for path in pki.iterdir()}, snapshot, place)
+drill_locally(*map(Path, sys.argv[1:]))
 """
 
 
 @pytest.fixture
 def under_way(saved: Saved, tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
     """A drill in another process, in whose middle we are: etcd runs, and nobody answers for it."""
-    own, pki, asked = tmp_path / "bin", tmp_path / "pki", tmp_path / "asked"
+    own, asked = tmp_path / "bin", tmp_path / "asked"
     program(own, "etcdctl", f": >'{asked}'; exec sleep 120")
     for name in ("etcd", "etcdutl"):
         (own / name).symlink_to(saved.programs / name)
-    pki.mkdir()
-    for name, content in saved.files.items():
-        (pki / name).write_bytes(content.reveal if isinstance(content, Secret) else content)
-    words = [sys.executable, "-c", DRILL, str(own), str(pki), str(saved.snapshot), str(saved.place)]
+    words = [sys.executable, "-c", DRILL, str(own), str(saved.snapshot), str(saved.place)]
     with subprocess.Popen(words, stderr=subprocess.DEVNULL) as process:
         until(asked.exists)
         yield process

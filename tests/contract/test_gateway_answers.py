@@ -76,26 +76,36 @@ def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
         until(lambda: asked.ask(here, ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
 
 
-def test_disabled_gateway_gives_no_status(programs: Release, tmp_path: Path) -> None:
-    """Then only `etcdctl` can tell."""
-    version = FOR_TESTS[0]
+@pytest.mark.usefixtures("long_timeouts")
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_without_the_gateway_grpc_gives_the_same_answers(
+    version: str, programs: Release, tmp_path: Path
+) -> None:
+    """Each release, to the last field."""
     with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as etcd:
-        assert lines(etcd).ask(LoopbackHost(), ADDRESS, etcd.cluster.ports.client) is None  # type: ignore[arg-type]
+        asked, port = lines(etcd), etcd.cluster.ports.client
+        until(lambda: asked.ask(LoopbackHost(), ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
+        assert not asked.auth_seen
 
 
-def test_gateway_gives_no_status_when_auth_is_enabled(programs: Release, tmp_path: Path) -> None:
-    """The gateway takes no user from a certificate, `etcdctl` does."""
-    version = FOR_TESTS[0]
+@pytest.mark.usefixtures("long_timeouts")
+def test_with_auth_on_the_certificate_names_the_user(programs: Release, tmp_path: Path) -> None:
+    """Without that user there is no answer."""
+    version = FOR_TESTS[-1]
     with running_member(programs(version), tmp_path, version) as etcd:
-        for words in ("user add root:secret", "user grant-role root root", "auth enable"):
+        asked, port = lines(etcd), etcd.cluster.ports.client
+        for words in ("user add root:x", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
-        assert lines(etcd).ask(LoopbackHost(), ADDRESS, etcd.cluster.ports.client) is None  # type: ignore[arg-type]
+        assert (asked.ask(LoopbackHost(), ADDRESS, port), asked.auth_seen) == (None, True)  # type: ignore[arg-type]
+        for words in ("add etcdctl-n1 --no-password", "grant-role etcdctl-n1 root"):
+            assert etcd.etcdctl("--user=root:x", "user", *words.split())
+        until(lambda: asked.ask(LoopbackHost(), ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
 
 
 def test_missing_certificates_give_no_status() -> None:
     """No member, or no certificate to show one."""
 
-    def nothing(node: str) -> None:
+    def nothing(node: str, speaks: str) -> None:
         raise Failed(f"there are no certificates for {node} here")
 
     assert MemberConnections(nothing).ask(LoopbackHost(), ADDRESS, free_port()) is None  # type: ignore[arg-type]

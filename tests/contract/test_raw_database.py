@@ -5,7 +5,6 @@ from __future__ import annotations
 import http.client
 import json
 from base64 import b64encode
-from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -15,7 +14,6 @@ from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, located
 from etcdctl_remote.plan.steps.snapshot import Damaged
-from tests.contract.node_certificates import issue_node_files
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST, Release
 from tests.simulation.fake_hosts import cluster_spec
@@ -54,7 +52,6 @@ def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
             process.wait()
         early = early or (data / "member/snap/db").read_bytes()
     late = (data / "member/snap/db").read_bytes()
-    given = issue_node_files(tmp_path / "pki", datetime.now(UTC))
 
     def fetched(text: Path) -> FetchedBackup:
         stores, name = located(cluster_spec(), str(text))
@@ -65,7 +62,7 @@ def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
     assert f"to restore the database in it, use `--from {data}/member/snap/db`" in caught.value.hint
     found = fetched(data / "member/snap/db")
     assert found.raw
-    held = drill_locally(release, given, found.path, tmp_path / "drills").content
+    held = drill_locally(release, found.path, tmp_path / "drills").content
     assert (held.keys, held.revision) == (KEYS, 2 * KEYS + 1)
     assert (data / "member/snap/db").read_bytes() == late, "the file itself stays as it is"
 
@@ -73,7 +70,7 @@ def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
     (tmp_path / "torn").mkdir()
     (tmp_path / "torn/db").write_bytes(late[:TORN] + early[TORN:])
     with pytest.raises(Unrestorable, match=r"db cannot be restored \(this computer\): \S+"):
-        drill_locally(release, given, fetched(tmp_path / "torn/db").path, tmp_path / "drills")
+        drill_locally(release, fetched(tmp_path / "torn/db").path, tmp_path / "drills")
     (tmp_path / "torn/none").write_bytes(b"\1" * 4096)
     with pytest.raises(Damaged, match="not a complete snapshot"):
         Fetcher(cluster_spec(), [Folder(tmp_path / "torn")], spool).take("none")

@@ -9,23 +9,19 @@ import re
 import shutil
 import signal
 import subprocess
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from etcdctl_remote.backups.drill import drill_locally
-from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.wal import Reading, Tail
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
-from etcdctl_remote.secret import Secret
-from tests.contract.node_certificates import issue_node_files
 from tests.contract.plain_member import SEGMENT, running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST, Release
 from tests.ports import free_port
@@ -73,20 +69,12 @@ def row(log: bytes) -> tuple[int, int]:
     return found[1:]
 
 
-def lay(pki: Path, found: Mapping[str, bytes | Secret]) -> None:
-    """Have certificates where a host has them."""
-    pki.mkdir()
-    for name, content in found.items():
-        (pki / name).write_bytes(content.reveal if isinstance(content, Secret) else content)
-
-
 @dataclass
 class Survivor:
     """A member's data, and the programs of its release."""
 
     programs: Path
     data: Path
-    pki: Path
     apart: Path | None = None
     """The directory of the log, where that has one of its own."""
 
@@ -111,7 +99,7 @@ class Survivor:
         into = self.data.parent / "recovered.db"
         before = self.log
         host: Any = LocalHost("n1")
-        places = (str(self.data), str(self.apart or ""), str(self.programs), str(self.pki))
+        places = (str(self.data), str(self.apart or ""), str(self.programs))
         step = SnapshotFromData("n1", *places, Path(SEGMENT).name, tail, into)
         try:
             step.run(host, lambda done, total: None)
@@ -126,14 +114,13 @@ def survivor(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) 
     """A member of each release, killed under load."""
     release = programs(str(request.param))
     with in_memory(tmp_path) as place:
-        data, pki = place / "data", place / "pki"
+        data = place / "data"
         data.mkdir(mode=0o700)
-        lay(pki, issue_node_files(place / "certs", datetime.now(UTC)))
         with running_etcd(release, data, *LAZY) as (process, client), ThreadPoolExecutor(16) as many:
             assert wait_for_leader(process, client)
             assert set(many.map(lambda number: write(client, number), range(200))) == set(range(200))
             process.kill()
-        yield Survivor(release, data, pki)
+        yield Survivor(release, data)
 
 
 def test_recovery_includes_log_entries_not_marked_committed(survivor: Survivor) -> None:
@@ -155,7 +142,6 @@ def test_recovery_from_a_learner_has_all_writes(version: str, programs: Release,
         members, data = f"--initial-cluster=n1={one}", place / "data"
         for folder in (place / "n1", data):
             folder.mkdir(mode=0o700)
-        lay(place / "pki", issue_node_files(place / "certs", datetime.now(UTC)))
         with running_etcd(release, place / "n1", *listening(one), members) as (process, client):
             assert wait_for_leader(process, client)
             words = ("member", "add", "n2", "--learner", f"--peer-urls={two}")
@@ -173,7 +159,7 @@ def test_recovery_from_a_learner_has_all_writes(version: str, programs: Release,
 
                 until(there)
                 learner.kill()
-        survivor = Survivor(release, data, place / "pki")
+        survivor = Survivor(release, data)
         founder = replace(survivor, data=place / "n1")
         assert survivor.tail.cluster == founder.tail.cluster != 0, (
             "by that their logs are known to belong together"
@@ -259,25 +245,10 @@ def test_database_above_the_default_quota_is_recovered_without_an_alarm(survivor
     (own / "etcd").write_text(f'#!/bin/sh\nexec {survivor.programs}/etcd --quota-backend-bytes=20000 "$@"\n')
     (own / "etcd").chmod(0o755)
     replace(survivor, programs=own).taken(survivor.tail)
-    files = {path.name: path.read_bytes() for path in survivor.pki.iterdir()}
     assert (
-        drill_locally(
-            survivor.programs, files, survivor.data.with_name("recovered.db"), survivor.data.parent
-        ).alarms
+        drill_locally(survivor.programs, survivor.data.with_name("recovered.db"), survivor.data.parent).alarms
         == ()
     )
-
-
-@newest
-def test_recovery_fails_on_expired_certificates(survivor: Survivor) -> None:
-    """The copy does not take ours: that is told, instead of asking for ever."""
-    survivor.pki = survivor.pki.with_name("expired")
-    lay(
-        survivor.pki,
-        issue_node_files(survivor.data.with_name("old"), datetime.now(UTC) - timedelta(days=4000)),
-    )
-    with pytest.raises(Failed, match="certificate has expired"):
-        survivor.taken(survivor.tail)
 
 
 @newest

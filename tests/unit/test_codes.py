@@ -37,7 +37,7 @@ SENTENCES = """
 adoption-unfinished, alarm, already-voter, apiserver, auth-denied, backup-damaged, backup-differs,
 backup-not-stored, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished,
 certificate-expired, certificate-expiring, cloned-host, corrupt, data-lost, destroys, disk-unmounted,
-downgrade-unfinished, etcd-error, even-voters, few-inodes, frozen, healthy-voter, host-busy, hosts-blank,
+downgrade-unfinished, etcd-error, even-voters, existing-user, few-inodes, frozen, healthy-voter, host-busy, hosts-blank,
 just-booted, known-bugs, learner, locks-out, loses-writes, masked, member-change-unfinished, members-differ,
 mixed-versions, needs-repair, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
 no-quorum, no-response, no-spare, no-tls, not-a-member, not-adoptable, not-compared, not-in-inventory,

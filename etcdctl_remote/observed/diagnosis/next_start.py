@@ -23,7 +23,7 @@ class Limit:
 
 
 @dataclass(frozen=True)
-class Account:
+class SystemAccount:
     """etcd's user or group."""
 
     name: str = ""
@@ -36,8 +36,8 @@ class Account:
 class NextStart:
     """The facts. The defaults stand in nobody's way."""
 
-    user: Account = Account()
-    group: Account = Account()
+    user: SystemAccount = SystemAccount()
+    group: SystemAccount = SystemAccount()
     denied: str = ""
     """The first path that etcd needs and its user may not use."""
     in_data: bool = False
@@ -62,10 +62,10 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
     said = dict(pairs)
     owner = _OWNER.fullmatch(said.get("owner", ""))
 
-    def account(kind: str, at: int) -> Account:
+    def account(kind: str, at: int) -> SystemAccount:
         former = int(owner[at]) if owner and owner[at + 2] == "UNKNOWN" else None
         name = untrusted.matching(untrusted.MEMBER, said.get(kind))
-        return Account(name, not name or kind not in said.get("absent", "").split(), former)
+        return SystemAccount(name, not name or kind not in said.get("absent", "").split(), former)
 
     return NextStart(
         user=account("user", 1),

@@ -18,7 +18,6 @@ from ...pki.profiles import Kind
 from ...plan.step import Plan
 from ..carry_out import carry_out
 from ..consent import Consent
-from ..rollout.lost_certificates import require_certificates
 from ..session import Session
 from . import admin, tokens
 from .changes import Account, granting
@@ -71,9 +70,9 @@ def before_task(session: Session, consent: Consent, task: str) -> None:
 
 def after_rebuild(session: Session, now: ClusterState) -> ClusterState:
     """Create the users that restored data lacks, if possible; return an observation with them."""
-    held = require_certificates(session)
+    held = session.held()
     try:
-        todo = missing(session, now, held, members(held, session.cluster))
+        todo = held and missing(session, now, held, members(held, session.cluster))
     except admin.NoRootAccess:
         return now
     if not todo:

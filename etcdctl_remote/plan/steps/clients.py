@@ -16,7 +16,7 @@ from ..step import Progress
 
 READY_SECONDS = 120
 RELOAD_SECONDS = 300
-NOT_READY = 76
+NOT_READY = 69
 """The script's exit code."""
 
 

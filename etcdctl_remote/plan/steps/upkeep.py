@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING
 from ... import scripts
 from ...errors import CommandFailed, Failed, Refused
 from ...observed import auth, database_copies, etcdctl
-from ...observed.gateway import MemberApi
 from ...observed.member_state import CORRUPT, DENIAL
 from ...quantities import seconds, size
 from ...remote.host import Command, Host, Result
 from ..step import Progress
 
 if TYPE_CHECKING:
+    from ...observed.gateway import MemberApi
+
     pass
 
 LOG = 64 << 20

@@ -58,7 +58,7 @@ def test_auth_waits_for_undeclared_clients_and_leads_back(lab3):
     assert clients.ask(lab3, n1, "pg", "put", "/service/a", "1") == "OK"
     assert "pg" not in clients.users(n1)
 
-    first = min(one["name"] for one in drive.document(lab3, "backup.list")["backups"])
+    first = min(one["name"] for one in drive.document(lab3, "backup.list")["stores"][0]["backups"])
     drive.must(lab3, "restore", "--from", first, "--confirm", lab3.name)  # from before auth
     assert clients.auth_state(n1)[0]
     assert clients.ask(lab3, n1, "pg", "put", "/service/a", "2") == "OK"

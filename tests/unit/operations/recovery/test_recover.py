@@ -296,7 +296,7 @@ def test_survivor_with_the_newest_log_is_chosen_unless_a_node_is_named() -> None
 )
 def test_damaged_survivor_data_is_reported_as_damaged(tmp_path: Path, why: str, kind: type[Failed]) -> None:
     """It is told as such, with etcd's reason; nothing else is taken for that."""
-    places = ("/var/lib/etcd", "", "/opt/etcd/v3.6.14", "/etc/etcd/pki/current")
+    places = ("/var/lib/etcd", "", "/opt/etcd/v3.6.14")
     step = SnapshotFromData("n1", *places, "0.wal", survivor("n1", 9).tail, tmp_path / "recovered.db")
     with pytest.raises(Failed) as caught:
         step.run(CannedHost("n1", {"copy": command_result(stderr=why, exit=1)}), lambda done, total: None)  # type: ignore[arg-type]

@@ -222,7 +222,7 @@ def test_corrupt_alarm_is_raised_for_a_member_by_its_id() -> None:
     """By its id; where the member that is asked lets nobody speak so, there is a way by hand."""
     member: Any = Member()
     run(RaiseCorruptAlarm("n1", "n3", 7, lambda: member))
-    body = {"action": "ACTIVATE", "memberID": "7", "alarm": "CORRUPT"}
+    body = {"action": 1, "memberID": "7", "alarm": 2}
     assert (member.asked, member.closed) == ([("/v3/maintenance/alarm", body)], True)
     silent: Any = Member("the JSON gateway is off there")
     with pytest.raises(Failed, match="the JSON gateway is off there") as caught:

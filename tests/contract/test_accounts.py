@@ -1,0 +1,67 @@
+"""Users and roles are written to etcd and read back, on every release. What is there already is never written again."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+import pytest
+
+from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.observed import accounts
+from etcdctl_remote.observed.accounts import MARK, READ, READWRITE, Permission
+from etcdctl_remote.observed.gateway import Denied, encoded
+from etcdctl_remote.operations.auth import admin
+from etcdctl_remote.operations.auth.changes import DISABLE, ENABLE, Account, granting, removing
+from etcdctl_remote.pki.profiles import Kind
+from etcdctl_remote.secret import Login, Secret
+from tests.contract.tls_member import LoopbackHost, running_member
+
+pytestmark = pytest.mark.contract
+
+LOGIN = Login("app", Secret(b"its password"))
+ADMINS = [Account("root"), Account("etcdctl-n1")]
+
+
+def app(access, *prefixes):
+    permissions = frozenset(Permission.on_prefix(prefix, access) for prefix in prefixes)
+    return Account("app", f"{MARK}.app", LOGIN.password, permissions)
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
+    with running_member(programs(version), tmp_path, version) as etcd:
+        session = etcd.session([])
+        own = session.held().credentials["n1", Kind.CLIENT]
+
+        def connect(login=None):
+            return admin.connect(session, "n1", admin.Caller(own, login))
+
+        def read():
+            with closing(connect()) as member:
+                return accounts.read(member, [LOGIN])
+
+        def apply(changes):
+            for step in admin.Admin("n1", connect, read()).stages("", changes)[0].steps:
+                step.run(LoopbackHost(), lambda done, total: None)
+
+        def may_put(key):
+            with closing(connect(LOGIN)) as member:
+                try:
+                    member.ask("/v3/kv/put", {"key": encoded(key)})
+                except Denied:
+                    return False
+            return True
+
+        assert etcd.etcdctl("user", "add", "theirs:x")
+        wanted = [*ADMINS, app(READWRITE, "/a/", "/ü/")]
+        apply([*granting(wanted, read()), ENABLE])
+        assert (read().enabled, read().logins, list(granting(wanted, read()))) == (True, {LOGIN}, [])
+        assert [may_put(key) for key in ("/a/x", "/ü/x", "/a0", "/a")] == [True, True, False, False]
+
+        wanted = [*ADMINS, app(READ, "/a/")]
+        apply(granting(wanted, read()))
+        assert (may_put("/a/x"), may_put("/ü/x"), list(granting(wanted, read()))) == (False, False, [])
+
+        apply([DISABLE, *removing(read().users, read(), ())])
+        left = read()
+        assert (left.enabled, list(left.users), set(left.roles) - {"root"}) == (False, ["theirs"], set())

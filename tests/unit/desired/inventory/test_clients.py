@@ -1,0 +1,56 @@
+"""The inventory's `clients` and `auth`."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.desired.client_files import ClientSecrets, client_files
+from etcdctl_remote.errors import Problem
+from etcdctl_remote.secret import Login, Secret
+from tests.unit.desired.inventories import parse_inventory
+
+
+@pytest.mark.parametrize(
+    ("lines", "said"),
+    [
+        ("auth: true\nclients: {app: {}}", "only the keys under its `prefix`"),
+        ("auth: true\nsettings: {auth-token: simple}", "remove `auth-token`"),
+        ("auth: true\ntls: {clients: off}\nclients: {k: {kind: apiserver}}", "cannot log in with a password"),
+        ("clients: {n1: {}}", "is the name of a node"),
+        ("clients: {app: {group: app}}", "`group` needs `hosts`"),
+        ("clients: {app: {hosts: [db1], to: /etc}}", "only this client uses"),
+        (
+            "clients: {a: {hosts: [db1], to: /srv/x}, b: {hosts: [db1], to: /srv/x/}}",
+            "has this directory too",
+        ),
+        (
+            "clients: {a: {hosts: {db: 10.0.0.8}}, b: {hosts: {db: 10.0.0.9}}}",
+            "describes the host db differently",
+        ),
+        ("clients: {app: {kind: patrony}}", "patroni"),
+    ],
+)
+def test_what_could_not_work_is_refused(lines, said):
+    with pytest.raises(Problem) as caught:
+        parse_inventory(extra=f"{lines}\n")
+    assert said in str(caught.value)
+
+
+def files(kind, login=None):
+    cluster = parse_inventory(extra=f"clients: {{app: {{kind: {kind}, hosts: [db1], group: app}}}}\n")
+    own = ClientSecrets(b"ca", b"certificate", Secret(b"key"), login)
+    return client_files(cluster, cluster.clients[0], own, ["https://10.0.0.1:2379"])
+
+
+@pytest.mark.parametrize("kind", ["grpc", "gateway", "patroni", "apiserver", "prometheus"])
+def test_only_the_clients_group_reads_a_file_with_its_key_or_password(kind):
+    for file in files(kind, Login("app", Secret(b"a-password"))).files:
+        secret = file.data == b"key" or b"a-password" in file.data
+        assert (file.mode, file.owner, file.group) == (
+            (0o640, "root", "app") if secret else (0o644, "root", "root")
+        )
+
+
+def test_a_new_password_is_a_new_set_of_files():
+    names = [files("patroni", Login("app", Secret(password))).name for password in (b"a", b"a", b"b")]
+    assert names[0] == names[1] != names[2]
