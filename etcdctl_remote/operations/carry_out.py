@@ -48,5 +48,5 @@ def carry_out(
 
 
 def confirmed(session: Session) -> Session:
-    """Return a session for the later part of a plan that was confirmed as a whole. That part disturbs no member."""
+    """Return a session without the canary, for a part of a confirmed plan that disturbs no member."""
     return replace(session, begin=lambda: None)

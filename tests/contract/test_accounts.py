@@ -32,9 +32,10 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
     with running_member(programs(version), tmp_path, version) as etcd:
         session = etcd.session([])
         own = session.held().credentials["n1", Kind.CLIENT]
+        no_user = session.held().credentials["n1", Kind.SERVER]
 
-        def connect(login=None):
-            return admin.connect(session, "n1", admin.Caller(own, login))
+        def connect():
+            return admin.connect(session, "n1", admin.Caller(own))
 
         def read():
             with closing(connect()) as member:
@@ -45,7 +46,7 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
                 step.run(LoopbackHost(), lambda done, total: None)
 
         def may_put(key):
-            with closing(connect(LOGIN)) as member:
+            with closing(admin.connect(session, "n1", admin.Caller(no_user, LOGIN))) as member:
                 try:
                     member.ask("/v3/kv/put", {"key": encoded(key)})
                 except Denied:

@@ -153,7 +153,8 @@ def test_member_paused_until_the_end_leaves_lost_writes_unknown(
 def auth_on(etcd: TlsMember, *users: str) -> Iterator[None]:
     """With users that have the role root."""
     for user in ("root", *users):
-        assert etcd.etcdctl("user", "add", f"{user}:x") and etcd.etcdctl("user", "grant-role", user, "root")
+        assert etcd.etcdctl("user", "add", f"{user}:x")
+        assert etcd.etcdctl("user", "grant-role", user, "root")
     assert etcd.etcdctl("auth", "enable")
     try:
         yield

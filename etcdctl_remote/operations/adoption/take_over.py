@@ -28,7 +28,7 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import BeginRecord, CopyRelease
 from ...plan.steps.node import CreateUser
 from ...preflight.packages import with_package_warnings
-from ..carry_out import carry_out
+from ..carry_out import carry_out, confirmed
 from ..certificates.init import Imports
 from ..consent import Consent
 from ..rollout import apply
@@ -73,8 +73,8 @@ def take_over(
     def run(session: Session) -> None:
         certificates.save(session, held)
         session.remember(held, now)
-        if auth and held.login:
-            login.create(session, now, held.login, root_login(root_password))
+        if auth and held.login:  # before the canary starts, which logs in as that user
+            login.create(confirmed(session), now, held.login, root_login(root_password))
         session.execute(Plan(todo.title, tuple(_preparation(want, now, found))))
         backup(session)
         prepared = state.observe(session, want)

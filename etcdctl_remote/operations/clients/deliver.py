@@ -41,6 +41,9 @@ def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredC
     listed = {member.name: member.client_urls[0] for member in seen.now.voters if member.started}
     planned = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
     urls = planned if ahead or not listed else listed
+    serving = [cluster] if ahead and job.sets_auth else [session.running(node.name) for node in nodes]
+    if not any(each.tls.plain_clients for each in serving):  # `tls.clients: both` still advertises http
+        urls = {name: url.replace("http://", "https://", 1) for name, url in urls.items()}
     keeping = dict.fromkeys(
         (*(node.name for node in nodes), *(name for name in listed if name != job.leaving))
     )

@@ -17,7 +17,7 @@ from ...codes import Coded
 from ...desired.host.listeners import client_urls
 from ...desired.inventory.model import ClientTls
 from ...errors import Refused
-from ...observed.plain_clients import SECONDS, plain_clients
+from ...observed.plain_clients import SECONDS, Seen, plain_clients, watch
 from ...observed.ports import ports_of, running_tls
 from ...observed.state import ClusterState
 from ...plan.permit import ROUTINE, risks, within
@@ -90,7 +90,7 @@ def refuse_plain_clients(session: Session, want: DesiredState, now: ClusterState
     if not names:
         return
 
-    def watch(host: Host) -> list[str]:
+    def on(host: Host) -> Seen:
         seen = now.hosts[host.name]
         port, stay = ports_of(seen, cluster.ports).client, client_urls(cluster, cluster.node(host.name))
         kept = {
@@ -98,16 +98,15 @@ def refuse_plain_clients(session: Session, want: DesiredState, now: ClusterState
             for url in stay
             if url.startswith("http:")
         }
-        return plain_clients(host, port, seen.unit.pid, kept)
+        return watch(host, port, seen.unit.pid, kept)
 
     session.ui.tell(f"watching for clients without TLS, for {SECONDS} s")
-    found = session.fleet.each(watch, names, doing="watch for clients without TLS")
-    if using := {name: f"http from {', '.join(clients)}" for name, clients in found.items() if clients}:
+    found = plain_clients(session.fleet.each(on, names, doing="watch for clients without TLS"))
+    if using := {name: f"http from {', '.join(clients)}" for name, clients in found.items()}:
         raise Refused(
             Coded("plain-clients", f"clients still use {cluster.name} without TLS; nothing was changed"),
             "while the cluster runs with `tls.clients: both`, give each client a certificate and https. Patroni follows "
             "the advertised URLs, so it leaves http only after a deploy with `tls.clients: preferred`, within ten times its "
-            "ttl. A silent connection may be one that its client no longer uses: `restart` closes those. To lock these "
-            f"clients out, run `deploy --confirm {cluster.name}`",
+            f"ttl. To lock these clients out, run `deploy --confirm {cluster.name}`",
             using,
         )

@@ -260,6 +260,8 @@ class Canary:
                 self._once("/v3/lease/revoke", {"ID": self._lease}, GONE)
             except ERRORS as error:
                 self._why = str(error)
+                if isinstance(error, PermissionError):
+                    break
                 self._done.wait(PAUSE)
             else:
                 break

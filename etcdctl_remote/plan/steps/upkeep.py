@@ -17,7 +17,6 @@ from ..step import Progress
 if TYPE_CHECKING:
     from ...observed.gateway import MemberApi
 
-    pass
 
 LOG = 64 << 20
 """Bytes that etcd allocates for its next log file. So many must stay free beside a copy of the database."""

@@ -12,6 +12,11 @@ nearest=$1
 while [ -n "$nearest" ] && [ ! -e "$nearest" ] && [ ! -L "$nearest" ]; do nearest=${nearest%/*}; done
 others "$nearest"
 [ -n "$at" ] || at=$(find "$nearest/" -maxdepth 0 -perm /022)
+above=${nearest%/*}
+while [ -z "$at" ] && [ -n "$above" ]; do
+  at=$(find "$above/" -maxdepth 0 -perm /022 ! -perm -1000)
+  above=${above%/*}
+done
 section open; printf '%s\n' "$at"
 if [ -z "$at" ] && [ -e "$1/current" ]; then
   section current; readlink -- "$1/current" || echo other

@@ -46,8 +46,10 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
         with adopting.traffic(lab, installer, tmp_path) as seen:
             assert deploy(lab, "off").code == 0
             assert (schemes(lab, "peerURLs"), schemes(lab, "clientURLs")) == ({"https"}, {"http"})
+            adopting.edit(lab, clients={"app": {}})
             assert deploy(lab, "both").code == 0
             assert schemes(lab, "clientURLs") == {"http"}
+            assert "http:" not in (lab.state / f"clients/{lab.name}/app/current/endpoints").read_text()
             refused = deploy(lab, "on")
         record_property(SUMMARY_LINE, f"to TLS on {version}: {clients.summary(seen)}")
         with socket.create_connection((lab.nodes[0].address, 2379)) as idle:
@@ -133,11 +135,10 @@ def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_pro
         refused = deploy(lab3, "on")
         assert (refused.code, "`tls.clients: preferred`" in refused.err) == (4, True), refused
         assert deploy(lab3, "preferred").code == 0
-        # Patroni reads the advertised URLs within ten times its ttl, and leaves its old connections open.
-        time.sleep(10 * postgres.TTL + 10)
-        drive.document(lab3, "restart", "--yes")
-        ended = deploy(lab3, "on")
-        assert ended.code == 0, ended
+        # Patroni reads the advertised URLs again within ten times its ttl.
+        postgres.until(
+            lambda: deploy(lab3, "on").code == 0, 12 * postgres.TTL, lambda: deploy(lab3, "on").err
+        )
         time.sleep(postgres.TTL + 10)
         assert running.ask("select pg_is_in_recovery()") == "False"
         assert running.ask("select pg_postmaster_start_time()") == since

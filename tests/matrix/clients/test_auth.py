@@ -116,9 +116,11 @@ def test_without_the_cas_key_the_commands_are_printed(lab_factory):
     clients.enable_by_hand(lab)
     for key in lab.state.glob("certs/*/ca/*/*.key"):
         key.unlink()
-    done = drive.run(lab, "restart", "--confirm", lab.name)
-    assert done.code == 4, done
-    assert "--user root user add etcdctl-n1 --no-password" in done.err
+    done = drive.run(lab, "backup")
+    assert (done.code != 0, "--user root user add etcdctl-n1 --no-password" in done.err) == (True, True), done
+    for words in ("add etcdctl-n1 --no-password", "grant-role etcdctl-n1 root"):
+        execute(lab.nodes[0], f"etcdctl.sh --user root:secret user {words}")
+    drive.must(lab, "backup")
 
 
 def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):

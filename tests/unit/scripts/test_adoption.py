@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.distribution import read_offer
+from etcdctl_remote.observed import plain_clients
 from etcdctl_remote.observed.host_answer import sections
-from etcdctl_remote.observed.plain_clients import judge
 from tests.shells import runs
 
 OURS = "Environment=ETCDCTL_REMOTE_DIGEST=1\n"
@@ -168,7 +168,7 @@ def test_data_changes_owner_only_while_etcd_is_stopped(host, tmp_path):
 
 @runs("observe/plain_clients")
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root sees packets")
-@pytest.mark.parametrize(("data", "found"), [(b"GET / HTTP/1.1", ["127.0.0.1"]), (b"\x17\x03\x03\0\1x", [])])
+@pytest.mark.parametrize(("data", "found"), [(b"GET / HTTP/1.1", "plain"), (b"\x17\x03\x03\0\1x", "tls")])
 def test_packets_show_whether_a_connection_uses_tls(host, data, found):
     host.add("ss")
     with (
@@ -181,4 +181,4 @@ def test_packets_show_whether_a_connection_uses_tls(host, data, found):
                 client.sendall(data)
                 with suppress(subprocess.TimeoutExpired):
                     process.wait(0.01)
-            assert judge(process.stdout.read(), port, 0) == found
+            assert plain_clients.read(process.stdout.read(), port, 0) == {("127.0.0.1", found)}

@@ -62,7 +62,7 @@ def test_nothing_is_read_below_a_directory_that_others_can_change(host, roots_fo
     (roots_folder / "app/current").mkdir(parents=True)
     roots_folder.chmod(0o777)
     _, said = observed(host, roots_folder / "app", "no-such-group")
-    assert ("".join(said["open"]), said["group"], "current" in said) == (str(roots_folder), [], False)
+    assert ("".join(said["open"]), said["group"], "current" in said) == (f"{roots_folder}/", [], False)
 
 
 @runs("clients/reload")
