@@ -143,7 +143,8 @@ def test_the_manual_stays_short():
     assert len((ROOT / "README.md").read_text("utf-8").splitlines()) <= 70
     sizes = {path.name: path.stat().st_size for path in ROOT.glob("docs/**/*.md")}
     assert sizes.pop("adoption.md") <= 7_000
-    assert sum(sizes.values()) <= 115_000
+    assert sizes.pop("clients.md") <= 8_000
+    assert sum(sizes.values()) <= 114_000
     symptoms = manual("troubleshooting.md").split("\n## ")[1:]
     assert [each.splitlines()[0] for each in symptoms if len(each.strip().splitlines()) > 30] == []
 
