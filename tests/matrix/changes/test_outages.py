@@ -256,7 +256,7 @@ def test_partitioned_member_is_reported_and_changes_are_refused(lab: Lab) -> Non
 
 
 def test_tasks_work_with_etcd_auth_enabled(lab: Lab) -> None:
-    """Nobody's keys are readable to our certificates, and every task still tells and does what is right."""
+    """Tasks that only read need no user; the first that may write creates the users."""
     root = lab.nodes[0]
     for words in ("user add root --new-user-password=secret", "user grant-role root root", "auth enable"):
         execute(root, f"etcdctl.sh {words}")
@@ -269,11 +269,10 @@ def test_tasks_work_with_etcd_auth_enabled(lab: Lab) -> None:
         drive.edit(lab, settings='{snapshot-count: "30000"}')
         assert "every member is healthy" in drive.deploy(lab).out
         drive.assert_converged(lab)
-        for words in ("user add etcdctl-n1 --no-password", "user grant-role etcdctl-n1 root"):
-            execute(root, f"etcdctl.sh --user=root:secret {words}")
         assert drive.get(root, "precious") == "kept"
     finally:
-        for words in ("auth disable", "user delete etcdctl-n1", "user delete root", "role delete root"):
+        users = (f"user delete {user}" for user in ("root", *(f"etcdctl-{node.name}" for node in lab.nodes)))
+        for words in ("auth disable", *users, "role delete root", "role delete etcdctl-remote"):
             execute(root, f"etcdctl.sh --user=root:secret {words} || etcdctl.sh {words} || true")
 
 
