@@ -6,7 +6,7 @@ Dangers, and what is done about them:
   with the cluster's name.
 - Watchers miss changes if revisions go back, and API servers serve deleted data from their caches. So the old directories
   are not renamed back: the data of the old member with the newest log is restored with higher revisions.
-- That needs free space, and a snapshot that etcd's auth may deny. Both problems appear while the restored cluster still
+- That needs free space, and old data that can be read. Both problems appear while the restored cluster still
   runs. Then a second plan renames the directories back (`undo_renames`), and says which clients must restart.
 - The run may be interrupted. The next run starts again from the old data, or only finishes if all hosts have it in place.
 

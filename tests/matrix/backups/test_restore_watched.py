@@ -72,8 +72,8 @@ def test_watchers_see_only_rising_revisions_across_restore_and_undo(
     invariants.assert_consistent(lab3.nodes)
 
 
-def test_undo_moves_directories_back_if_auth_denies_a_snapshot(lab3: Lab) -> None:
-    """etcd's auth was on before the restore, and we are no root user of it: the directories come back as they were."""
+def test_undo_rebuilds_data_that_has_auth_on_and_no_user_of_ours(lab3: Lab) -> None:
+    """So revisions do not go back."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     drive.document(lab3, "backup")
@@ -84,11 +84,6 @@ def test_undo_moves_directories_back_if_auth_denies_a_snapshot(lab3: Lab) -> Non
     assert drive.get(third, "after") == ""
 
     done = drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
-    drive.assert_line(
-        done,
-        "note: the previous data could not be rebuilt, so it is moved back as it is",
-        "permission denied",
-    )
-    drive.assert_line(done, "note: revisions go back: restart every client that watches keys")
+    assert "revisions go back" not in done.err
     output = execute(third, "etcdctl.sh --user root:secret get --print-value-only after")
     assert output.strip() == "the backup"
