@@ -48,7 +48,7 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
         drive.must(lab, "adopt", "--undo", "-y")
         assert (as_root("user", "list"), as_root("role", "list"), adopting.files(lab) ^ before) == (
             ["root"],
-            ["root"],
+            [],
             set(),
         )
 
