@@ -34,6 +34,10 @@ UNITS = ("sql-writer", "sql", "kube-apiserver", "scraper")
 
 until = partial(waiting.until, pause=0.5)
 
+# The lab is used again.
+_REMOVE = """systemctl stop "$@"; pkill -KILL -u postgres; for unit do rm -f "/etc/systemd/system/$unit.service"; done
+DEBIAN_FRONTEND=noninteractive apt-get purge -qq -y patroni prometheus 'postgresql*' >/dev/null
+rm -rf /etc/sql /etc/kubernetes /opt/newest /usr/local/bin/patroni /var/lib/postgresql /var/lib/prometheus"""
 _WRITER = """import time, psycopg2
 with open("/var/lib/postgresql/written", "a", buffering=1) as seen:
     while True:
@@ -75,12 +79,13 @@ def installed(lab, node, *, newest):
     if newest:
         write(node, "/opt/patroni.tar", _newest_patroni())
         execute(node, "mkdir /opt/newest && tar -C /opt/newest -xf /opt/patroni.tar")
-        main = "import sys\nsys.path.insert(0, '/opt/newest')\nfrom patroni.__main__ import main\nmain()\n"
+        main = "import sys\nsys.path.insert(0, '/opt/newest')\nfrom patroni.__main__ import main\n"
+        main += "if __name__ == '__main__':\n    main()\n"  # Patroni's helper processes import this file
         write(node, "/usr/local/bin/patroni", f"#!/usr/bin/python3\n{main}".encode(), 0o755)
     try:
         yield execute(node, "PATH=/usr/local/bin:$PATH patroni --version").strip()
     finally:
-        execute(node, 'systemctl stop "$@"; pkill -KILL -u postgres; :', *UNITS)
+        execute(node, _REMOVE, *UNITS)
 
 
 def start(lab, node):
@@ -166,7 +171,7 @@ def assert_working(node, name, since):
         lambda: f"after {name}: {patroni_log(node)[-6000:]}",
     )
     log = patroni_log(node)
-    assert "demot" not in log.lower(), log[-6000:]
+    assert "demot" not in log.lower(), log[: log.lower().index("demot") + 500][-9000:]
     body = f'{{"metadata": {{"name": "after-{time.monotonic_ns()}"}}}}'
     create = (
         f"{KUBECTL}/api/v1/namespaces/default/configmaps -H 'Content-Type: application/json' -d \"$1\"; :"
