@@ -82,10 +82,9 @@ class MemberConnections:
         """Whether there is a sign of etcd's auth: a gateway has refused our certificate, or we have a login."""
         return not isinstance(self._refused, Disabled | None) or self._login() is not None
 
-    def give_up(self, node: str) -> None:
-        """Use `etcdctl` on a host from now on, unless it has to log in: it cannot ask a learner then."""
-        if self._login() is None:
-            self.given_up.add(node)
+    def needs_etcdctl(self, node: str) -> bool:
+        """Whether to ask only by `etcdctl`. Not with a login: each call has a password hashed, which a learner refuses."""
+        return node in self.given_up and self._login() is None
 
     def connect(self, host: Host, address: str, port: int, wait: float = WAIT) -> MemberApi:
         """Connect from a host to a member, as etcdctl on that host would. Raises `ERRORS`."""

@@ -48,6 +48,9 @@ class Grpc:
         self._patience = max(wait, ROUNDS * (time.monotonic() - began) if context else DIAL_SECONDS)
         self._http = h2.connection.H2Connection(h2.config.H2Configuration(header_encoding=None))
         self._http.initiate_connection()
+        self._stream.send(
+            self._http.data_to_send()
+        )  # a member that stops waits for a connection that sent nothing
 
     def ask(self, path: str, body: Mapping[str, object]) -> dict[str, Any]:
         """Send a request and return its answer; raises `gateway.ERRORS`. If access is denied, log in and try again."""

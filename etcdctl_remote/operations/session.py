@@ -267,7 +267,7 @@ class Session:
 
         Also use `etcdctl` if certificates are missing: a member that fails new connections must not count as healthy.
         """
-        if self.connections is None or host.name in self.connections.given_up:
+        if self.connections is None or self.connections.needs_etcdctl(host.name):
             return observe(self.cluster, question, host)
         running = self.running(host.name)
         address, port = running.node(host.name).bind, running.ports.client
@@ -280,7 +280,7 @@ class Session:
             return found.of(seen)
         later = as_running(self.cluster, seen)
         if (later.node(host.name).bind, later.tls) == (address, running.tls):  # else it has just changed
-            self.connections.give_up(host.name)
+            self.connections.given_up.add(host.name)
         return observe(self.cluster, question, host)
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -13,7 +14,9 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.answers import SECONDS, Answers, MemberConnections
+from etcdctl_remote.observed.grpc import Grpc
 from etcdctl_remote.remote.tunnels import SshTunnel
+from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.contract.tls_member import LoopbackHost, TlsMember, running_member
 from tests.lab.fixture_types import Release
 from tests.ports import free_port
@@ -109,3 +112,14 @@ def test_missing_certificates_give_no_status() -> None:
         raise Failed(f"there are no certificates for {node} here")
 
     assert MemberConnections(nothing).ask(LoopbackHost(), ADDRESS, free_port()) is None  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_an_unused_grpc_connection_does_not_hold_up_a_stop_for_ever(version, programs, tmp_path):
+    """Without TLS, etcd waits for its first bytes until systemd kills it."""
+    with running_etcd(programs(version), tmp_path) as (process, client):
+        assert wait_for_leader(process, client)
+        tunnel = LoopbackHost().dial(ADDRESS, int(client.rpartition(":")[2]), PATIENCE)
+        with closing(Grpc(tunnel, None, ADDRESS, PATIENCE)):
+            process.terminate()
+            process.wait(PATIENCE)

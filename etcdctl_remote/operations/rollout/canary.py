@@ -83,19 +83,21 @@ class MemberClient:
             return gateway.ask(path, body)
         except ERRORS as error:
             self.failed(error)
-            for ended in list(self._open) if isinstance(error, Closing) else [role]:
-                self._open.pop(ended, gateway).close()
+            self._open.pop(role, gateway).close()
             raise
 
     def failed(self, error: Exception) -> None:
-        """Remember what was wrong."""
+        """Remember what was wrong. A member that is stopping waits for our other connections, so close them."""
+        if isinstance(error, Closing | ConnectionRefusedError):
+            self.close()
         said = (error.strerror if isinstance(error, OSError) else None) or in_full(self.name, error)
         self.error = f"{self.name}: {said or type(error).__name__}"
 
     def close(self) -> None:
         """Close what is open."""
-        for gateway in list(self._open.values()):
-            gateway.close()
+        for role in list(self._open):
+            if gateway := self._open.pop(role, None):
+                gateway.close()
 
 
 class Canary:
