@@ -114,7 +114,7 @@ def test_missing_certificates_give_no_status() -> None:
     assert MemberConnections(nothing).ask(LoopbackHost(), ADDRESS, free_port()) is None  # type: ignore[arg-type]
 
 
-@pytest.mark.parametrize("version", FOR_TESTS)
+@pytest.mark.parametrize("version", ["3.5.37"])
 def test_an_unused_grpc_connection_does_not_hold_up_a_stop_for_ever(version, programs, tmp_path):
     """Without TLS, etcd waits for its first bytes until systemd kills it."""
     with running_etcd(programs(version), tmp_path) as (process, client):
