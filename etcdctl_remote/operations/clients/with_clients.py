@@ -7,10 +7,12 @@ from dataclasses import replace
 
 from ...errors import Failed, Problem, Refused
 from ...plan.step import Plan
+from ...plan.steps.auth import ChangeAuth
 from ..auth import tokens
 from ..carry_out import confirmed
 from ..consent import Consent
 from ..session import Session
+from . import patroni
 from .deliver import deliver, departed, forecast, survey
 from .desired import Job
 from .state import Place
@@ -26,7 +28,7 @@ def with_clients(operation: Operation, job: Job) -> Operation:
 
         def extend(todo: Plan) -> Plan:
             if not shown:
-                shown.append(_forecast(session, job, ahead=bool(todo)))
+                shown.append(_forecast(session, job, todo))
             return consent.extend(todo).then(shown[0])
 
         own = operation(session, replace(consent, extend=extend))
@@ -59,12 +61,15 @@ def _concerned(session: Session) -> bool:
     return bool(session.cluster.clients) or session.cluster.auth is not None or tokens.seen_on(session)
 
 
-def _forecast(session: Session, job: Job, *, ahead: bool) -> Plan:
+def _forecast(session: Session, job: Job, own: Plan) -> Plan:
     """Only a task that is about auth is refused for the clients' sake: nothing here may hold up a repair."""
     todo = Plan("")
     try:
         if _concerned(session):
-            todo = forecast(session, *survey(session, job, ahead=ahead))
+            todo = forecast(session, *survey(session, job, ahead=bool(own)))
+        changes_users = any(isinstance(step, ChangeAuth) for step in (*own.steps, *todo.steps))
+        if changes_users and tokens.seen_on(session) and not tokens.simple(session):
+            todo = todo.then(patroni.stale_tokens(session))
     except Problem as problem:
         if job.sets_auth and not job.rebuilds:
             raise

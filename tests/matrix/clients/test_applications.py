@@ -20,9 +20,9 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone]
     ("os", "newest", "versions"),
     [
         pytest.param("debian12", True, ("3.6.18", "3.7.5"), id="newest"),
-        # Debian's versions of Patroni do not log in as later patches of etcd demand; the plan says so.
-        pytest.param("debian12", False, ("3.4.23", "3.5.16"), id="debian12"),
-        pytest.param("debian13", False, ("3.4.23", "3.5.16"), id="debian13"),
+        # Debian's versions of Patroni fail with later patches of etcd, and with Debian's own 3.5.16; the plan says so.
+        pytest.param("debian12", False, ("3.4.23", "3.5.21"), id="debian12"),
+        pytest.param("debian13", False, ("3.4.23", "3.5.21"), id="debian13"),
     ],
 )
 def test_applications_last_through_every_task(lab_factory, release, record_property, os, newest, versions):
@@ -55,12 +55,18 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
         task("upgrade", "--to", versions[1], *confirm)
         drive.must(lab, "backup")
         drive.name_only(lab, "n1", "n2", "n3", "n4")
-        task("add-node", "-y")
-        drive.name_only(lab, "n1", "n2", "n3", "n4", "n5")
-        task("replace-node", "--name", "n3", "--with", "n5", "-y")
-        members = [lab.node(name) for name in ("n1", "n2", "n4", "n5")]
+        if patroni == "patroni 3.0.2":  # it keeps a token that a new user has made stale
+            refused = drive.run(lab, "add-node", "-y")
+            assert (refused.code, "demotes its primary" in refused.err) == (2, True), refused
+            drive.name_only(lab, "n1", "n2", "n3")
+            members = lab.nodes[:3]
+        else:
+            task("add-node", "-y")
+            drive.name_only(lab, "n1", "n2", "n3", "n4", "n5")
+            task("replace-node", "--name", "n3", "--with", "n5", "-y")
+            members = [lab.node(name) for name in ("n1", "n2", "n4", "n5")]
         task("restore", "--from", "latest", *confirm)
-        task("recover", *confirm, before=lambda: [lose_data(node) for node in members[2:]])
+        task("recover", *confirm, before=lambda: [lose_data(node) for node in members[-2:]])
         if newest:
             task("rotate-certs", "--passwords", "-y")
         else:
