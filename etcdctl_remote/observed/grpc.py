@@ -54,11 +54,14 @@ class Grpc:
 
     def ask(self, path: str, body: Mapping[str, object]) -> dict[str, Any]:
         """Send a request and return its answer; raises `gateway.ERRORS`. If access is denied, log in and try again."""
+        used = self._token.text if self._token else ""
         try:
-            return self._call(path, body, self._token.text if self._token else "")
+            return self._call(path, body, used)
         except Denied:
             if self._token is None or path == AUTHENTICATE:
                 raise
+        if self._token.text == used:
+            self._token.text = ""  # a new learner knows only later tokens, and the next voter's login makes one
         login = self._token.login
         answer = self._call(AUTHENTICATE, {"name": login.user, "password": login.password})
         self._token.text = answer.get("token", "")
