@@ -110,6 +110,9 @@ def start(lab, node):
         lambda: execute(node, f"{KUBECTL}/readyz; :") == "ok",
         lambda: execute(node, "journalctl -u kube-apiserver -n 30"),
     )
+    assert "active" in execute(node, "systemctl is-active scraper; :").split(), execute(
+        node, "journalctl -u scraper -n 30"
+    )
 
 
 def _configure_patroni(node, files):
