@@ -92,13 +92,11 @@ def start(lab, node):
     """Point all three to the delivered files, start them, and wait until they work."""
     files = {name: declared_clients.directory(lab, name) for name in declared(node)}
     _configure_patroni(node, files["pg"])
-    scraper = (
-        f"prometheus --config.file={files['metrics']}/prometheus.yml --storage.tsdb.path=/var/lib/prometheus"
-    )
+    scraper = f"prometheus --config.file={files['metrics']}/prometheus.yml --storage.tsdb.path=/run/scraper"
     services = {
         "sql": "User=postgres\nExecStart=patroni /etc/sql\nExecReload=kill -s HUP $MAINPID\nKillMode=process",
         "sql-writer": "User=postgres\nExecStart=python3 /etc/sql/writer.py",
-        "scraper": f"User=prometheus\nExecStart={scraper}",
+        "scraper": f"User=prometheus\nRuntimeDirectory=scraper\nExecStart={scraper}",
         "kube-apiserver": f"EnvironmentFile={files['kube']}/kube-apiserver.env\nTimeoutStopSec=3\n"
         f"ExecStart=/opt/kube-apiserver {' '.join(_kubeadm_flags(node, files['kube']))} $KUBE_ETCD_ARGS",
     }
