@@ -14,7 +14,7 @@ PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)
 ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
 
-.PHONY: help demo test ready lint unit contract contract-beside-unit journeys matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench versions lock clean
+.PHONY: help demo test ready lint unit contract contract-beside-unit journeys matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
 help:
 	@echo "make demo      start three local nodes with an etcd cluster"
 	@echo "make test      run what every change must pass: lint and tests, about a quarter of an hour"
@@ -24,6 +24,7 @@ help:
 	@echo "make journeys  run the common tasks on lab nodes"
 	@echo "make matrix    run more tests: PART=certificates for one part (see CONTRIBUTING.md); all parts take hours"
 	@echo "make bench     measure the speed on lab nodes, compared with plain ssh"
+	@echo "make pictures  record the pictures of the README on lab nodes"
 	@echo "make versions  show the etcd releases that the built-in table lacks, and their changed flags"
 	@echo "make lock      regenerate requirements.lock"
 	@echo "make clean     remove the demo, the environment and all caches of this checkout"
@@ -96,6 +97,10 @@ matrix-plans:
 bench:
 	@scripts/setup test
 	$(BIN)/python -m bench
+
+pictures:
+	@scripts/setup test
+	$(BIN)/python -m bench.pictures
 
 versions:
 	@scripts/setup tools

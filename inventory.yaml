@@ -69,8 +69,9 @@ paths:
 ports:
   client: 2379
   peer: 2380
-  metrics: 2381                     # an extra https port for /metrics and /health; it needs a
-                                    # client certificate. Default: only the client port
+  metrics:                          # an extra port for /metrics and /health, or only its number.
+    port: 2381                      # Default: only the client port
+    tls: true                       # false: http, without a client certificate
 
 # What etcd binds, if not the default. `address` is each node's own. An entry follows `tls` and
 # `ports` unless it has its own scheme or port, such as http://127.0.0.1:4001.

@@ -8,22 +8,23 @@ import sys
 from invoke.exceptions import ParseError
 from invoke.program import Program
 
-from .help import print_task, print_tasks
+from .command_line import rewritten
 from .std_streams import flushed, hook
+from .tasks.help import print_task, print_tasks
 from .typos import explained
 
-_LIST_FLAT = Program.list_flat
+_PARSE_TASKS = Program.parse_tasks
 
 
 def patch_invoke() -> None:
     """Patch Invoke's classes: its program is running already when it loads `tasks.py`.
 
-    `invoke --help` exits before that, so `invoke` and `invoke --list` show the tasks by subject.
+    `invoke --help` exits before that, so only `invoke` and `invoke help` show the tasks by subject.
     """
     ParseError.__str__ = _explained  # type: ignore[method-assign,assignment]
-    Program.print_help = print_tasks  # type: ignore[method-assign,assignment]
-    Program.print_task_help = print_task  # type: ignore[method-assign,assignment]
-    Program.list_flat = _list  # type: ignore[method-assign,assignment]
+    Program.print_help = _help  # type: ignore[method-assign,assignment]
+    Program.print_task_help = _task_help  # type: ignore[method-assign,assignment]
+    Program.parse_tasks = _parse_tasks  # type: ignore[method-assign,assignment]
     sys.excepthook = hook
     atexit.register(flushed)
 
@@ -36,9 +37,14 @@ def _explained(error: ParseError) -> str:
     return explained(error, "invoke")
 
 
-def _list(program: Program) -> None:
-    """Leave a list of one collection, or to a given depth, to Invoke."""
-    if program.list_root or program.list_depth:
-        _LIST_FLAT(program)
-    else:
-        print_tasks(program)
+def _parse_tasks(program: Program) -> None:
+    program.core.unparsed = rewritten(program.core.unparsed)
+    _PARSE_TASKS(program)
+
+
+def _task_help(program: Program, name: str) -> None:
+    print_task(program.binary, name)
+
+
+def _help(program: Program) -> None:
+    print_tasks(program.binary)

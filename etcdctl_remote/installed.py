@@ -18,6 +18,11 @@ def page(name: str) -> str:
     return str(MANUAL / name) if MANUAL.is_dir() else name
 
 
+def manual() -> Path:
+    """Return the folder that has the README and `docs`."""
+    return MANUAL if MANUAL.is_dir() else MANUAL.parents[1]
+
+
 def adding(extra: str) -> str:
     """Return the command that installs an extra's packages into the running environment."""
     try:

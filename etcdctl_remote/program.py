@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import atexit
 import gc
+import os
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -12,9 +14,11 @@ from invoke.parser.argument import Argument
 from invoke.program import Program
 
 from . import __version__
-from .help import print_task, print_tasks
+from .command_line import rewritten
 from .std_streams import handle_write_errors, note
 from .tasks import namespace
+from .tasks.completion import candidates
+from .tasks.help import print_task, print_tasks
 
 OPTIONS = {
     "complete": "print the words that complete a command line (shells call this)",
@@ -53,18 +57,17 @@ class EtcdctlRemote(Program):
         self.config.load_overrides(dry, merge=merge)
 
     def print_help(self) -> None:
-        print_tasks(self)
-        print("\nOptions before the task:")
-        self.print_columns(self.initial_context.help_tuples())
+        print_tasks(self.binary)
 
     def print_task_help(self, name: str) -> None:
-        print_task(self, name)
+        print_task(self.binary, name)
 
     def parse_core(self, argv: list[str] | None) -> None:
         with _usage():
             super().parse_core(argv)
 
     def parse_tasks(self) -> None:
+        self.core.unparsed = rewritten(self.core.unparsed)
         with _usage():
             super().parse_tasks()
 
@@ -86,6 +89,9 @@ def _usage() -> Iterator[None]:
 
 def main() -> None:
     """Run `etcdctl-remote TASK …`."""
+    if os.environ.get("ETCDCTLREMOTE_COMPLETE") and len(sys.argv) > 1:
+        print(*candidates([*rewritten(sys.argv[1:-1]), sys.argv[-1]]), sep="\n")
+        return
     program = EtcdctlRemote(
         version=__version__,
         namespace=namespace,

@@ -72,3 +72,8 @@ def age(span: timedelta) -> str:
     if minutes < 120:
         return f"{minutes} min"
     return f"{minutes // 60} h" if minutes < 60 * 72 else f"{minutes // (60 * 24)} d"
+
+
+def counted(count: int, noun: str) -> str:
+    """Write `1 node`, `3 nodes`."""
+    return f"{count} {noun}{'' if count == 1 else 's'}"

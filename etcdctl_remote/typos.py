@@ -49,13 +49,11 @@ def _flags(task: str | None) -> list[str]:
 
 
 def _meant(word: str, task: str) -> str | None:
-    """Find the task or the flag that a mistyped word is near to; `backup list` is `backup.list`."""
+    """Find the task or the flag that a mistyped word is near to."""
     if word.startswith("--"):
         return nearest(word, _flags(task) or _CORE)
-    if word == "help":
-        return "--help"
     names = [name for own, others in namespace.task_names.items() for name in (own, *others)]
     if not task:
         return nearest(word, names)
-    grouped = f"{task.partition('.')[0]}.{word}"
-    return grouped if grouped in names else None
+    family = task.partition(".")[0]
+    return nearest(f"{family}.{word}", [name for name in names if name.startswith(f"{family}.")])

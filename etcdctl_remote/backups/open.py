@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Callable
 from pathlib import Path
 
@@ -55,3 +56,12 @@ def file_of(text: str, inventory: Path, ask: Ask | None = None) -> tuple[BackupS
     if not name:
         raise UsageError(f"{text} has no file name", "`backup.list` shows the available backups")
     return store_of(f"{folder or slash or '.'}{mark}{options}", inventory, ask), name
+
+
+def local_names(cluster: ClusterSpec) -> list[str]:
+    """Name the cluster's backups in the folders on this computer, newest first. Nothing is verified."""
+    folders = (store_of(text, cluster.source) for text in cluster.backup.to if not places.is_address(text))
+    pattern = re.compile(rf"{re.escape(cluster.name)}-[0-9]{{8}}T[0-9]{{6}}Z\.db(\.age)?")
+    return sorted(
+        {name for folder in folders for name in folder.sizes() if pattern.fullmatch(name)}, reverse=True
+    )

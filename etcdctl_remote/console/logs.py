@@ -4,18 +4,38 @@ from __future__ import annotations
 
 import heapq
 import queue
+import re
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from .clean import clean
+from ..observed.log_entry import LogEntry
+from ..quantities import counted
+from .clean import clean, one_line
+from .lines import wrapped
 from .output import Output
 from .style import Paint, node_colours, plain
 
 WINDOW = 0.3
 """Seconds for which followed entries are collected before they are sorted; longer would feel like lag."""
+REPEATS = 99
+"""After so many, a message is shown again: with `--follow`, no other line may come to end its count."""
+FIELDS, LONG = 3, 80
+_LEVELS = {"debug": "dim", "info": "", "warn": "yellow"}
+_NOISE = (
+    "ts",
+    "caller",
+    "logger",
+    "stacktrace",
+    "local-member-id",
+    "cluster-id",
+    "start",
+    "end",
+    "start time",
+)
 
 
 @dataclass(frozen=True)
@@ -84,6 +104,49 @@ def show(output: Output, entries: Iterable[LogLine], nodes: tuple[str, ...]) -> 
     paint = output.paint
     for entry in entries:
         output.emit(entry.text(paint, colours.get(entry.node, ""), wide))
+
+
+def show_readable(output: Output, entries: Iterable[LogLine], nodes: tuple[str, ...]) -> None:
+    """Write time, node, level, message and the fields that matter. A message that repeats on its node is counted."""
+    colours, paint, width = node_colours(nodes), output.paint, output.width or 80
+    wide, day = max(map(len, nodes), default=0), ""
+    last: dict[str, tuple[str, ...]] = {}
+    repeats = Counter[str]()
+
+    def write(when: str, node: str, rest: str) -> None:
+        line = f"{paint(when, 'dim')} {paint(node.ljust(wide), colours.get(node, ''))} {rest}"
+        output.emit("\n".join(wrapped(line, width, len(when) + wide + 8)))
+
+    def count_repeats(node: str) -> None:
+        if count := repeats.pop(node, 0):
+            write(" " * 12, node, paint(f"      {counted(count, 'more time')}: {last[node][1]}", "dim"))
+
+    for line in entries:
+        entry, when = LogEntry.read(line.message), datetime.fromtimestamp(line.at / 1e6, UTC)
+        fields = _fields(entry)
+        same = (entry.level, one_line(entry.text), re.sub(r"[0-9.]+(?=[µnm]?s\b)", "", fields))
+        if last.get(line.node) == same and repeats[line.node] < REPEATS:
+            repeats[line.node] += 1
+            continue
+        count_repeats(line.node)
+        if day != f"{when:%Y-%m-%d}":
+            output.emit(paint(f"{(day := f'{when:%Y-%m-%d}')}, UTC", "bold"))
+        last[line.node], style = same, _LEVELS.get(entry.level, "red")
+        said = paint(f"{one_line(entry.level)[:5]:<5} {same[1]}", style)
+        write(f"{when:%H:%M:%S.%f}"[:-3], line.node, f"{said}  {paint(fields, 'dim')}".rstrip())
+    for node in nodes:
+        count_repeats(node)
+
+
+def _fields(entry: LogEntry) -> str:
+    """An error first. A line that is only information gets no more than `FIELDS` others."""
+    kept = sorted((name for name in entry.fields if name not in _NOISE), key=lambda name: name != "error")
+    values = (
+        one_line(f"{name}={entry.fields[name]}") for name in kept[: None if entry.reaches("warn") else FIELDS]
+    )
+    return " ".join(
+        text if len(text) <= LONG or text.startswith("error=") else f"{text[:LONG]}…" for text in values
+    )
 
 
 def document(entries: Iterable[LogLine]) -> dict[str, object]:

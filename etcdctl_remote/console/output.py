@@ -20,6 +20,7 @@ from ..secret import redacted, redacted_all
 from ..std_streams import READER_GONE, abandon, describe
 from .clean import clean, escaped
 from .commands import Commands
+from .lines import fitted
 from .style import Paint, columns, is_terminal, painter
 
 
@@ -55,6 +56,11 @@ class Output:
     def paint(self) -> Paint:
         """The colours of the stream that results are written to."""
         return painter(self._results, self.environ)
+
+    @property
+    def width(self) -> int | None:
+        """The width of the terminal that results are written to; None for a pipe or a file."""
+        return columns(self._results, self.environ)
 
     @property
     def _results(self) -> TextIO:
@@ -100,7 +106,7 @@ class Output:
 
     def _write(self, stream: TextIO, text: str) -> None:
         if text:
-            self._put(stream, redacted(self.commands.completed(text)))
+            self._put(stream, fitted(redacted(self.commands.completed(text)), columns(stream, self.environ)))
 
     def _put(self, stream: TextIO, text: str) -> None:
         """Write text whose logins are already redacted."""

@@ -7,7 +7,10 @@ from dataclasses import dataclass
 
 from ..plan.permit import dangers, risks
 from ..plan.step import Plan, Stage
+from ..quantities import counted
 from .clean import clean, one_line
+from .diff_words import in_words
+from .lines import wrapped
 from .style import Paint, plain
 
 SHORT = 12
@@ -18,24 +21,22 @@ _STYLES = {"+": "green", "-": "red", "@": "cyan"}
 
 @dataclass(frozen=True)
 class PlanView:
-    """A plan to be shown; `diffs` False leaves out new files and long changes."""
+    """A plan to be shown. Without `diffs`, a terminal gets changes in words, and a pipe only the short ones."""
 
     plan: Plan
     diffs: bool = True
 
     def text(self, paint: Paint = plain, width: int | None = None) -> str:
-        """Render the title, the notes, the stages, and how many changes there are."""
-        lines = [paint(one_line(self.plan.title), "bold")]
-        lines += [
-            paint(f"note: {one_line(note)}", "yellow") for note in (*self.plan.notes, *costs(self.plan))
-        ]
+        """Render it all. On a terminal the notes come last, where they cannot scroll away."""
+        notes = [paint(f"note: {one_line(note)}", "yellow") for note in (*self.plan.notes, *costs(self.plan))]
+        lines = [paint(one_line(self.plan.title), "bold"), *([] if width else notes)]
         stages = [stage for stage in self.plan.stages if stage.steps]
         for number, stage in enumerate(stages, 1):
             lines += ["", paint(f"{number}. {one_line(stage.title)}", "bold")]
-            lines += self._stage(stage, paint)
-        return "\n".join([*lines, *([""] if stages else []), summary(self.plan)])
+            lines += self._stage(stage, paint, width)
+        return "\n".join([*lines, *([""] if stages else []), summary(self.plan), *(notes if width else [])])
 
-    def _stage(self, stage: Stage, paint: Paint) -> Iterator[str]:
+    def _stage(self, stage: Stage, paint: Paint, width: int | None) -> Iterator[str]:
         """Render equal steps of several hosts as one line, in the order of their first mention.
 
         Equal means the same title, and the same diff where the diff is shown, else the same
@@ -43,12 +44,16 @@ class PlanView:
         """
         hosts: dict[tuple[str, str, str], list[str]] = {}
         for step in stage.steps:
-            shown = clean(step.diff) if self.diffs or _worth_asking_about(step.diff) else ""
-            hosts.setdefault((one_line(str(step)), counts(step.diff), shown), []).append(step.host)
+            size, shown = counts(step.diff), step.diff if self.diffs or _worth_asking_about(step.diff) else ""
+            if width and not self.diffs:
+                words = "\n".join(in_words(step.diff))
+                size, shown = ("", words) if words else (size, shown)
+            hosts.setdefault((one_line(str(step)), size, clean(shown)), []).append(step.host)
         names = {change: " ".join(dict.fromkeys(same)) for change, same in hosts.items()}
         column = max(map(len, names.values()))
         for (title, size, diff), where in names.items():
-            yield f"   {paint(where.ljust(column), 'cyan')}  {title}  {paint(size, 'dim')}".rstrip()
+            row = f"   {paint(where.ljust(column), 'cyan')}  {title}  {paint(size, 'dim')}".rstrip()
+            yield from wrapped(row, width, column + 5) if width else [row]
             yield from (f"       {paint(line, _STYLES.get(line[:1], 'dim'))}" for line in diff.splitlines())
 
 
@@ -67,11 +72,7 @@ def summary(plan: Plan) -> str:
         return "nothing to do, but not every member is healthy"
     if not plan:
         return "nothing to do: every host matches the inventory"
-    return f"{_many(plan.changes, 'change')} on {_many(len(plan.hosts), 'host')}"
-
-
-def _many(count: int, noun: str) -> str:
-    return f"{count} {noun}{'' if count == 1 else 's'}"
+    return f"{counted(plan.changes, 'change')} on {counted(len(plan.hosts), 'host')}"
 
 
 def document(plan: Plan) -> dict[str, object]:

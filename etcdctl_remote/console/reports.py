@@ -9,7 +9,7 @@ from ..codes import code_of
 from ..observed.findings import Finding, Grade, ordered
 from ..observed.health import EndpointHealth, StatusRow
 from ..observed.report import HealthReport, Status
-from ..quantities import go_duration, size
+from ..quantities import counted, go_duration, size
 from .tables import Cell, Table
 
 HEADINGS = (
@@ -28,17 +28,21 @@ HEADINGS = (
 )
 
 _ROLES = {"leader": "green", "unstarted": "yellow", "not a member": "yellow", "unknown": "yellow"}
-_STATES = {"healthy": "green", "degraded": "yellow", "down": "red", "unknown": "yellow"}
+STATE_COLOURS = {"healthy": "green", "degraded": "yellow", "down": "red", "unknown": "yellow"}
+_MARKS = {Grade.PASS: "✓", Grade.WARN: "warn", Grade.FAIL: "FAIL"}
 _RESULTS = {Grade.PASS: "green", Grade.WARN: "yellow", Grade.FAIL: "red"}
 
 
-def status_table(status: Status) -> Table:
-    """Show one row for each member, then how many more may fail, then what to do."""
+def status_table(status: Status, *, terminal: bool = False) -> Table:
+    """Show one row for each member, then how many more may fail, then what to do. A terminal also gets the endpoints."""
+    urls = [row.endpoint for row in status.members if row.endpoint and row.role != "learner"]
+    endpoints = [Cell(f"endpoints: {','.join(urls)}")] if urls and terminal else []
     return Table(
         HEADINGS,
         tuple(_status_row(row) for row in status.members),
-        before=(Cell(_state(status), _STATES[status.state]), Cell(_headline(status), "bold")),
-        after=(_tolerance(status), *(Cell(f"→ {line}", "yellow") for line in status.advice)),
+        before=(Cell(_state(status), STATE_COLOURS[status.state]), Cell(_headline(status), "bold")),
+        after=(*endpoints, _tolerance(status), *(Cell(f"→ {line}", "yellow") for line in status.advice)),
+        optional=(">INDEX", ">TERM", "MEMBER ID", ">IN USE", ">CERT DAYS", ">LAG"),
     )
 
 
@@ -104,7 +108,7 @@ def _tolerance(status: Status) -> Cell:
         )
     if tolerates == 0:
         return Cell("no spare member: one more failure stops the cluster", "yellow")
-    return Cell(f"tolerates the loss of {tolerates} more member{'s' if tolerates > 1 else ''}", "green")
+    return Cell(f"tolerates the loss of {counted(tolerates, 'more member')}", "green")
 
 
 def _number(value: int | None) -> str:
@@ -164,6 +168,30 @@ def findings_table(findings: Iterable[Finding]) -> Table:
     rows = tuple((f.node, f.check, Cell(str(f.result), _RESULTS[f.result]), f.message) for f in found)
     lines = (Cell(line) for finding in found for line in finding.lines)
     return Table(("NODE", "CHECK", "RESULT", "MESSAGE"), rows, after=(*lines, _summary(found)))
+
+
+def findings_grid(findings: Iterable[Finding]) -> Table:
+    """Show one row for each check and one column for each host, then each different finding once."""
+    given = tuple(findings)
+    found, nodes = ordered(given), list(dict.fromkeys(each.node for each in given))
+    worst = {(each.check, each.node): Cell(_MARKS[each.result], _RESULTS[each.result]) for each in found}
+    rows = tuple(
+        (check, *(worst.get((check, node), "") for node in nodes))
+        for check in dict.fromkeys(each.check for each in given)
+    )
+    where: dict[tuple[Grade, str, str, tuple[str, ...]], list[str]] = {}
+    for each in found:
+        if each.result is not Grade.PASS:
+            where.setdefault((each.result, each.check, each.message, each.lines), []).append(each.node)
+    said = [
+        cell
+        for (result, check, message, lines), hosts in where.items()
+        for cell in (
+            Cell(f"{result}: {check} on {' '.join(hosts)}: {message}", _RESULTS[result]),
+            *map(Cell, lines),
+        )
+    ]
+    return Table(("CHECK", *nodes), rows, after=(Cell(""), *said, _summary(found)))
 
 
 def _summary(found: tuple[Finding, ...]) -> Cell:

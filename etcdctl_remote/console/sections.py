@@ -86,7 +86,10 @@ def kubeadm(cluster: ClusterSpec, one: Issued) -> str:
 def _prometheus(cluster: ClusterSpec, places: TlsFiles) -> str:
     """Return a complete prometheus.yml with one job."""
     note = "# a complete prometheus.yml; if yours already has scrape_configs, add only the job to them"
-    return "\n".join([note, client_config.prometheus(cluster, _client_urls(cluster), places)])
+    better = (
+        "# with the files of `monitoring --out DIR`, you do not need it: they have this job, and alert rules"
+    )
+    return "\n".join([note, better, client_config.prometheus(cluster, _client_urls(cluster), places)])
 
 
 def _patroni(cluster: ClusterSpec, places: TlsFiles, auth: bool | None) -> str:

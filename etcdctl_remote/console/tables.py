@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Iterator
 from dataclasses import dataclass
 
 from .clean import one_line
+from .lines import wrapped
 from .style import Paint
 
 GAP = "  "
@@ -31,11 +31,18 @@ class Table:
     before: tuple[Cell, ...] = ()
     after: tuple[Cell, ...] = ()
     """Lines above and below the table."""
+    optional: tuple[str, ...] = ()
+    """The headings of the columns that a narrow terminal leaves out, in that order."""
 
     def text(self, paint: Paint, width: int | None = None) -> str:
         """Render; a column in which every cell is empty is left out."""
         rows = [tuple(_cell(cell) for cell in row) for row in self.rows]
         kept = [i for i in range(len(self.headings)) if any(row[i].text for row in rows)]
+        wide = {i: max(len(self.headings[i].lstrip(">")), *(len(row[i].text) for row in rows)) for i in kept}
+        wide[len(self.headings) - 1] = min(wide.get(len(self.headings) - 1, 0), NARROWEST)
+        for heading in self.optional:
+            if width and sum(wide[i] + len(GAP) for i in kept) > width + len(GAP):
+                kept = [i for i in kept if self.headings[i] != heading]
         right = [self.headings[i].startswith(">") for i in kept]
         head = tuple(Cell(self.headings[i].removeprefix(">"), "bold") for i in kept)
         body = [tuple(row[i] for i in kept) for row in rows]
@@ -61,7 +68,7 @@ def _aligned(
     widths = [max(len(row[i].text) for row in rows) for i in range(len(right))]
     room = _room(widths, width)
     for row in rows:
-        last = textwrap.wrap(row[-1].text, room) if room else [row[-1].text]
+        last = wrapped(row[-1].text, room, 0) if room else [row[-1].text]
         first = [_pad(cell, widths[i], right[i], paint) for i, cell in enumerate(row[:-1])]
         for number, part in enumerate(last or [""]):
             shown = first if number == 0 else [" " * wide for wide in widths[:-1]]

@@ -9,7 +9,8 @@ from urllib.parse import urlsplit
 import yaml
 
 from ..secret import Login
-from .inventory.model import ClusterSpec
+from .inventory.model import ClusterSpec, url
+from .inventory.words import OWN_ADDRESS, is_local
 
 
 class TlsFiles(NamedTuple):
@@ -28,7 +29,7 @@ def patroni(endpoints: Sequence[str], files: TlsFiles, login: Login | None = Non
         section |= {"cacert": files.ca, "cert": files.certificate, "key": files.key}
     if login:
         section |= {"username": login.user, "password": login.password.reveal.decode()}
-    return _yaml({"etcd3": section})
+    return as_yaml({"etcd3": section})
 
 
 def kubeadm(endpoints: Sequence[str], files: TlsFiles) -> str:
@@ -40,7 +41,7 @@ def kubeadm(endpoints: Sequence[str], files: TlsFiles) -> str:
         "keyFile": files.key,
     }
     head = {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "ClusterConfiguration"}
-    return _yaml(head | {"etcd": {"external": external}})
+    return as_yaml(head | {"etcd": {"external": external}})
 
 
 def apiserver(endpoints: Sequence[str], files: TlsFiles) -> str:
@@ -56,22 +57,29 @@ def prometheus(
     cluster: ClusterSpec, endpoints: Sequence[str], files: TlsFiles, targets_file: str = ""
 ) -> str:
     """Return a prometheus.yml with one job. With a `targets_file`, Prometheus follows changes by itself."""
-    found = {"static_configs": [{"targets": targets(cluster, endpoints)}]}
-    job = {
-        "job_name": f"etcd-{cluster.name}",
-        "scheme": urlsplit(endpoints[0]).scheme,
-        "tls_config": {"ca_file": files.ca, "cert_file": files.certificate, "key_file": files.key},
-        **({"file_sd_configs": [{"files": [targets_file]}]} if targets_file else found),
-    }
-    return _yaml({"scrape_configs": [job]})
+    urls = [urlsplit(metrics_url(cluster, each)) for each in endpoints]
+    job: dict[str, object] = {"job_name": f"etcd-{cluster.name}", "scheme": urls[0].scheme}
+    if urls[0].scheme == "https":
+        job["tls_config"] = {"ca_file": files.ca, "cert_file": files.certificate, "key_file": files.key}
+    if targets_file:
+        job["file_sd_configs"] = [{"files": [targets_file]}]
+    else:
+        job["static_configs"] = [{"targets": [each.netloc for each in urls]}]
+    return as_yaml({"scrape_configs": [job]})
 
 
-def targets(cluster: ClusterSpec, endpoints: Sequence[str]) -> list[str]:
-    """Return the address and port at which each member serves its metrics."""
-    port = cluster.ports.metrics
-    places = [urlsplit(each).netloc for each in endpoints]
-    return [f"{each.rpartition(':')[0]}:{port}" if port else each for each in places]
+def metrics_url(cluster: ClusterSpec, endpoint: str) -> str:
+    """Return where other hosts get the metrics of the member with this client URL."""
+    own, port = urlsplit(endpoint), cluster.ports.metrics
+    for entry in cluster.listen.metrics or ([f"{OWN_ADDRESS}:{port}"] if port else []):
+        parts = urlsplit(entry if "://" in entry else f"//{entry}")
+        if not is_local(parts.hostname or ""):
+            anywhere = parts.hostname in (OWN_ADDRESS, "0.0.0.0", "::")  # noqa: S104
+            host = own.netloc.rpartition(":")[0].strip("[]") if anywhere else parts.hostname
+            return url(host or "", parts.port or 0, plain=(parts.scheme or own.scheme) == "http")
+    return endpoint
 
 
-def _yaml(content: object) -> str:
+def as_yaml(content: object) -> str:
+    """Write it in block style, in the order given."""
     return yaml.safe_dump(content, sort_keys=False, default_flow_style=False, width=1000).rstrip()

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import json
 import shlex
-from collections.abc import Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ..secret import Login, Secret
@@ -13,6 +12,7 @@ from .client_config import TlsFiles
 from .host.hostspec import generation
 from .host.spec import FileSpec
 from .inventory.model import ClientSpec, ClusterSpec
+from .monitoring import files as monitoring
 
 CURRENT = "current"
 LOADED = "loaded"
@@ -48,13 +48,13 @@ def source(cluster: ClusterSpec, client: ClientSpec) -> str:
 
 
 def client_files(
-    cluster: ClusterSpec, client: ClientSpec, own: ClientSecrets, endpoints: Sequence[str]
+    cluster: ClusterSpec, client: ClientSpec, own: ClientSecrets, members: Mapping[str, str]
 ) -> ClientFiles:
-    """Say which files a client should have."""
+    """Say which files a client should have. `members` has the client URL of each."""
     texts = {
         SOURCE: source(cluster, client),
-        ENDPOINTS: ",".join(endpoints),
-        **_config(cluster, client, own, endpoints),
+        ENDPOINTS: ",".join(members.values()),
+        **_config(cluster, client, own, members),
     }
     contents: dict[str, bytes | Secret] = {name: f"{text}\n".encode() for name, text in texts.items()}
     contents |= {CA: own.bundle, CERTIFICATE: own.certificate, KEY: own.key}
@@ -74,10 +74,10 @@ def client_files(
 
 
 def _config(
-    cluster: ClusterSpec, client: ClientSpec, own: ClientSecrets, endpoints: Sequence[str]
+    cluster: ClusterSpec, client: ClientSpec, own: ClientSecrets, members: Mapping[str, str]
 ) -> dict[str, str]:
     """Return the pieces of configuration for the client's kind, by file name."""
-    place = f"{client.to}/{CURRENT}"
+    place, endpoints = f"{client.to}/{CURRENT}", list(members.values())
     files = TlsFiles(*(f"{place}/{name}" for name in (CA, CERTIFICATE, KEY)))
     if client.kind == "patroni":
         return {"patroni.yml": client_config.patroni(endpoints, files, own.login)}
@@ -87,9 +87,6 @@ def _config(
             "kube-apiserver.env": client_config.apiserver(endpoints, files),
         }
     if client.kind == "prometheus":
-        return {
-            "prometheus.yml": client_config.prometheus(cluster, endpoints, files, f"{place}/targets.json"),
-            "targets.json": json.dumps([{"targets": client_config.targets(cluster, endpoints)}]),
-        }
+        return monitoring.files(cluster, members, files, f"{place}/")
     settings = zip(("ENDPOINTS", "CACERT", "CERT", "KEY"), (",".join(endpoints), *files), strict=True)
     return {"etcdctl.env": "\n".join(f"ETCDCTL_{name}={shlex.quote(value)}" for name, value in settings)}

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ..errors import Failed, Refused, UsageError
+from ..quantities import counted
 from . import access, image
 from .engine import answering
 from .hosts import LABEL, STATE, await_boot, execute, remove_network, start_all
@@ -45,7 +46,7 @@ def up(
     if present := find(name, state):
         return _again(present, shape, version, say)
     make_room(say)
-    say(f"starting {shape.nodes} {shape.os} nodes for lab {name}")
+    say(f"starting {counted(shape.nodes, f'{shape.os} node')} for lab {name}")
     folder = (state / name).absolute()
     access.make_key(folder)
     try:

@@ -115,18 +115,22 @@ class MemberConnections:
 
     def ask(self, host: Host, address: str, port: int) -> Answers | None:
         """Ask the member now, from any thread. None: use `etcdctl` on the host instead."""
+        with suppress(*ERRORS):
+            return self.answers(host, address, port, SECONDS, quorum=True)
+        return None
+
+    def answers(self, host: Host, address: str, port: int, wait: float, *, quorum: bool) -> Answers:
+        """Ask as `asked` does, over a kept connection if there is one. Raises `ERRORS`."""
         place = (host.name, address, port)
         if kept := self._kept.pop(place, None):
             with suppress(*ERRORS):  # its etcd may have restarted since
-                return self._asked(place, kept)
-        with suppress(*ERRORS):
-            return self._asked(place, self.connect(host, address, port, SECONDS))
-        return None
+                return self._asked(place, kept, quorum)
+        return self._asked(place, self.connect(host, address, port, wait), quorum)
 
-    def _asked(self, place: tuple[str, str, int], connection: MemberApi) -> Answers:
+    def _asked(self, place: tuple[str, str, int], connection: MemberApi, quorum: bool) -> Answers:
         """A gRPC connection is not kept: a member that stops would wait for it."""
         try:
-            found = asked(connection)
+            found = asked(connection, quorum=quorum)
         except BaseException:
             connection.close()
             raise
@@ -135,18 +139,19 @@ class MemberConnections:
         return found
 
 
-def asked(gateway: MemberApi) -> Answers:
+def asked(gateway: MemberApi, *, quorum: bool = True) -> Answers:
     """Ask for the status and the member list; raises `ERRORS`.
 
-    The list proves a quorum. etcd 3.4 returns it from memory, so there we also make a linearizable read.
+    With `quorum`, the list proves one. etcd 3.4 returns it from memory, so there we also make a linearizable read.
     """
     try:
         endpoint = etcdctl.status(_numbered(gateway.ask(STATUS, {})))
         if endpoint.learner:
             return Answers(endpoint)
-        if old := endpoint.version.startswith("3.4."):
+        old = endpoint.version.startswith("3.4.")
+        if old and quorum:
             gateway.ask(READ, {"key": encoded("health")})
-        listed = _numbered(gateway.ask(MEMBERS, {} if old else {"linearizable": True}))
+        listed = _numbered(gateway.ask(MEMBERS, {"linearizable": True} if quorum and not old else {}))
         return Answers(endpoint, etcdctl.listed(listed), etcdctl.source(listed))
     except (LookupError, TypeError, AttributeError) as error:
         raise ValueError(f"not a valid etcd response: {error}") from error

@@ -8,6 +8,7 @@ import json
 import re
 import ssl
 import time
+import zlib
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
@@ -17,10 +18,10 @@ from ..errors import Problem
 from ..remote.host import Host, Tunnel
 from ..secret import Login
 from .certificates.tls import stream_over
-from .certificates.wire import CLOSED, DIAL_SECONDS, LIMIT, Incoming, begun
+from .certificates.wire import CLOSED, DIAL_SECONDS, LIMIT, Incoming, begun, body_of
 from .member_state import DENIAL
 
-ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, Problem)
+ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, zlib.error, Problem)
 """Everything a request can raise. After a PermissionError, retrying does not help."""
 WAIT = 0.25
 """Seconds a member has to answer."""
@@ -124,6 +125,12 @@ class Gateway:
         if not isinstance(found, dict):
             raise ConnectionError(CLOSED)
         return found
+
+    def get(self, path: str) -> str:
+        """Fetch a page such as /metrics; raises `ERRORS`."""
+        self._stream.begin()
+        self._stream.send(f"GET {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\n\r\n".encode())
+        return body_of(self._stream)
 
     def close(self) -> None:
         """Close it, from any thread."""

@@ -61,7 +61,9 @@ class Grpc:
             if self._token is None or path == AUTHENTICATE:
                 raise
         if self._token.text == used:
-            self._token.text = ""  # a new learner knows only later tokens, and the next voter's login makes one
+            self._token.text = (
+                ""  # a new learner knows only later tokens, and the next voter's login makes one
+            )
         login = self._token.login
         answer = self._call(AUTHENTICATE, {"name": login.user, "password": login.password})
         self._token.text = answer.get("token", "")

@@ -133,6 +133,10 @@ class StatusRow:
     error: str = ""
     denied: bool = False
     """Whether etcd answers, but its own auth denies us the status."""
+    quota: int | None = None
+    """The limit of `db_size`; None also if there is none."""
+    endpoint: str | None = None
+    """The client URL that it advertises."""
 
     @property
     def name(self) -> str:

@@ -10,6 +10,7 @@ from .auth import denial
 from .health import Role, StatusRow
 from .matching import at, member_of, peer_url
 from .member_state import Member
+from .quota import quota_of
 from .state import ClusterState, HostState
 
 
@@ -65,6 +66,7 @@ def _row(
     endpoint = host.endpoint if host else None
     member = member_of(cluster, now, node)
     role = _role(host, member, listed=bool(now.members))
+    url = member.client_urls[0] if member and member.client_urls else None
     if endpoint is None:
         marker = host.marker if host else None
         id = member.id if member else marker.member_id if marker else None
@@ -77,6 +79,7 @@ def _row(
             cert_days=cert_days,
             error=error,
             denied=bool(host and host.denied),
+            endpoint=url,
         )
     return StatusRow(
         node=node.name,
@@ -91,6 +94,8 @@ def _row(
         alarms=alarms.get(endpoint.member_id, ()),
         cert_days=cert_days,
         error=_complaint(host),
+        quota=quota_of(node, host) if host else None,
+        endpoint=url,
     )
 
 

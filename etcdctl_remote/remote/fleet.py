@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..errors import Failed, Problem, gather
+from ..quantities import counted
 from ..secret import Secret
 from .host import Host
 from .privilege import SudoPassword
@@ -79,7 +80,7 @@ class Fleet:
         `password` is called for sudo's password and for passphrases, at most once each, for
         all hosts; without it there are no prompts. `patience` is for tests.
         """
-        tell(f"connecting to {len(cluster.nodes)} host{'s' if len(cluster.nodes) > 1 else ''}")
+        tell(f"connecting to {counted(len(cluster.nodes), 'host')}")
         connector = _Connector(cluster, read_only, password, patience, tell)
         fleet = cls({}, [connector.close])
         try:

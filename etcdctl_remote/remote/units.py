@@ -79,13 +79,14 @@ def forget_unit(path: str, unit: str = UNIT) -> Command:
     return Command(scripts.load("systemd/forget"), (unit, path), about=f"disable and remove {path}")
 
 
-def journal(lines: int, unit: str = UNIT, *, follow: bool = False) -> Command:
+def journal(lines: int, unit: str = UNIT, *, follow: bool = False, since: int = 0) -> Command:
     """Read the end of a unit's journal as JSON, one entry a line, what systemd says of the unit included.
 
-    Following has no end, so it gets a week.
+    `since` is in seconds before now, by the host's clock. Following has no end, so it gets a week.
     """
     fields = "--output-fields=MESSAGE,PRIORITY,_PID,_SYSTEMD_INVOCATION_ID,INVOCATION_ID"
-    options = ("-q", "--no-pager", "-u", unit, "-n", str(lines), "-o", "json", fields)
+    options: tuple[str, ...] = ("-q", "--no-pager", "-u", unit, "-n", str(lines), "-o", "json", fields)
+    options += (f"--since=-{since}s",) if since else ()
     timeout = 7 * 86400.0 if follow else 60.0
     return Command(
         scripts.load("systemd/journal"),

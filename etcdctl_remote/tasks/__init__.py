@@ -11,9 +11,12 @@ from . import (
     adoption,
     backups,
     certificates,
+    completion,
     deploy,
+    help,
     lab,
     members,
+    overview,
     recovery,
     releases,
     rotate,
@@ -22,8 +25,10 @@ from . import (
 )
 
 namespace = Collection("etcdctl_remote")
-for _subject in (deploy, adoption, status, members, releases, rotate, recovery, upkeep):
+for _subject in (deploy, adoption, status, overview, members, releases, rotate, recovery, upkeep):
     for _task in _subject.TASKS:
         namespace.add_task(_task)
+namespace.add_task(help.help_, "help")
+namespace.add_task(completion.completion)
 for _subject in (upkeep, backups, certificates, lab):
     namespace.add_collection(_subject.namespace)

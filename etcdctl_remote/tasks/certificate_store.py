@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..errors import UsageError
+from ..quantities import counted
 from .flags import helps, inventory_path
 from .running import changing_without_question, screen, user_interface
 
@@ -104,7 +105,7 @@ def certs_backup(
         to = [] if passphrase else list(recipient) or list(cluster.pki.ca_key.recipients)
         found = operation(cluster, store, path, to, phrase)
     count = len(found.tree)
-    how = f"for {len(to)} recipient{'s' if len(to) > 1 else ''}" if to else "with the passphrase"
+    how = f"for {counted(len(to), 'recipient')}" if to else "with the passphrase"
     screened.result(
         f"{path} written: {count} files, encrypted {how}. Now copy it to another computer.",
         {"backup": str(path), "files": count, "bytes": found.bytes},

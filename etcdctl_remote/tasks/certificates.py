@@ -14,7 +14,16 @@ from invoke.exceptions import Exit
 from ..errors import UsageError, collecting, refuse_mistakes
 from .certificate_store import certs_backup, certs_init, certs_restore
 from .flags import command, helps, inventory_path
-from .running import ChangeFlags, change, changing, changing_without_question, look, screen, user_interface
+from .running import (
+    ChangeFlags,
+    change,
+    changing,
+    changing_without_question,
+    look,
+    screen,
+    tell_notes,
+    user_interface,
+)
 
 if TYPE_CHECKING:
     from ..desired.inventory.model import ClusterSpec
@@ -130,14 +139,13 @@ def certs_issue(
     with offline(path, "certs.issue", noted, ui) as (cluster, keys):
         handed = operation(cluster, wanted, datetime.now(UTC), keys)
     handed = _with_auth_state(cluster, handed, path, ui)
-    for note in handed.notes:
-        screened.warn(note)
     document = applications.document(cluster, handed)
     if csr and not out:
         screened.note(applications.issued(cluster, handed))
         screened.result(handed.certificate.certificate_pem.decode().rstrip(), document)
     else:
         screened.result(applications.issued(cluster, handed), document)
+    tell_notes(screened, handed.notes)
 
 
 @changing_without_question
@@ -166,9 +174,8 @@ def certs_export(
         known = addressed(cluster, path, ui)
         handed = operation(known, IssueOptions(name, out=out), datetime.now(UTC), keys)
     handed = _with_auth_state(known, handed, path, ui)
-    for note in handed.notes:
-        screened.warn(note)
     screened.result(*applications.exported(known, handed))
+    tell_notes(screened, handed.notes)
 
 
 def _with_auth_state(cluster: ClusterSpec, handed: Issuance, path: Path, ui: UserInterface) -> Issuance:

@@ -82,9 +82,9 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
             failing = any(finding.result is Grade.FAIL for finding in findings)
             if failing and opened.journal:
                 opened.journal.exit = 1
-    from ..console.reports import findings_table
+    from ..console.reports import findings_grid, findings_table
 
-    out.result(findings_table(findings), document(findings))
+    out.result((findings_grid if out.width else findings_table)(findings), document(findings))
     if failing:
         raise Exit(code=1)
 

@@ -38,11 +38,12 @@ HELP = {
     "yes": "do not ask for confirmation; does not replace --confirm",
     "dry_run": "show what would be done, and change nothing",
     "confirm": "the cluster's name; confirms a plan that can lose data, stop the cluster or leave no spare member",
+    "diff": "show the plan with all its diffs",
     "no_canary": "do not run the canary (test writes and reads that measure what applications see during the change)",
 }
 """Flags that mean the same in all tasks. Other flags get their help beside their task: see `helps`."""
 
-SPANS = ("within", "fail_within", "older_than")
+SPANS = ("within", "fail_within", "older_than", "since")
 """Flags that take a duration. A value like `-5d` is reported as a negative duration, not as a flag."""
 
 SAME_SIGNAL = 0.5

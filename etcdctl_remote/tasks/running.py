@@ -5,7 +5,7 @@ Heavy modules are imported inside the functions, so that `--help` stays fast.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import wraps
@@ -45,6 +45,7 @@ class ChangeFlags:
     """The cluster's name, for plans that are too risky for `yes`."""
     canary: bool = True
     """Whether to measure what applications see while a plan disturbs members."""
+    diff: bool = False
 
     @property
     def noted(self) -> dict[str, object]:
@@ -52,7 +53,15 @@ class ChangeFlags:
         return {"yes": self.yes, "dry_run": self.dry_run, "confirm": bool(self.confirm)}
 
 
-FLAGS = {"inventory": "", "output": "text", "confirm": "", "yes": False, "dry_run": False, "no_canary": False}
+FLAGS = {
+    "inventory": "",
+    "output": "text",
+    "confirm": "",
+    "yes": False,
+    "dry_run": False,
+    "no_canary": False,
+    "diff": False,
+}
 """The flags of every task that may disturb a member, with their defaults."""
 
 
@@ -139,7 +148,9 @@ def change(
         ) as opened:
             refuse_task(opened, task)
             consent = replace(
-                consent_on(out, yes=asked.yes, dry_run=asked.dry_run, journal=opened.journal),
+                consent_on(
+                    out, yes=asked.yes, dry_run=asked.dry_run, journal=opened.journal, diffs=asked.diff
+                ),
                 cluster=opened.cluster.name,
                 confirm=asked.confirm,
                 unedited=opened.unedited,
@@ -151,7 +162,7 @@ def change(
     if quiet and not todo and not todo.incomplete and asked.output != "json":
         return
     if asked.dry_run:
-        show_plan(out, todo)
+        show_plan(out, todo, diffs=asked.diff or not out.width)
     else:
         finish(out, todo, done, seen.report, seen.stopped)
 
@@ -202,12 +213,9 @@ def finish(
     """Show the result and the canary's report. Exit 1 if the plan was incomplete or the canary saw harm."""
     from ..console import canary
     from ..console.plans import document
-    from ..plan.step import Fact
 
     if todo.left_out or not todo:
-        for note in todo.notes:
-            tell = out.note if isinstance(note, Fact) else out.warn
-            tell(note)
+        tell_notes(out, todo.notes)
     end = done if todo else "nothing to do"
     if todo.left_out:
         end = f"{done if todo else 'nothing was started'}; left out: {' '.join(todo.left_out)}"
@@ -216,6 +224,14 @@ def finish(
     out.result("\n".join(lines), {**document(todo), **found})
     if todo.incomplete or (seen and seen.lost_writes):
         raise Exit(code=1)
+
+
+def tell_notes(out: Output, notes: Iterable[str]) -> None:
+    """Show each note as a warning, unless it only states a fact."""
+    from ..plan.step import Fact
+
+    for note in notes:
+        (out.note if isinstance(note, Fact) else out.warn)(note)
 
 
 def user_interface(out: Output, listen: Listener | None = None) -> UserInterface:
@@ -228,24 +244,26 @@ def user_interface(out: Output, listen: Listener | None = None) -> UserInterface
     return UserInterface(tell=out.note, password=password, listen=listen or (lambda event: None))
 
 
-def consent_on(out: Output, *, yes: bool, dry_run: bool, journal: Journal | None = None) -> Consent:
+def consent_on(
+    out: Output, *, yes: bool, dry_run: bool, journal: Journal | None = None, diffs: bool = False
+) -> Consent:
     """Show the plan and record it before asking, so that the journal also has declined plans."""
     from ..console.ask import TerminalAsker
     from ..console.plans import PlanView
     from ..operations.consent import Consent
 
     def show(todo: Plan) -> None:
-        out.inform(PlanView(todo, diffs=False))
+        out.inform(PlanView(todo, diffs))
         if journal:
             journal.plan(todo)
 
     return Consent(show, TerminalAsker(out), yes=yes, dry_run=dry_run)
 
 
-def show_plan(out: Output, todo: Plan) -> None:
-    """Show a whole plan with its diffs. Exit 1 if the plan would leave a member out or unhealthy."""
+def show_plan(out: Output, todo: Plan, *, diffs: bool = True) -> None:
+    """Show a plan as the result. Exit 1 if the plan would leave a member out or unhealthy."""
     from ..console.plans import PlanView, document
 
-    out.result(PlanView(todo), document(todo))
+    out.result(PlanView(todo, diffs), document(todo))
     if todo.incomplete:
         raise Exit(code=1)

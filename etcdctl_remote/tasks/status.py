@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from dataclasses import replace
 
 from invoke.context import Context
 from invoke.exceptions import Exit
@@ -31,7 +32,8 @@ def health(context: Context, inventory: str = "", output: str = "text") -> None:
 
 
 @command
-def status(context: Context, inventory: str = "", output: str = "text") -> None:
+@helps(watch="keep showing load, latency and events until you press q; in a pipe, print each change")
+def status(context: Context, inventory: str = "", output: str = "text", watch: bool = False) -> None:
     """Show the state of the cluster, and what to fix.
 
     Shows a table of the members, how many more may fail, and advice for each
@@ -43,8 +45,29 @@ def status(context: Context, inventory: str = "", output: str = "text") -> None:
     from ..console.reports import status_document, status_table
     from ..operations.status.status import status as operation
 
+    if watch:
+        return _watch(inventory, output)
     found = look("status", operation, inventory, output)
-    screen(output).result(status_table(found), status_document(found))
+    out = screen(output)
+    return out.result(status_table(found, terminal=bool(out.width)), status_document(found))
+
+
+def _watch(inventory: str, output: str) -> None:
+    from ..console.watch import show
+    from ..open_session import session
+    from ..operations.watch.watch import Passwords, watching
+
+    if output == "json":
+        raise UsageError("--watch cannot be used with --output json", "leave out one of the two")
+    out = screen(output)
+    ui = user_interface(out)
+    typed = Passwords(ui.password)
+    ui = replace(ui, password=typed.ask if ui.password else None)
+    with (
+        session(inventory_path(inventory), "status", partial=True, ui=ui) as opened,
+        watching(opened, typed.repeat) as found,
+    ):
+        show(out, found)
 
 
 @command
@@ -116,7 +139,10 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
 @command
 @helps(
     node="show only this node (default: all nodes)",
-    lines="how many of the last lines to show from each node (default: 100)",
+    lines="how many of the last lines to show from each node (default: 100; with --since, 20000)",
+    level="show only this level and above: debug, info, warn or error",
+    since="show only this last span, such as 30m or 2d",
+    raw="on a terminal, show the lines as etcd wrote them",
     follow="keep showing new lines until you press Ctrl-C",
 )
 def logs(
@@ -124,28 +150,36 @@ def logs(
     inventory: str = "",
     output: str = "text",
     node: str = "",
-    lines: int = 100,
+    lines: int = 0,
     follow: bool = False,
+    level: str = "",
+    since: str = "",
+    raw: bool = False,
 ) -> None:
     """Show etcd's logs from all nodes.
 
     Reads the systemd journal of each node and merges the lines by time. Exits
     3 if a host is unreachable; the other hosts are still shown.
 
-    Example: `etcdctl-remote logs --node n2 --lines 50`
+    Example: `etcdctl-remote logs --level warn --since 1h`
     """
+    from ..desired.inventory.durations import parse_duration
+    from ..observed.log_entry import LEVELS
     from ..open_session import session
-    from ..operations.status.logs import elsewhere, streams
+    from ..operations.status.logs import SEARCHED, LogFilter, elsewhere, streams
 
     if follow and output == "json":
         raise UsageError("--follow cannot be used with --output json", "leave out one of the two")
-    out = screen(output)
+    if level not in ("", *LEVELS):
+        raise UsageError(f"--level {level}: unknown level", f"choose from {', '.join(LEVELS)}")
+    seconds = int(parse_duration(since, "--since").total_seconds()) if since else 0
+    out, wanted = screen(output), LogFilter(lines or (SEARCHED if since else 100), follow, level, seconds)
     with session(inventory_path(inventory), "logs", partial=True, ui=user_interface(out)) as opened:
         from ..console import logs as view
 
         found = {
             name: (view.LogLine(*fields) for fields in entries)
-            for name, entries in streams(opened, node=node, lines=lines, follow=follow).items()
+            for name, entries in streams(opened, wanted, node).items()
         }
         lost = {} if node else opened.unreachable
         for line in (*(problem.message for problem in lost.values()), *elsewhere(opened, found)):
@@ -154,7 +188,7 @@ def logs(
             out.result("", view.document(view.merge(found.values())))
         else:
             entries = view.follow(found, out.warn) if follow else view.merge(found.values())
-            view.show(out, entries, tuple(found))
+            (view.show if raw or not out.width else view.show_readable)(out, entries, tuple(found))
     if lost:
         raise Exit(code=3)
 

@@ -11,8 +11,8 @@ import pytest
 from pydantic import BaseModel
 
 from etcdctl_remote.desired.inventory import schema
-from etcdctl_remote.help import GROUPS
 from etcdctl_remote.tasks import namespace
+from etcdctl_remote.tasks.help import GROUPS
 from tests.unit.printed_strings import strings
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -90,13 +90,17 @@ def test_a_subject_has_one_table_with_the_tasks_of_its_help(subject, tasks):
 
 @pytest.mark.parametrize("task", TASKS)
 def test_a_row_has_the_flags_of_its_task(task):
-    """All of them and no others; -i and -o are explained once for all."""
+    """All of them and no others; -i, -o and --diff are explained once for all."""
     (cell,) = re.findall(rf"^\| `{re.escape(task)}` \|.*?[^\\]\|(.*)\|$", manual("tasks.md"), re.M)
     named = set(re.findall(r"`(--?[a-z][\w-]*)", cell))
     accepted, context = flags(task)
     assert named <= accepted
     documented = {context.flags[context.inverse_flags.get(flag, flag)].name for flag in named}
-    assert {argument.name for argument in context.flags.values()} - documented <= {"inventory", "output"}
+    assert {argument.name for argument in context.flags.values()} - documented <= {
+        "inventory",
+        "output",
+        "diff",
+    }
 
 
 def commands(text):
@@ -144,6 +148,7 @@ def test_the_manual_stays_short():
     sizes = {path.name: path.stat().st_size for path in ROOT.glob("docs/**/*.md")}
     assert sizes.pop("adoption.md") <= 7_000
     assert sizes.pop("clients.md") <= 8_000
+    assert sizes.pop("monitoring.md") <= 6_000
     assert sum(sizes.values()) <= 114_000
     symptoms = manual("troubleshooting.md").split("\n## ")[1:]
     assert [each.splitlines()[0] for each in symptoms if len(each.strip().splitlines()) > 30] == []

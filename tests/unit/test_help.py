@@ -1,4 +1,4 @@
-"""The help shows the tasks of every day first, then every task under its subject."""
+"""The help: one screen of tasks, one task, or a page of the manual."""
 
 from __future__ import annotations
 
@@ -6,16 +6,9 @@ import re
 
 import pytest
 
-from etcdctl_remote.help import GROUPS
 from etcdctl_remote.tasks import namespace
+from etcdctl_remote.tasks.help import GROUPS
 from tests.unit.program import CHECKOUT, PROGRAM, run
-
-SUBJECTS = ["Start", "Look", "Change", "Certificates", "Members", "Backups", "Emergencies", "Lab"]
-
-
-def sections(text):
-    found = re.findall(r"^([A-Z][a-z ]+):\n((?:  \w.*\n)+)", text, re.M)
-    return {title: lines.splitlines() for title, lines in found}
 
 
 def test_every_task_is_in_one_group():
@@ -24,16 +17,21 @@ def test_every_task_is_in_one_group():
 
 
 @pytest.mark.parametrize(
-    ("program", "words"), [(PROGRAM, ["--help"]), (PROGRAM, []), (CHECKOUT, ["--list"]), (CHECKOUT, [])]
+    ("program", "words"), [(PROGRAM, ["--help"]), (PROGRAM, []), (CHECKOUT, ["help"]), (CHECKOUT, [])]
 )
-def test_ten_tasks_come_first_then_the_subjects(program, words, tmp_path):
-    """Installed and in a checkout; each task on one line of a terminal with 80 columns."""
+def test_the_help_has_every_task_and_fits_one_screen(program, words, tmp_path):
+    """Installed and in a checkout."""
     done = run(*words, folder=tmp_path, program=program)
-    shown = sections(done.stdout)
-    assert (done.returncode, list(shown)) == (0, ["Every day", *SUBJECTS])
-    assert len(shown["Every day"]) == 10
-    assert [line.split()[0] for line in shown["Emergencies"]] == ["restore", "recover", "alarms.resolve"]
-    assert [line for lines in shown.values() for line in lines if len(line) > 80] == []
+    lines = done.stdout.splitlines()
+    assert (done.returncode, set(namespace.task_names) - set(done.stdout.split())) == (0, set())
+    assert (len(lines) < 24, max(map(len, lines)) <= 80) == (True, True)
+
+
+def test_help_shows_a_task_or_a_page(tmp_path):
+    """A page in a pipe is its Markdown."""
+    assert "--check" in run("help", "backup", "list", folder=tmp_path).stdout
+    assert run("help", "inventory", folder=tmp_path).stdout.startswith("# ")
+    assert "did you mean `help restore`?" in run("help", "restor", folder=tmp_path).stderr
 
 
 @pytest.mark.parametrize("program", [PROGRAM, CHECKOUT])
@@ -42,12 +40,12 @@ def test_a_task_shows_its_flags(program, tmp_path):
     shown = run("upgrade", "--help", folder=tmp_path, program=program).stdout
     description, flags = shown.split("\nFlags:\n")
     assert namespace["upgrade"].__doc__.splitlines()[0] in description
-    assert "--to=" in flags
+    assert "--to VERSION" in flags
 
 
 def test_a_repeatable_flag_shows_that_it_takes_a_value(tmp_path):
     """Otherwise it looks like a switch."""
-    assert "--node=STRING" in run("restart", "--help", folder=tmp_path).stdout
+    assert "--node NAME" in run("restart", "--help", folder=tmp_path).stdout
 
 
 def test_a_checkout_still_lists_one_family(tmp_path):

@@ -36,7 +36,7 @@ def peer_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
 
 
 def metrics_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
-    """None by default. `ports.metrics` is https, because http would be open to everyone who can reach it.
+    """None by default. A bare `ports.metrics` is https, because http is open to everyone who can reach it.
 
     On https, etcd checks that a client's address is among its certificate's, if that names any.
     """

@@ -39,6 +39,12 @@ def _errors(data: object) -> Iterator[Finding]:
     yield from _twice(nodes)
     yield from _loopback(nodes)
     yield from _ports(mapping(data, "ports"))
+    if "tls" in mapping(mapping(data, "ports"), "metrics") and mapping(data, "listen").get("metrics"):
+        yield (
+            ("ports", "metrics", "tls"),
+            True,
+            "`listen.metrics` replaces this port; write `http://` there instead",
+        )
     yield from _paths(data)
     yield from _sandboxed(data, refused=True)
     yield from _release(data)
@@ -106,9 +112,8 @@ def _loopback(nodes: Mapping[str, object]) -> Iterator[Finding]:
 
 
 def _ports(ports: Mapping[str, object]) -> Iterator[Finding]:
-    taken = {"client": 2379, "peer": 2380} | {
-        key: _whole(port) for key, port in ports.items() if _whole(port)
-    }
+    given = {key: _whole(mapping(ports, key).get("port", port)) for key, port in ports.items()}
+    taken = {"client": 2379, "peer": 2380} | {key: port for key, port in given.items() if port}
     for key, port in taken.items():
         other = next(other for other, same in taken.items() if same == port)
         if other != key:

@@ -302,6 +302,11 @@ class ClusterSpec:
         return url(host, self.ports.client, plain=self.tls.plain_clients)
 
     @property
+    def election_timeout(self) -> float:
+        """etcd's `election-timeout`, in seconds; the longest where nodes differ."""
+        return max(float(node.settings.get("election-timeout", "1000")) for node in self.nodes) / 1000
+
+    @property
     def initial_cluster(self) -> str:
         """etcd's `initial-cluster`, sorted by name: reordering the inventory is no change."""
         pairs = sorted((node.name, self.peer_url(node)) for node in self.nodes)

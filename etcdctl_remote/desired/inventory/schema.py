@@ -45,6 +45,7 @@ from .schema_types import (
     Url,
     User,
     mapped,
+    ported,
     section,
     switch,
     with_port,
@@ -130,13 +131,22 @@ class Paths(Section):
     )
 
 
+class MetricsPort(Section):
+    """An extra port for /metrics and /health."""
+
+    port: Port = Field(description="its number")
+    tls: bool = Field(True, description="false serves it by http, without a client certificate")
+
+
 class Ports(Section):
     """TCP ports, the same on every node."""
 
     client: Port = Field(PortsSpec().client, description="port for clients")
     peer: Port = Field(PortsSpec().peer, description="port for traffic between members")
-    metrics: Port | None = Field(
-        None, description="extra https port for /metrics and /health; requires a client certificate"
+    metrics: Annotated[
+        MetricsPort | None, BeforeValidator(ported, json_schema_input_type=Port | MetricsPort | None)
+    ] = Field(
+        None, description="extra port for /metrics and /health; a bare number requires a client certificate"
     )
 
 

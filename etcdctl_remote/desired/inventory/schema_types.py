@@ -33,6 +33,11 @@ def mapped(value: object) -> object:
     return {"address": value}
 
 
+def ported(value: object) -> object:
+    """Convert a bare number to a map with only `port`."""
+    return value if value is None or isinstance(value, Mapping) else {"port": value}
+
+
 def _number(unit: str = "") -> BeforeValidator:
     """Accept a number in quotes too, and a duration if the number counts a `unit`."""
     return BeforeValidator(partial(words.number, unit=unit), json_schema_input_type=float | str)

@@ -27,6 +27,7 @@ from .model import (
     SshSpec,
     TlsSpec,
 )
+from .words import OWN_ADDRESS
 
 if TYPE_CHECKING:
     from . import schema
@@ -37,6 +38,7 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
     version = versions.wanted(model.version)
     home = path.absolute().parent
     archive = _local(model.release.archive, home)
+    metrics = model.ports.metrics
     return ClusterSpec(
         name=model.cluster,
         version=version,
@@ -50,8 +52,8 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
         ),
         service=service.resolve(model.service),
         paths=Layout(**model.paths.model_dump()),
-        ports=PortsSpec(**model.ports.model_dump()),
-        listen=ListenSpec(**{port: tuple(entries) for port, entries in model.listen}),
+        ports=PortsSpec(model.ports.client, model.ports.peer, metrics.port if metrics else None),
+        listen=_listen(model.listen, metrics),
         tls=TlsSpec(**model.tls.model_dump()),
         user=model.user,
         pki=_pki(model.pki, model.cluster, home),
@@ -60,6 +62,11 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
         auth=model.auth,
         clients=tuple(_client(model, name, home) for name in model.clients),
     )
+
+
+def _listen(model: schema.Listen, port: schema.MetricsPort | None) -> ListenSpec:
+    plain = [f"http://{OWN_ADDRESS}:{port.port}"] if port and not port.tls else []
+    return ListenSpec(tuple(model.client), tuple(model.peer), tuple(model.metrics or plain))
 
 
 def _pki(model: schema.Pki, cluster: str, home: Path) -> PkiSpec:

@@ -280,6 +280,11 @@ def is_loopback(text: str) -> bool:
     return _is_address(text) and ipaddress.ip_address(text).is_loopback
 
 
+def is_local(host: str) -> bool:
+    """Whether only the host itself reaches a listener with this name or address."""
+    return host == "localhost" or is_loopback(host)
+
+
 def _is_address(text: str) -> bool:
     try:
         ipaddress.ip_address(text)

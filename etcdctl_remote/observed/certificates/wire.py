@@ -102,7 +102,7 @@ def shown(
         pem, carried = b"" if plain else _pem(stream.certificate or b""), _behind(stream.chain)
         stream.begin()
         _ask(stream, path)
-        text = _answer(stream)
+        text = body_of(stream)
     except ssl.SSLError as failure:
         error = (failure.reason or str(failure)).lower().replace("_", " ")
     except http.client.RemoteDisconnected:
@@ -184,7 +184,7 @@ class Incoming(io.RawIOBase):
         return io.BufferedReader(self)
 
 
-def _answer(stream: AnyStream) -> str:
+def body_of(stream: AnyStream) -> str:
     """Read the body of an HTTP response; ConnectionError if the other side closed instead."""
     response = begun(Incoming(stream))
     body = response.read(LIMIT)

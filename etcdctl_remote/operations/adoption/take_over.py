@@ -28,6 +28,7 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import BeginRecord, CopyRelease
 from ...plan.steps.node import CreateUser
 from ...preflight.packages import with_package_warnings
+from ...quantities import counted
 from ..carry_out import carry_out, confirmed
 from ..certificates.init import Imports
 from ..consent import Consent
@@ -103,7 +104,7 @@ def plan(want: DesiredState, now: ClusterState, found: Found) -> Plan:
         )
         for name in names
     )
-    title = f"adopt {cluster.name}: etcd {cluster.version} on {len(cluster.nodes)} nodes"
+    title = f"adopt {cluster.name}: etcd {cluster.version} on {counted(len(cluster.nodes), 'node')}"
     if not names:
         return Plan(title)
     return Plan(

@@ -17,7 +17,7 @@ from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Failed, Refused, Unreachable
 from ...observed.state import ClusterState, HostState
-from ...quantities import size
+from ...quantities import counted, size
 from ..rollout.data_checks import LARGEST
 from ..session import Session, cache_dir, spool_dir
 
@@ -120,4 +120,4 @@ def asked(session: Session, source: HostState, mine: Content, whole: int) -> tup
 def describe(content: Content) -> str:
     """Describe a member's data in a few words."""
     hashed = f", HashKV {content.hash:08x}" if content.hash else ""
-    return f"{content.keys} keys at revision {content.revision}{hashed}"
+    return f"{counted(content.keys, 'key')} at revision {content.revision}{hashed}"

@@ -82,6 +82,13 @@ class Listings:
         return place.drilled is None or self.taken - place.drilled.taken_at > self.max_age
 
     @property
+    def age(self) -> timedelta | None:
+        """How old the newest drilled backup is, in any location; None if none was seen."""
+        return min(
+            (self.taken - place.drilled.taken_at for place in self.places if place.drilled), default=None
+        )
+
+    @property
     def silent(self) -> Mapping[str, Problem]:
         """The places that could not be read, and why."""
         return {place.url: place.problem for place in self.places if place.problem}

@@ -10,6 +10,7 @@ from ...pki.delivery import record
 from ...pki.issued import Issued
 from ...pki.safe_write import ExistingFile
 from ...pki.store import Store
+from ...plan.step import Fact
 
 OPERATOR = "operator"
 """The default name for `certs.export`: the person who runs it."""
@@ -32,7 +33,7 @@ def deliver(store: Store, given: Bundle, one: Issued, ca_bundle: bytes) -> tuple
 
 
 def _unreadable(given: Bundle, before: Mapping[str, ExistingFile], one: Issued) -> Iterator[str]:
-    """Warn about a key that only its writer can read: the application runs as another user."""
+    """Say what to do with a key that only its writer can read: the application runs as another user."""
     key, user = f"{stem(one.name, one.kind)}.key", KINDS[one.kind].user
     if (
         not one.key_pem
@@ -42,7 +43,7 @@ def _unreadable(given: Bundle, before: Mapping[str, ExistingFile], one: Issued) 
     ):
         return
     reader = f"the user {user}" if user else "the application's user"
-    yield (
+    yield Fact(
         f"only you can read {given.folder / key}. Copy the files to each host where {one.name} runs, into a folder "
         f"that belongs to {reader}"
     )

@@ -25,7 +25,7 @@ from ...pki import rotation
 from ...pki.generation import Due, Generation
 from ...pki.reasons import Reversal
 from ...plan import conditions
-from ...plan.step import Plan, Stage
+from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.node import WriteFiles
 from ..carry_out import carry_out
 from ..consent import Consent
@@ -72,6 +72,12 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
 
     if todo:
         carry_out(session, consent, todo, now, run)
+    elif not (todo.incomplete or todo.notes):
+        first = min(held.leaves.values(), key=lambda leaf: leaf.not_after)
+        said = f"no node's certificate is due; the first expires on {first.not_after:%Y-%m-%d}"
+        todo = todo.with_notes(
+            [Fact(f"{said}, and is due in the last third of its life. --force renews them now")]
+        )
     return todo
 
 

@@ -47,7 +47,7 @@ def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredC
     keeping = dict.fromkeys(
         (*(node.name for node in nodes), *(name for name in listed if name != job.leaving))
     )
-    want = replace(want, nodes=tuple(keeping), endpoints=tuple(url for _, url in sorted(urls.items())))
+    want = replace(want, nodes=tuple(keeping), endpoints=dict(sorted(urls.items())))
     return desired.with_logins(want, seen.accounts, renew=job.new_passwords), seen
 
 

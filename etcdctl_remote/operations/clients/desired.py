@@ -50,7 +50,8 @@ class DesiredClients:
     """The clients whose certificate has yet to be issued, each with the reason."""
     nodes: tuple[str, ...] = ()
     """The nodes that keep their users."""
-    endpoints: tuple[str, ...] = ()
+    endpoints: Mapping[str, str] = field(default_factory=dict)
+    """The client URL of each member."""
     was_on: bool = False
     """Whether the clients had their passwords before this task replaced the data, so that auth waits for none."""
 

@@ -29,7 +29,7 @@ def notes(want: DesiredClients, seen: ClientState, todo: Deliveries) -> Iterator
         if any(not has.current for has in changed):
             yield f"{client.name} gets its first files in {client.to}/{CURRENT}: point it to them, and restart it yourself"
         if any(has.current and not has.has(endpoints) for has in changed):
-            yield f"{client.name} gets the new endpoints {','.join(want.endpoints)}"
+            yield f"{client.name} gets the new endpoints {','.join(want.endpoints.values())}"
         if any(has.current for has in changed) and not client.reload and client.kind != "prometheus":
             yield f"{client.name} has no `reload`: if it reads its files only when it starts, restart it afterwards"
     yield from (f"{place} is left out: {why}" for place, why in todo.left_out.items())

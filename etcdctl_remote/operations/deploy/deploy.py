@@ -21,7 +21,7 @@ from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply, planner
 from ..rollout.desired_state import DesiredState
-from ..rollout.plan_notes import with_unsigned
+from ..rollout.plan_notes import open_metrics, with_unsigned
 from ..session import Session, resolved
 from . import enable_tls
 from .former_backups import backups_note
@@ -67,6 +67,7 @@ def _plan(session: Session, want: DesiredState, now: ClusterState) -> Plan:
     first = enable_tls.first_state(want, now)
     todo = enable_tls.with_second_restart(planner.plan(first, now), first, want, now)
     todo = with_unsigned(with_package_warnings(todo, want.cluster, session.fleet), want)
+    todo = todo.with_notes(open_metrics(want, now))
     if todo and not now.formed and (backups := backups_note(want.cluster)):
         return replace(todo, notes=(*todo.notes, backups))
     return enable_tls.with_notes(todo, want, now)

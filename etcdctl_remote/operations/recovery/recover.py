@@ -29,6 +29,7 @@ from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...plan.steps.recover import Unreadable
+from ...quantities import counted
 from ..auth import tokens
 from ..carry_out import carry_out
 from ..consent import Consent
@@ -219,4 +220,4 @@ def loss_note(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Surviv
         )
         return f"writes {after} will be lost, although they are still on {having} ({many}); {fix}"
     size = now.size(len(cluster.nodes))
-    return f"any writes that the other {size - 1} members acknowledged {after} will be lost"
+    return f"any writes that the other {counted(size - 1, 'member')} acknowledged {after} will be lost"

@@ -19,7 +19,6 @@ from functools import partial
 from typing import Any, Literal
 
 from ...desired.host.listeners import loopback
-from ...desired.inventory.model import ClusterSpec
 from ...errors import ConnectionLost, in_full
 from ...observed.answers import MemberConnections
 from ...observed.gateway import ERRORS, STATUS, Closing, MemberApi, decoded, encoded
@@ -153,7 +152,7 @@ class Canary:
         why = "" if self._lost is not None else self._why or "there was no time to read them back"
         if not self._tally.acknowledged:
             why = self.trouble or "no write was acknowledged"
-        report = self._tally.report(self._lost, election_timeout(self._session.cluster), why)
+        report = self._tally.report(self._lost, self._session.cluster.election_timeout, why)
         self.report = replace(report, stale=0) if self._expired else report
 
     # -- threads -------------------------------------------------------------------------------
@@ -301,11 +300,6 @@ def connect(session: Session, name: str) -> MemberApi:
         loopback(node) if local else session.running(name).node(name).bind,
         session.running(name).ports.client,
     )
-
-
-def election_timeout(cluster: ClusterSpec) -> float:
-    """Return etcd's `election-timeout`, in seconds; the longest where nodes differ."""
-    return max(float(node.settings.get("election-timeout", "1000")) for node in cluster.nodes) / 1000
 
 
 def disturbs(todo: Plan) -> bool:

@@ -10,6 +10,7 @@ from ...observed.state import HostState
 from ...plan.reconcile import files
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import CreateUser, InstallRelease, RestartEtcd, StartEtcd, UnpackPackage
+from ...quantities import counted
 from .desired_state import DesiredState, stale
 
 
@@ -40,5 +41,5 @@ def start_or_restart(spec: HostSpec, host: HostState) -> list[Step]:
 
 def deploy_plan(want: DesiredState, stages: Iterable[Stage], notes: tuple[str, ...]) -> Plan:
     """Make a plan of the stages that have steps."""
-    title = f"deploy {want.cluster.name}: etcd {want.cluster.version} on {len(want.cluster.nodes)} nodes"
+    title = f"deploy {want.cluster.name}: etcd {want.cluster.version} on {counted(len(want.cluster.nodes), 'node')}"
     return Plan(title, tuple(stage for stage in stages if stage.steps), notes)

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from urllib.parse import urlsplit
 
+from ...desired.host.listeners import metrics_urls
 from ...desired.host.spec import HostSpec
+from ...desired.inventory.words import is_local
 from ...observed.diagnosis.member import describe_cause, find_cause, unhealthy_notes
 from ...observed.state import ClusterState
 from ...pki import rotation
@@ -38,6 +41,22 @@ def notes(want: DesiredState, restart: Sequence[HostSpec], now: ClusterState) ->
         if dropins := ", ".join(now.hosts[spec.node].dropins):
             lines.append(f"{spec.node} has drop-ins, and restarts whenever they change: {dropins}")
     return tuple(lines)
+
+
+def open_metrics(want: DesiredState, now: ClusterState) -> Iterator[str]:
+    """Say what a port for metrics gives away, if the plan opens one without TLS."""
+    opened = [
+        url
+        for node in want.cluster.nodes
+        for url in metrics_urls(want.cluster, node)
+        if url.startswith("http:") and not is_local(urlsplit(url).hostname or "")
+        if node.name in now.hosts and not any(url in flag for flag in now.hosts[node.name].unit.flags or ())
+    ]
+    if opened:
+        yield (
+            f"all that reach {', '.join(opened)} can then read /metrics and /health without a certificate: version, "
+            "sizes, request counts and peers' addresses, but no keys or values"
+        )
 
 
 def with_stalled(want: DesiredState, todo: Plan, now: ClusterState) -> Plan:

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import json
+from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 
 from ... import untrusted
 from ...desired.etcd.logs import only_files
 from ...errors import at
+from ...observed.log_entry import LogEntry
 from ...remote import units
 from ...remote.host import Host
 from ..session import Session
@@ -17,15 +20,27 @@ Entry = tuple[int, str, str]
 """Microseconds since 1970 on the node's own clock, node, message."""
 LATEST = 10**16 - 1
 """The latest accepted time, in the year 2286. Larger values may not fit a date."""
+SEARCHED = 20_000
+"""Lines of each journal in which `level` and `since` look."""
 
 
-def streams(
-    session: Session, *, node: str = "", lines: int = 100, follow: bool = False
-) -> Mapping[str, Iterator[Entry]]:
-    """Open the journal of one node, or of all that can be reached: the last `lines` of each."""
+@dataclass(frozen=True)
+class LogFilter:
+    """Which lines are wanted."""
+
+    lines: int = 100
+    """The last so many that match."""
+    follow: bool = False
+    level: str = ""
+    since: int = 0
+    """Seconds."""
+
+
+def streams(session: Session, wanted: LogFilter, node: str = "") -> Mapping[str, Iterator[Entry]]:
+    """Open the journal of one node, or of all that can be reached."""
     first = choose(session, node)
     names = [first] if node else list(session.fleet.hosts)
-    return {name: entries(session.fleet.hosts[name], lines, follow) for name in names}
+    return {name: entries(session.fleet.hosts[name], wanted) for name in names}
 
 
 def elsewhere(session: Session, names: Iterable[str]) -> Iterator[str]:
@@ -35,12 +50,15 @@ def elsewhere(session: Session, names: Iterable[str]) -> Iterator[str]:
             yield f"{name}: etcd logs to {', '.join(found)} on that host (`log-outputs`), not to the journal"
 
 
-def entries(host: Host, lines: int, follow: bool) -> Iterator[Entry]:
+def entries(host: Host, wanted: LogFilter) -> Iterator[Entry]:
     """Read one node's journal, oldest first."""
+    searching = bool(wanted.level) and not wanted.follow
+    command = units.journal(max(wanted.lines, SEARCHED * searching), follow=wanted.follow, since=wanted.since)
     with at(host.name):
-        for line in host.lines(units.journal(lines, follow=follow)):
-            if entry := _entry(host.name, line):
-                yield entry
+        found = (entry for line in host.lines(command) if (entry := _entry(host.name, line)))
+        if wanted.level:
+            found = (entry for entry in found if LogEntry.read(entry[2]).reaches(wanted.level))
+        yield from deque(found, wanted.lines) if searching else found
 
 
 def _entry(node: str, line: str) -> Entry | None:

@@ -45,7 +45,7 @@ def status(session: Session) -> Status:
     now = session.examined(settled(lambda: session.observe(paths, dials), len(cluster.nodes), SHORT_SETTLE))
     certificates = session.certificates()
     now = with_unusable(now, held, certificates)
-    days = {name: _days(seen) for name, seen in certificates.items()}
+    days = {name: days_left(seen) for name, seen in certificates.items()}
     pending = pending_change.advice(cluster, now)
     found = report(cluster, now, days, _served(held, now), pending)
     if found.tolerates is not None:
@@ -155,7 +155,7 @@ def _served(held: Generation | None, now: ClusterState) -> str:
     return str(held.formed) if held and held.formed and not (now.formed or now.unreachable) else ""
 
 
-def _days(seen: NodeCertificates) -> int | None:
+def days_left(seen: NodeCertificates) -> int | None:
     """Return the days until the first certificate on the node's disk expires."""
     leaves = [bundle(file.pem)[:1] for name, file in seen.files.items() if name in _LEAVES]
     ends = [leaf.not_after for first in leaves for leaf in first]

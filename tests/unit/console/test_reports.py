@@ -113,6 +113,8 @@ def test_status_json_has_hex_ids_and_null_for_unknown_values() -> None:
         "error": None,
         "error_code": None,
         "denied": False,
+        "quota": None,
+        "endpoint": None,
     }
     assert (members[2]["error"], members[2]["error_code"]) == ("timed out", "unreachable")
     assert (document["advice"], document["advice_codes"]) == (["do something"], ["behind"])

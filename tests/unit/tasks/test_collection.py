@@ -92,7 +92,7 @@ def test_only_the_expected_tasks_have_yes_and_dry_run_flags() -> None:
 @EVERY
 def test_every_task_but_etcdctl_has_an_output_flag(name: str) -> None:
     """Every task but etcdctl, which passes another program's output on."""
-    assert ("output" in flags(name)) == (name != "etcdctl")
+    assert ("output" in flags(name)) == (name not in ("etcdctl", "help", "completion"))
 
 
 @EVERY

@@ -14,6 +14,7 @@ from invoke.exceptions import Exit
 from invoke.parser import Parser
 
 from etcdctl_remote import open_session
+from etcdctl_remote.command_line import rewritten
 from etcdctl_remote.console.commands import Commands
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.operations.backups import fetch
@@ -98,7 +99,7 @@ def filled_in(command):
     for number, word in enumerate(words):
         if number and (VALUE in word or word.isupper()):
             words[number] = samples.get(words[number - 1], "--node=n1=10.0.0.1")
-    return [task, *words]
+    return rewritten([task, *words]) if command != f"help {VALUE}" else ["help"]
 
 
 @pytest.fixture

@@ -39,7 +39,7 @@ def test_what_could_not_work_is_refused(lines, said):
 def files(kind, login=None):
     cluster = parse_inventory(extra=f"clients: {{app: {{kind: {kind}, hosts: [db1], group: app}}}}\n")
     own = ClientSecrets(b"ca", b"certificate", Secret(b"key"), login)
-    return client_files(cluster, cluster.clients[0], own, ["https://10.0.0.1:2379"])
+    return client_files(cluster, cluster.clients[0], own, {"n1": "https://10.0.0.1:2379"})
 
 
 @pytest.mark.parametrize("kind", ["grpc", "gateway", "patroni", "apiserver", "prometheus"])

@@ -15,7 +15,7 @@ import pytest
 from etcdctl_remote.errors import ConnectionLost, Failed
 from etcdctl_remote.observed.gateway import STATUS, Gateway, decoded
 from etcdctl_remote.operations.rollout import canary as operation
-from etcdctl_remote.operations.rollout.canary import EXPIRED, Canary, election_timeout, with_canary
+from etcdctl_remote.operations.rollout.canary import EXPIRED, Canary, with_canary
 from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage
@@ -378,8 +378,8 @@ def test_report_says_when_auth_denies_the_canary(store: Store, session: Callable
 
 def test_election_timeout_comes_from_the_inventory_or_the_default(session: Callable[..., Session]) -> None:
     """etcd's default where nothing is set."""
-    assert election_timeout(session([]).cluster) == 1.0
-    assert election_timeout(session([], settings="election-timeout: 2500").cluster) == 2.5
+    assert session([]).cluster.election_timeout == 1.0
+    assert session([], settings="election-timeout: 2500").cluster.election_timeout == 2.5
 
 
 def test_canary_connects_through_the_hosts_loopback_address(

@@ -197,7 +197,7 @@ def test_one_members_implausible_revision_is_ignored_for_compaction() -> None:
 def test_any_journal_line_gives_a_valid_timestamp_or_is_skipped(text: str) -> None:
     """Each line an entry with a time that a date can hold, or none."""
     host = cast(Host, CannedHost("n1", journal=(text, *untrusted_input.DEEP)))
-    for at, node, _ in logs.entries(host, 1, follow=False):
+    for at, node, _ in logs.entries(host, logs.LogFilter(1)):
         assert node == "n1"
         assert 0 <= at < 10**16
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.errors import Unreachable, UsageError
-from etcdctl_remote.operations.status.logs import elsewhere, streams
+from etcdctl_remote.operations.status.logs import LogFilter, elsewhere, streams
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, fake_session
 
 GONE = Unreachable("n3: no route to host", "is it up?")
@@ -21,7 +21,7 @@ def line(at: int, message: object) -> str:
 def test_each_node_has_its_own_stream_of_decoded_entries() -> None:
     """One stream a node; bytes that are no text come as a list of numbers, and are read."""
     first = CannedHost("n1", journal=(line(1, "a"), line(2, [0xC3, 0xA9, 0xFF])))
-    found = streams(fake_session(first, CannedHost("n2", journal=(line(3, None),))))
+    found = streams(fake_session(first, CannedHost("n2", journal=(line(3, None),))), LogFilter())
     assert {name: list(entries) for name, entries in found.items()} == {
         "n1": [(1, "n1", "a"), (2, "n1", "é\ufffd")],
         "n2": [(3, "n2", "")],
@@ -33,7 +33,7 @@ def test_each_node_has_its_own_stream_of_decoded_entries() -> None:
 )
 def test_broken_lines_are_left_out(broken: str) -> None:
     """journalctl may be cut off in a line; the rest is shown."""
-    found = streams(fake_session(CannedHost("n1", journal=(broken, line(1, "a")))))
+    found = streams(fake_session(CannedHost("n1", journal=(broken, line(1, "a")))), LogFilter())
     assert list(found["n1"]) == [(1, "n1", "a")]
 
 
@@ -41,7 +41,7 @@ def test_lines_and_follow_are_passed_to_journalctl() -> None:
     """--lines and --follow are journalctl's; following has no deadline of a minute."""
     host = CannedHost("n1")
     for follow in (False, True):
-        list(streams(fake_session(host), lines=7, follow=follow)["n1"])
+        list(streams(fake_session(host), LogFilter(7, follow))["n1"])
     read, followed = host.asked
     assert read.args[read.args.index("-n") :][:2] == ("-n", "7")
     assert "--follow" not in read.args
@@ -67,11 +67,11 @@ def test_node_that_logs_only_to_a_file_is_reported_with_the_path() -> None:
 def test_node_option_selects_one_node_and_rejects_unknown_or_unreachable() -> None:
     """Only that node; a wrong or unreachable one is said."""
     opened = fake_session(CannedHost("n1"), CannedHost("n2"), unreachable={"n3": GONE})
-    assert list(streams(opened, node="n2")) == ["n2"]
+    assert list(streams(opened, LogFilter(), node="n2")) == ["n2"]
     with pytest.raises(UsageError, match="there is no node n9"):
-        streams(opened, node="n9")
+        streams(opened, LogFilter(), node="n9")
     with pytest.raises(Unreachable) as caught:
-        streams(opened, node="n3")
+        streams(opened, LogFilter(), node="n3")
     assert list(caught.value.by_host) == ["n3"]
     with pytest.raises(Unreachable):
-        streams(fake_session(unreachable={"n3": GONE}))
+        streams(fake_session(unreachable={"n3": GONE}), LogFilter())

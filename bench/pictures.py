@@ -1,0 +1,90 @@
+"""Record the README's pictures from real runs on a lab: `make pictures`."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from html import escape
+from pathlib import Path
+
+from rich.console import Console
+from rich.terminal_theme import DIMMED_MONOKAI as THEME
+from rich.text import Text
+
+from tests.cluster.screen import screen
+
+DOCS = Path(__file__).resolve().parents[1] / "docs"
+COLUMNS, CELL, LINE, MARGIN = 100, 8.4, 19, 14
+
+
+def svg(shown: str) -> str:
+    """Draw a terminal's text with its colours. Each piece is put at its column, whatever font the reader has."""
+    lines = Text.from_ansi(re.sub(r"(\n(\x1b\[[0-9;]*m)*\$?\s*)+$", "", shown)).split()
+    width, height = COLUMNS * CELL + 2 * MARGIN, len(lines) * LINE + 2 * MARGIN
+    return "\n".join(
+        (
+            f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width:g} {height}" width="{width:g}" '
+            'font-family="ui-monospace,Menlo,Consolas,monospace" font-size="14" fill="#ddd">',
+            '<rect width="100%" height="100%" rx="6" fill="#191919"/>',
+            *(
+                f'<text y="{MARGIN + row * LINE + 14}">{"".join(_pieces(line))}</text>'
+                for row, line in enumerate(lines)
+            ),
+            "</svg>\n",
+        )
+    )
+
+
+def _pieces(line: Text) -> Iterator[str]:
+    column = 0
+    for text, style, _ in line.render(Console()):
+        look = f' fill="{style.color.get_truecolor(THEME).hex}"' if style and style.color else ""
+        look += ' font-weight="bold"' * bool(style and style.bold) + ' opacity=".6"' * bool(
+            style and style.dim
+        )
+        for words in re.finditer(r"\S+( \S+)*", text):
+            place = (
+                f'x="{MARGIN + (column + words.start()) * CELL:.1f}" textLength="{len(words[0]) * CELL:.1f}"'
+            )
+            yield f"<tspan {place}{look}>{escape(words[0])}</tspan>"
+        column += len(text)
+
+
+def record(folder: Path) -> None:
+    """Deploy; then watch under load, while the members restart."""
+    inventory = ".lab/prod/inventory.yaml"
+
+    def run(*words: str) -> None:
+        program = Path(sys.executable).with_name("etcdctl-remote")
+        subprocess.run([program, *words], cwd=folder, check=True, capture_output=True)
+
+    run("lab.up", "--name", "prod")
+    try:
+        with screen(folder / ".lab/prod", COLUMNS, 50) as shown:
+            shown.type("etcdctl-remote deploy", "Enter")
+            shown.wait_for("[y/N]")
+            shown.type("y", "Enter")
+            shown.wait_for("every member is healthy")
+            (DOCS / "deploy.svg").write_text(svg(shown.text(colours=True)), "utf-8")
+            run("backup", "-i", inventory)
+            shown.type("etcdctl-remote status --watch", "Enter")
+            time.sleep(30)
+            with suppress(
+                subprocess.CalledProcessError
+            ):  # it is only load: 150 writes a second, for a minute
+                run("etcdctl", "-i", inventory, "-c", "check perf --load=s")
+            run("restart", "-i", inventory, "--node", "n3", "-y")
+            time.sleep(30)
+            (DOCS / "watch.svg").write_text(svg(shown.text(colours=True)), "utf-8")
+    finally:
+        run("lab.down", "--name", "prod")
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as place:
+        record(Path(place))

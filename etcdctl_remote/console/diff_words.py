@@ -1,0 +1,47 @@
+"""Say in a few words what a diff of the unit changes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+_SETTING = re.compile(r'([+-]) *"?(?:--)?([A-Za-z][\w-]*)=(.*?)"?(?: \\)?')
+_INTERNAL = ("ETCDCTL_REMOTE_", "etcdctl-remote.first-start")
+_DIGEST = "+Environment=ETCDCTL_REMOTE_DIGEST="
+_FOUNDING = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
+"""etcd reads these only when it has no data."""
+SHOWN = 8
+LONG = 60
+"""Characters of a value. Of a longer one, the items that come and go are shown."""
+
+
+def in_words(diff: str) -> Iterator[str]:
+    """Name each flag or option that changes in a file that exists, with both values."""
+    values: dict[str, dict[str, str]] = {}
+    existing = restarts = False
+    for line in diff.splitlines():
+        if line.startswith("@@ "):
+            existing = not line.startswith("@@ -0,0 ")
+        restarts |= existing and line.startswith(_DIGEST)
+        found = _SETTING.fullmatch(line) if existing and not any(each in line for each in _INTERNAL) else None
+        if found and found[2] not in _FOUNDING:
+            sides = values.setdefault(found[2], {})
+            sides[found[1]] = " ".join(filter(None, (sides.get(found[1]), found[3]))) or '""'
+    said = [_change(name, sides) for name, sides in values.items() if sides.get("-") != sides.get("+")]
+    yield from said[:SHOWN]
+    if len(said) > SHOWN:
+        yield f"and {len(said) - SHOWN} more; --diff shows all"
+    if restarts and not said:
+        yield "no setting changes, but a drop-in, the trusted CAs or etcd's program does"
+
+
+def _change(name: str, sides: dict[str, str]) -> str:
+    before, after = (sides.get(side, "") for side in "-+")
+    if max(len(before), len(after)) > LONG:
+        old, new = (dict.fromkeys(re.split("[, ]", value)) for value in (before, after))
+        items = (
+            *(f"+{each}" for each in new if each and each not in old),
+            *(f"−{each}" for each in old if each and each not in new),
+        )
+        return f"{name}: {' '.join(items) or 'another order'}"
+    return f"{name}: {before or 'not set'} → {after or 'not set'}"

@@ -1,0 +1,47 @@
+"""Fit lines that may have colours to the width of a terminal."""
+
+from __future__ import annotations
+
+import re
+
+_COLOUR = re.compile(r"(\x1b\[[0-9;]*m)")
+_WORD = re.compile(r"""(?:`[^`]*`|"[^"]*"|(?<![^ =])'[^']*'|[^ ])+ *""")
+"""A command in backticks is one word, and so is what a shell reads as one."""
+
+
+def visible(text: str) -> int:
+    """Count the cells that it takes."""
+    return len(_COLOUR.sub("", text))
+
+
+def clipped(line: str, width: int) -> str:
+    """Cut off what does not fit, and keep the colours."""
+    kept = []
+    for number, part in enumerate(_COLOUR.split(line)):
+        kept.append(part if number % 2 else part[: max(0, width)])
+        width -= 0 if number % 2 else len(part)
+    return "".join(kept)
+
+
+def wrapped(line: str, width: int, indent: int) -> list[str]:
+    """Break a line between its words. What follows the first part is indented."""
+    body = line.lstrip(" ")
+    lines, empty = [line[: len(line) - len(body)]], True
+    for word in _WORD.findall(body):
+        if not empty and visible(lines[-1]) + visible(word.rstrip()) > width:
+            lines.append(" " * indent)
+        lines[-1], empty = lines[-1] + word, False
+    return [each.rstrip(" ") for each in lines]
+
+
+def fitted(text: str, width: int | None) -> str:
+    """Widen the gaps in long lines so that the terminal wraps them between words.
+
+    No line break is added: a line may hold a command, and half of one can do harm when it is pasted.
+    """
+    return text if width is None else "\n".join(_padded(line, width) for line in text.split("\n"))
+
+
+def _padded(line: str, width: int) -> str:
+    *full, last = wrapped(line, width, min(len(line) - len(line.lstrip(" ")) + 2, width // 2))
+    return "".join(part + " " * (-visible(part) % width) for part in full) + last if full else line

@@ -1,0 +1,75 @@
+"""The Grafana dashboard: what needs attention first, then load, then the causes of slowness."""
+
+from __future__ import annotations
+
+import hashlib
+from typing import NamedTuple
+
+from ..inventory.model import ClusterSpec
+from .alerts import FSYNC, QUOTA_USED, ROUND_TRIP, for_cluster, job, quantile
+
+COLUMNS, WIDTH, HEIGHT = 3, 8, 8
+"""Grafana's grid is 24 wide."""
+
+
+class Panel(NamedTuple):
+    """A graph with one line for each member."""
+
+    title: str
+    unit: str
+    expression: str
+
+
+def _rate(counter: str) -> str:
+    return f"sum by (node) (rate({counter}_total{{JOB}}[5m]))"
+
+
+PANELS = (
+    Panel("Members that answer", "none", "up{JOB}"),
+    Panel("Leader", "none", "etcd_server_is_leader{JOB}"),
+    Panel("Leader changes in an hour", "none", "increase(etcd_server_leader_changes_seen_total{JOB}[1h])"),
+    Panel("Quota used", "percentunit", QUOTA_USED),
+    Panel("Database in use", "bytes", "etcd_mvcc_db_total_size_in_use_in_bytes{JOB}"),
+    Panel("Keys", "short", "etcd_debugging_mvcc_keys_total{JOB}"),
+    Panel("Writes", "ops", _rate("etcd_mvcc_put")),
+    Panel("Requests", "reqps", _rate("grpc_server_started")),
+    Panel("Watchers", "short", "etcd_debugging_mvcc_watcher_total{JOB}"),
+    Panel("Log sync, p99", "s", FSYNC),
+    Panel("Database commit, p99", "s", quantile("disk_backend_commit_duration")),
+    Panel("Peer round trip, p99", "s", ROUND_TRIP),
+    Panel("Pending proposals", "short", "etcd_server_proposals_pending{JOB}"),
+    Panel("Failed proposals", "ops", _rate("etcd_server_proposals_failed")),
+    Panel("Slow applies", "ops", _rate("etcd_server_slow_apply")),
+    Panel("CPU", "percentunit", _rate("process_cpu_seconds")),
+    Panel("Memory", "bytes", "process_resident_memory_bytes{JOB}"),
+    Panel("Sent to clients", "Bps", _rate("etcd_network_client_grpc_sent_bytes")),
+)
+
+
+def dashboard(cluster: ClusterSpec) -> dict[str, object]:
+    """Return the dashboard, for import or provisioning. Its data source is chosen at the top."""
+
+    def panel(number: int, one: Panel) -> dict[str, object]:
+        row, column = divmod(number, COLUMNS)
+        return {
+            "id": number + 1,
+            "type": "timeseries",
+            "title": one.title,
+            "gridPos": {"x": column * WIDTH, "y": row * HEIGHT, "w": WIDTH, "h": HEIGHT},
+            "datasource": {"type": "prometheus", "uid": "${source}"},
+            "fieldConfig": {"defaults": {"unit": one.unit, "min": 0}, "overrides": []},
+            "targets": [
+                {"refId": "A", "expr": for_cluster(one.expression, cluster), "legendFormat": "{{node}}"}
+            ],
+        }
+
+    return {
+        "uid": f"etcd-{hashlib.sha256(job(cluster).encode()).hexdigest()[:16]}",  # at most 40 characters
+        "title": f"etcd {cluster.name}",
+        "tags": ["etcd"],
+        "schemaVersion": 39,
+        "refresh": "30s",
+        "time": {"from": "now-3h", "to": "now"},
+        "templating": {"list": [{"name": "source", "type": "datasource", "query": "prometheus"}]},
+        "panels": [panel(number, one) for number, one in enumerate(PANELS)],
+    }

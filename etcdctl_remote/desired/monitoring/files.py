@@ -1,0 +1,36 @@
+"""The files for Prometheus and Grafana, as `monitoring` writes them and as a client of kind `prometheus` gets them."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+
+from .. import client_config
+from ..client_config import TlsFiles, metrics_url
+from ..inventory.model import ClusterSpec
+from .alerts import rules
+from .dashboard import dashboard
+
+CONFIG, TARGETS, RULES, DASHBOARD = "prometheus.yml", "targets.json", "alerts.yml", "dashboard.json"
+
+
+def header(cluster: ClusterSpec) -> str:
+    """Return the first line of `CONFIG`."""
+    return f"# Written by etcdctl-remote for {cluster.name}; changes are overwritten."
+
+
+def files(
+    cluster: ClusterSpec, endpoints: Mapping[str, str], tls: TlsFiles, folder: str = ""
+) -> dict[str, str]:
+    """Return their texts by name. `endpoints` are the members' client URLs; `folder` ends with a slash, if given."""
+    urls = {node: metrics_url(cluster, url) for node, url in endpoints.items()}
+    targets = [{"targets": [url.partition("://")[2]], "labels": {"node": node}} for node, url in urls.items()]
+    job = client_config.prometheus(cluster, list(endpoints.values()), tls, f"{folder}{TARGETS}")
+    return {
+        CONFIG: "\n".join(
+            (header(cluster), client_config.as_yaml({"rule_files": [f"{folder}{RULES}"]}), job)
+        ),
+        TARGETS: json.dumps(targets, indent=1),
+        RULES: client_config.as_yaml(rules(cluster)),
+        DASHBOARD: json.dumps(dashboard(cluster), indent=1),
+    }

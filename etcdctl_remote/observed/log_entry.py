@@ -1,0 +1,41 @@
+"""Read one message of etcd's log. Pure."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+LEVELS = ("debug", "info", "warn", "error")
+_CAPNSLOG = re.compile(r"[-0-9]{10} [:.0-9]{8,15} ([DINWEC]) \| (.*)", re.S)
+"""The text form of etcd 3.4."""
+_LETTERS = {"D": "debug", "W": "warn", "E": "error", "C": "fatal"}
+_CRASH = re.compile(
+    r"panic: |fatal error: |Failed to start |.{0,80}: (Failed with result|Main process exited)"
+)
+"""What Go and systemd say without a level."""
+
+
+@dataclass(frozen=True)
+class LogEntry:
+    """A message with its level and fields."""
+
+    level: str
+    text: str
+    fields: Mapping[str, object] = field(default_factory=dict)
+
+    @classmethod
+    def read(cls, message: str) -> LogEntry:
+        """Read any line of the unit's journal."""
+        with suppress(ValueError, KeyError, TypeError, AttributeError, RecursionError):
+            found = json.loads(message)
+            return cls(str(found.pop("level")), str(found.pop("msg")), found)
+        if old := _CAPNSLOG.fullmatch(message):
+            return cls(_LETTERS.get(old[1], "info"), old[2])
+        return cls("error" if _CRASH.match(message) else "info", message)
+
+    def reaches(self, level: str) -> bool:
+        """Whether it is at least as severe. Levels above `error`, such as `fatal`, always are."""
+        return self.level not in LEVELS[: LEVELS.index(level)]

@@ -1,0 +1,38 @@
+"""Read a member's answer to /metrics. Pure."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections import defaultdict
+from collections.abc import Mapping
+
+Buckets = Mapping[float, float]
+"""A histogram: how many observations were at most each bound."""
+_VALUE = r"([0-9]{1,20}(?:\.[0-9]{1,30})?(?:e[+-]?[0-9]{1,2})?)"
+
+
+def total(text: str, name: str) -> float:
+    """Return the sum of a metric over its labels; 0 if it is missing."""
+    return sum(map(float, re.findall(rf"\n{name}(?:\{{[^\n]*\}})? {_VALUE}(?=\n)", text)))
+
+
+def buckets(text: str, name: str) -> Buckets:
+    """Return a histogram, summed over its other labels."""
+    found: dict[float, float] = defaultdict(float)
+    for bound, count in re.findall(
+        rf'\n{name}_bucket\{{[^\n]*le="(\+Inf|[0-9]{{1,9}}(?:\.[0-9]{{1,30}})?)"\}} {_VALUE}', text
+    ):
+        found[float(bound)] += float(count)
+    return dict(found)
+
+
+def percentile(share: float, later: Buckets, earlier: Buckets) -> float | None:
+    """Estimate a percentile of what was observed between two readings, as Prometheus does; None if nothing was."""
+    counts = {bound: count - earlier.get(bound, 0) for bound, count in sorted(later.items())}
+    rank, low, below = share * counts.get(math.inf, 0), 0.0, 0.0
+    for bound, count in counts.items() if rank > 0 else ():
+        if count >= rank:
+            return low if bound == math.inf else low + (bound - low) * (rank - below) / (count - below)
+        low, below = bound, count
+    return None

@@ -1,0 +1,51 @@
+"""Write the files for Prometheus and Grafana into a folder on this computer."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from ...desired.client_config import TlsFiles, metrics_url
+from ...desired.inventory.model import ClusterSpec, url
+from ...desired.monitoring.files import CONFIG, files, header
+from ...errors import Refused, UsageError
+
+CERTIFICATE = TlsFiles("ca.crt", "prometheus.crt", "prometheus.key")
+"""What `certs.issue --kind prometheus` writes. Prometheus looks for them beside its configuration."""
+
+
+@dataclass(frozen=True)
+class MonitoringFiles:
+    """What was written."""
+
+    folder: Path
+    names: tuple[str, ...]
+    lacks_certificate: bool
+
+
+def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
+    """Write them. Only files that were written for this cluster before are replaced."""
+    plain = cluster.tls.plain_clients
+    endpoints = {
+        node.name: url(node.advertise or node.dns_name or node.bind, cluster.ports.client, plain=plain)
+        for node in cluster.nodes
+    }
+    texts = files(cluster, endpoints, CERTIFICATE)
+    try:
+        present = [name for name in texts if (folder / name).exists()]
+        if present and not (
+            CONFIG in present and (folder / CONFIG).read_bytes().startswith(header(cluster).encode())
+        ):
+            raise Refused(
+                f"{folder / present[0]} was not written for {cluster.name}; nothing was changed",
+                "choose a folder of its own for --out",
+            )
+        folder.mkdir(parents=True, exist_ok=True)
+        for name, text in texts.items():
+            (folder / name).write_text(f"{text}\n", "utf-8")
+    except OSError as error:
+        raise UsageError(
+            f"--out {folder}: {error.strerror}", "give a folder that you can write to"
+        ) from error
+    https = any(metrics_url(cluster, each).startswith("https:") for each in endpoints.values())
+    return MonitoringFiles(folder, tuple(texts), https and not (folder / CERTIFICATE.key).exists())

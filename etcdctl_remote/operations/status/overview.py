@@ -1,0 +1,58 @@
+"""One line of facts for each of many clusters. Only observes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from pathlib import Path
+
+from ...backups.open import opened
+from ...desired.inventory.examples import example_host
+from ...desired.inventory.reader import load
+from ...errors import Problem, Unreachable, UsageError
+from ...observed.report import Status
+from ..backups.list import Listings, listed
+from ..session import Session
+from .status import status
+
+_KEYS = re.compile(rb"^[\"']?(cluster|nodes)[\"']? *:", re.M)
+
+
+@dataclass(frozen=True)
+class Summary:
+    """One cluster, or why it could not be looked at."""
+
+    inventory: Path
+    status: Status | None = None
+    backups: Listings | None = None
+    problem: Problem | None = None
+
+    @property
+    def exit_code(self) -> int:
+        """0 only for a healthy cluster."""
+        if self.status is None:
+            return self.problem.exit_code if self.problem else 1
+        return {"healthy": 0, "unknown": Unreachable.exit_code}.get(self.status.state, 1)
+
+
+def summary(session: Session, inventory: Path) -> Summary:
+    """Look at a cluster and at its backups."""
+    found, backups = status(session), None
+    with suppress(Problem):
+        backups = listed(session.cluster, opened(session.cluster), datetime.now(UTC))
+    return Summary(inventory, found, backups)
+
+
+def inventories(folder: Path) -> Iterator[Path]:
+    """Find the inventories in a folder, also those with mistakes, but no example."""
+    for path in sorted((*folder.glob("*.yaml"), *folder.glob("*.yml"))):
+        try:
+            if not example_host(load(path)):
+                yield path
+        except UsageError:
+            with suppress(OSError), path.open("rb") as file:
+                if len(set(_KEYS.findall(file.read(1 << 20)))) == 2:
+                    yield path

@@ -1,0 +1,113 @@
+"""One thread for each node. It asks the member each second, and connects again whenever that is needed."""
+
+from __future__ import annotations
+
+import math
+import threading
+import time
+from collections.abc import Callable
+from contextlib import closing, suppress
+from dataclasses import replace
+
+from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, bare, in_full
+from ...observed import answers
+from ...observed.certificates import on_node
+from ...observed.certificates.tls import HTTP1
+from ...observed.certificates.wire import DIAL_SECONDS
+from ...observed.gateway import Gateway
+from ...remote.fleet import Fleet
+from ...remote.host import Host, Tunnel
+from ...secret import Secret
+from ..session import Session
+from ..status.status import days_left
+from .timeline import Counters, MemberReading
+
+PERIOD = 1.0
+METRICS = 2.0
+"""Seconds between two readings of the metrics, which are most of the bytes."""
+CERTIFICATES = 300.0
+WAIT = 1.5
+"""Seconds for an answer."""
+AFTER_REFUSAL = 120.0
+"""Seconds between logins that are refused: more of them would get this computer banned."""
+
+
+class NodeReader:
+    """Keeps `latest` and `certificate_days` current until `stop` is set."""
+
+    def __init__(
+        self, session: Session, name: str, stop: threading.Event, password: Callable[[str], Secret]
+    ) -> None:
+        """`password` repeats what was typed for the first connection."""
+        self._session, self._name, self._stop, self._password = session, name, stop, password
+        self._certificates_at = -math.inf
+        self.latest: MemberReading | None = None
+        self.certificate_days: int | None = None
+
+    def run(self) -> None:
+        """Use the session's connection to the host, and new ones once that is lost."""
+        cluster, problem = self._session.cluster, self._session.unreachable.get(self._name)
+        node = cluster.node(self._name)
+        if problem is None:
+            self._read_through(self._session.fleet.hosts[self._name])
+        alone = replace(
+            cluster, nodes=(replace(node, ssh=replace(node.ssh, timeout=min(node.ssh.timeout, 5))),)
+        )
+        while True:
+            if problem:
+                again = "" if node.address else "; start the view again when it is back"
+                self._failed(f"{bare(self._name, problem)}{again}")
+            pause = AFTER_REFUSAL if isinstance(problem, LoginFailed | HostKeyRefused) else PERIOD
+            if isinstance(problem, NotOurs) or not node.address or self._stop.wait(pause):
+                return
+            fleet, problems = Fleet.connect(alone, read_only=True, require_all=False, password=self._password)
+            with closing(fleet):
+                if not (problem := problems.get(self._name)):
+                    self._read_through(fleet.hosts[self._name])
+
+    def _read_through(self, host: Host) -> None:
+        """Return when the host does not answer."""
+        cluster = self._session.cluster
+        address, port = cluster.node(self._name).bind, cluster.ports.client
+        while not self._stop.is_set():
+            try:
+                tunnel = host.dial(address, port, DIAL_SECONDS)
+            except ConnectionRefusedError:
+                self._failed("etcd does not listen", down=True)
+            except PermissionError as error:
+                self._failed(str(error.strerror))
+            except (OSError, Problem):
+                self._failed("its host does not answer")
+                return
+            else:
+                try:
+                    self._read_member(host, tunnel, address, port)
+                except answers.ERRORS as error:
+                    self._failed(in_full(self._name, error) or "no answer")
+                with suppress(OSError, EOFError):
+                    tunnel.close()
+            self._stop.wait(PERIOD / 2)
+
+    def _read_member(self, host: Host, tunnel: Tunnel, address: str, port: int) -> None:
+        """Read until an error."""
+        pages = Gateway(tunnel, self._session.tls_context(self._name, HTTP1), address, WAIT)
+        connections, counters = (
+            self._session.connections or answers.MemberConnections(self._session.tls_context),
+            None,
+        )
+        while not self._stop.is_set():
+            if counters is None or time.monotonic() - counters.at >= METRICS - PERIOD / 2:
+                counters = Counters.read(pages.get("/metrics"), time.monotonic())
+            said = connections.answers(host, address, port, WAIT, quorum=False)
+            self.latest = MemberReading(time.monotonic(), said.endpoint, said.members or (), counters)
+            if time.monotonic() - self._certificates_at > CERTIFICATES:
+                self._certificates_at = time.monotonic()
+                threading.Thread(target=self._read_certificates, args=(host,), daemon=True).start()
+            self._stop.wait(PERIOD - time.monotonic() % PERIOD)  # all at once, so that their indexes compare
+
+    def _read_certificates(self, host: Host) -> None:
+        with suppress(Problem):
+            self.certificate_days = days_left(on_node.read(self._session.cluster, host))
+
+    def _failed(self, error: str, *, down: bool = False) -> None:
+        self.latest = MemberReading(time.monotonic(), error=error, down=down)

@@ -1,0 +1,104 @@
+"""Start the readers, and yield the view each second."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+
+from ...backups.open import opened
+from ...backups.store import BackupStore
+from ...errors import Failed, Problem
+from ...secret import Secret
+from ..backups.list import Listings, StoreListing, listed
+from ..session import Session
+from .readers import NodeReader
+from .timeline import STALE, MemberReading, Timeline
+
+BACKUPS = 300.0
+"""Seconds between two looks at the backup locations."""
+
+
+@dataclass
+class Watch:
+    """What is known of the cluster. The readers' threads keep it current."""
+
+    cluster: str
+    readers: dict[str, NodeReader]
+    timeline: Timeline = field(default_factory=Timeline)
+    backups: Listings | None = None
+    crash: Exception | None = None
+
+    @property
+    def certificate_days(self) -> int | None:
+        """Until the first certificate of a node expires."""
+        found = (reader.certificate_days for reader in self.readers.values())
+        return min((days for days in found if days is not None), default=None)
+
+    def advance(self) -> Sequence[str]:
+        """Bring the view up to date, and return what changed."""
+        if self.crash:
+            raise self.crash
+        now = time.monotonic()
+        readings = {
+            name: each.latest or MemberReading(now, error="no answer") for name, each in self.readers.items()
+        }
+        return self.timeline.advance(readings, now, datetime.now(UTC))
+
+
+class Passwords:
+    """Asks for each password once, before the view takes the terminal; later it only repeats the answers."""
+
+    def __init__(self, ask: Callable[[str], Secret] | None) -> None:
+        self._ask, self._typed = ask, dict[str, Secret]()
+
+    def ask(self, prompt: str) -> Secret:
+        """Ask, and remember."""
+        if self._ask:
+            self._typed[prompt] = self._ask(prompt)
+        return self.repeat(prompt)
+
+    def repeat(self, prompt: str) -> Secret:
+        """Failed if this was never asked."""
+        if prompt not in self._typed:
+            raise Failed(f"the {prompt} is needed: start `status --watch` again, in a terminal")
+        return self._typed[prompt]
+
+
+@contextmanager
+def watching(session: Session, password: Callable[[str], Secret]) -> Iterator[Watch]:
+    """Watch until the block ends. It begins once every member has answered, or has had the time to."""
+    stop, cluster = threading.Event(), session.cluster
+    watch = Watch(
+        cluster.name, {node.name: NodeReader(session, node.name, stop, password) for node in cluster.nodes}
+    )
+
+    def read_backups() -> None:
+        stores: Sequence[BackupStore] = ()
+        while not stop.is_set():
+            try:
+                stores = stores or opened(cluster, password)  # once: each keeps its connection
+                watch.backups = listed(cluster, stores, datetime.now(UTC))
+            except Problem as problem:
+                unread = (StoreListing("", problem=problem),)
+                watch.backups = Listings(cluster.name, datetime.now(UTC), cluster.backup.max_age, unread)
+            stop.wait(BACKUPS)
+
+    def run(work: Callable[[], None]) -> None:
+        try:
+            work()
+        except Exception as error:  # a bug; without its thread the view would show old facts
+            watch.crash = error
+
+    for work in (read_backups, *(reader.run for reader in watch.readers.values())):
+        threading.Thread(target=run, args=(work,), daemon=True).start()
+    try:
+        end = time.monotonic() + 2 * STALE
+        while time.monotonic() < end and not all(reader.latest for reader in watch.readers.values()):
+            time.sleep(0.05)
+        yield watch
+    finally:
+        stop.set()

@@ -1,0 +1,89 @@
+"""The tasks for watching clusters over time: many at once, and by Prometheus."""
+
+from __future__ import annotations
+
+import shlex
+from contextlib import suppress
+from pathlib import Path
+
+from invoke.context import Context
+from invoke.exceptions import Exit
+
+from ..errors import Problem, UsageError
+from .flags import command, helps, inventory_path
+from .printed_commands import commands, naming
+from .running import screen, user_interface
+
+
+@command
+@helps(file="an inventory; write the files after the task (default: all in this folder)")
+def overview(context: Context, file: list[str] = [], output: str = "text") -> None:  # noqa: B006 (repeatable)
+    """Show many clusters, one row each.
+
+    Asks all at once, and prints each row when its cluster has answered. It
+    changes nothing and asks for no password. Exits 0 if all are healthy, and
+    otherwise with the highest code: 1 unhealthy, 2 bad inventory, 3 unreachable.
+
+    Example: `etcdctl-remote overview prod.yaml test.yaml`
+    """
+    from ..console.overview import OverviewRow, document
+    from ..open_session import session
+    from ..operations.status.overview import Summary, inventories, summary
+    from ..remote.fleet import HOSTS, Fleet
+
+    paths = list(dict.fromkeys(map(Path, file))) or list(inventories(Path()))
+    if not paths:
+        raise UsageError("there is no inventory in this folder", "name the files, or go to their folder")
+
+    documents: dict[Path, object] = {}
+
+    def look(path: Path) -> Summary:
+        try:
+            with session(inventory_path(str(path)), "overview", partial=True) as opened:
+                found = summary(opened, path)
+        except Problem as problem:
+            found = Summary(path, problem=problem)
+        with naming(str(path)), suppress(SystemExit):  # of a pipe whose reader has gone
+            documents[path] = commands().completed_all(document(found))
+            screen(output).show(OverviewRow(paths, found))
+        return found
+
+    screen(output).show(OverviewRow(paths))
+    answers = Fleet({}).spread({str(path): path for path in paths}, look, HOSTS).values()
+    for bug in (each for each in answers if isinstance(each, Exception)):
+        raise bug
+    summaries = [each for each in answers if isinstance(each, Summary)]
+    screen(output).result("", {"clusters": [documents[path] for path in paths]})
+    if worst := max(each.exit_code for each in summaries):
+        raise Exit(code=worst)
+
+
+@command
+@helps(out="the folder to write the files to (required)")
+def monitoring(context: Context, out: str = "", inventory: str = "", output: str = "text") -> None:
+    """Write alert rules, a scrape job and a dashboard.
+
+    The files are for Prometheus and Grafana. Each alert names the command that
+    helps. A client of kind `prometheus` gets the same files from `deploy`.
+
+    Example: `etcdctl-remote monitoring --out monitoring`
+    """
+    from ..desired.inventory.reader import load
+    from ..open_session import addressed
+    from ..operations.status.monitoring import write
+
+    if not out:
+        raise UsageError("--out is required", "name a folder, for example `monitoring --out monitoring`")
+    shown, path = screen(output), inventory_path(inventory)
+    found = write(addressed(load(path), path, user_interface(shown)), Path(out).expanduser())
+    folder = shlex.quote(str(found.folder))
+    lines = [
+        f"wrote {', '.join(found.names)} to {found.folder}",
+        *[f"→ Prometheus needs a certificate there: run `certs.issue --kind prometheus --out {folder}`"]
+        * found.lacks_certificate,
+        "→ copy the folder to Prometheus, or add job and rules to its configuration; import the dashboard in Grafana",
+    ]
+    shown.result("\n".join(lines), {"folder": str(found.folder), "files": list(found.names)})
+
+
+TASKS = (overview, monitoring)

@@ -1,0 +1,92 @@
+"""Debian's Prometheus on this machine. Its package is unpacked, not installed."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import tempfile
+import urllib.parse
+import urllib.request
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import pytest
+import yaml
+
+from etcdctl_remote.lab import releases
+from etcdctl_remote.lab.machine import debian_mirror
+from tests.ports import free_port
+from tests.waiting import PATIENCE, until
+
+
+def program(name):
+    """Return the path of `prometheus` or `promtool`."""
+    folder = releases.cache() / "prometheus-bookworm"
+    if not folder.exists():
+        if (mirror := debian_mirror()) is None:
+            pytest.skip("this machine has no Debian package source")
+        with tempfile.TemporaryDirectory(dir=folder.parent) as work:
+            apt = releases._private_apt(mirror, "bookworm", Path(work, "apt"))
+            for words in (("update",), ("download", "prometheus")):
+                subprocess.run([*apt, *words], cwd=work, check=True, capture_output=True)
+            subprocess.run(["dpkg-deb", "-x", *Path(work).glob("*.deb"), Path(work, "tree")], check=True)
+            with suppress(OSError):  # another worker was faster
+                Path(work, "tree/usr/bin").rename(folder)
+    return folder / name
+
+
+def promtool(folder, *words):
+    done = subprocess.run(
+        [program("promtool"), *words], cwd=folder, capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+class Prometheus:
+    def __init__(self, port):
+        self._port = port
+
+    def get(self, path, **query):
+        url = f"http://127.0.0.1:{self._port}/api/v1/{path}?{urllib.parse.urlencode(query)}"
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+            url, timeout=PATIENCE
+        ) as answer:
+            return json.load(answer)["data"]
+
+    def values(self, expression):
+        with suppress(OSError):
+            return [each["value"][1] for each in self.get("query", query=expression)["result"]]
+        return []
+
+    def alerts(self, state="firing"):
+        """Return each alert's name and node, with its text."""
+        return {
+            (each["labels"]["alertname"], each["labels"].get("node")): each["annotations"]["description"]
+            for each in self.get("alerts")["alerts"]
+            if each["state"] == state
+        }
+
+
+@contextmanager
+def scraping(folder):
+    """Run it on the files of `monitoring`. Only the intervals are added."""
+    config = yaml.safe_load((folder / "prometheus.yml").read_text())
+    (folder / "fast.yml").write_text(
+        yaml.safe_dump({**config, "global": {"scrape_interval": "2s", "evaluation_interval": "2s"}})
+    )
+    port = free_port()
+    words = (
+        f"--config.file={folder}/fast.yml",
+        f"--storage.tsdb.path={folder}/data",
+        f"--web.listen-address=127.0.0.1:{port}",
+    )
+    with (
+        (folder / "log").open("wb") as log,
+        subprocess.Popen([program("prometheus"), *words], stderr=log) as process,
+    ):
+        try:
+            found = Prometheus(port)
+            until(lambda: found.values("up"), (folder / "log").read_text, pause=0.5)
+            yield found
+        finally:
+            process.kill()

@@ -1,0 +1,122 @@
+"""promtool checks the rules, and runs each on series that must fire it and on series that must not."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+import yaml
+
+from etcdctl_remote.desired.monitoring.alerts import ALERTS
+from etcdctl_remote.operations.status.monitoring import write
+from tests.cluster.prometheus import promtool
+from tests.unit.desired.inventories import parse_inventory
+
+CLUSTER = parse_inventory()
+MINUTES, DAY = 420, 86400
+SIZE, QUOTA = "etcd_mvcc_db_total_size_in_bytes", {"etcd_server_quota_backend_bytes": 1000}
+FSYNC, TRIP = (
+    "etcd_disk_wal_fsync_duration_seconds_bucket",
+    "etcd_network_peer_round_trip_time_seconds_bucket",
+)
+OURS = "etcdctl_remote_"
+
+
+def within(histogram, low, high):
+    """All observations are between two bounds."""
+    return {
+        f'{histogram} le="{low}"': 0,
+        f'{histogram} le="{high}"': "0+60",
+        f'{histogram} le="+Inf"': "0+60",
+    }
+
+
+def members(metric, *values):
+    return {f'{metric} node="n{number}"': value for number, value in enumerate(values, 1)}
+
+
+# Series that fire it, then series that do not. A value is a constant, or `START+STEP` a minute.
+CASES = {
+    "MemberDown": ({"up": 0}, {"up": 1}),
+    "NoQuorum": (
+        members("up", 1, 0, 0, 1, 1) | members("etcd_server_is_learner", 0, 0, 0, 1, 1),
+        members("up", 1, 1, 0, 0) | members("etcd_server_is_learner", 0, 0, 0, 1),
+    ),
+    "NoLeader": ({"etcd_server_has_leader": 0}, {"etcd_server_has_leader": 1}),
+    "LeaderChanges": tuple({"etcd_server_leader_changes_seen_total": each} for each in ("0+0.5", "0+0.1")),
+    "Alarm": tuple({'etcd_debugging_server_alarms alarm_type="NOSPACE"': each} for each in (1, 0)),
+    "DatabaseFull": ({SIZE: 960, **QUOTA}, {SIZE: 940, **QUOTA}),
+    "DatabaseNearlyFull": ({SIZE: 850, **QUOTA}, {SIZE: 750, **QUOTA}),
+    "DatabaseGrowing": ({SIZE: "0+1.8", **QUOTA}, {SIZE: 750, **QUOTA}),
+    "DatabaseFragmented": tuple(
+        {SIZE: each, "etcd_mvcc_db_total_size_in_use_in_bytes": 100, **QUOTA} for each in (600, 400)
+    ),
+    "DiskSlow": (within(FSYNC, 0.032, 0.064), within(FSYNC, 0.008, 0.016)),
+    "DiskVerySlow": (within(FSYNC, 0.128, 0.256), within(FSYNC, 0.032, 0.064)),
+    "PeersSlow": (within(TRIP, 0.2048, 0.4096), within(TRIP, 0.0512, 0.1024)),
+    "ProposalsFailing": tuple({"etcd_server_proposals_failed_total": each} for each in ("0+60", 500)),
+    "Learner": ({"etcd_server_is_learner": 1}, {"etcd_server_is_learner": 0}),
+    "MixedVersions": tuple(
+        {
+            'etcd_server_version server_version="3.6.18"': 1,
+            f'etcd_server_version node="n2",server_version="{each}"': 1,
+        }
+        for each in ("3.7.5", "3.6.18")
+    ),
+    "CertificateExpiring": tuple(
+        {f"{OURS}certificate_not_after_timestamp_seconds": each * DAY} for each in (29, 32)
+    ),
+    "CertificateWrong": ({f"{OURS}ca_ok": 0}, {f"{OURS}ca_ok": 1, f"{OURS}certificate_ok": 1}),
+    "CaExpiring": tuple({f"{OURS}ca_not_after_timestamp_seconds": each * DAY} for each in (399, 402)),
+    "CertificatesUnchecked": tuple({f"{OURS}certs_last_run_timestamp_seconds": each} for each in (0, "0+60")),
+    "BackupOld": tuple(
+        {f"{OURS}backup_newest_drilled_timestamp_seconds": 0, f"{OURS}backup_max_age_seconds": each}
+        for each in (3600, DAY)
+    ),
+    "BackupsUnchecked": tuple({f"{OURS}backup_store_up": each} for each in (0, 1)),
+}
+
+
+def series(name, value):
+    metric, _, own = name.partition(" ")
+    labels = {
+        "job": f"etcd-{CLUSTER.name}",
+        "cluster": CLUSTER.name,
+        "node": "n1",
+        **dict(re.findall(r'(\w+)="(.*?)"', own)),
+    }
+    labels["instance"] = labels["node"]
+    text = ",".join(f'{label}="{each}"' for label, each in labels.items())
+    return {
+        "series": f"{metric}{{{text}}}",
+        "values": f"{value}{'' if isinstance(value, str) else '+0'}x{MINUTES}",
+    }
+
+
+@pytest.fixture
+def folder(tmp_path):
+    write(CLUSTER, tmp_path)
+    return tmp_path
+
+
+def test_the_configuration_and_its_rules_are_valid(folder):
+    for name in ("ca.crt", "prometheus.crt", "prometheus.key"):
+        (folder / name).touch()
+    promtool(folder, "check", "config", "prometheus.yml")
+
+
+@pytest.mark.parametrize("name", [alert.name for alert in ALERTS])
+def test_an_alert_fires_only_when_it_should(folder, name):
+    count = f'count(ALERTS{{alertname="Etcd{name}", alertstate="firing"}})'
+    tests = [
+        {
+            "interval": "1m",
+            "input_series": [series(*each) for each in given.items()],
+            "promql_expr_test": [{"expr": count, "eval_time": f"{MINUTES}m", "exp_samples": expected}],
+        }
+        for given, expected in zip(CASES[name], ([{"labels": "{}", "value": 1}], []), strict=True)
+    ]
+    (folder / "test.yml").write_text(
+        yaml.safe_dump({"rule_files": ["alerts.yml"], "evaluation_interval": "1m", "tests": tests})
+    )
+    promtool(folder, "test", "rules", "test.yml")

@@ -1,0 +1,66 @@
+"""A real Prometheus on the files of `monitoring`, against real members."""
+
+from __future__ import annotations
+
+import json
+from functools import partial
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests import waiting
+from tests.cluster import drive, prometheus
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+until = partial(waiting.until, pause=1.0)
+FILL = "head -c 300000 /dev/urandom | base64 >/run/etcd-value; while etcdctl.sh put big </run/etcd-value; do :; done"
+
+
+def assert_quiet_and_drawn(found, folder):
+    until(lambda: found.values("up") == ["1"] * 3, lambda: found.get("targets"))
+    queries = [
+        panel["targets"][0]["expr"] for panel in json.loads((folder / "dashboard.json").read_text())["panels"]
+    ]
+
+    def empty():
+        return [query for query in queries if len(found.values(query)) != 3]
+
+    until(lambda: not empty(), empty)
+    assert found.alerts() == {}
+    assert [
+        name for name, _ in found.alerts("pending") if "Slow" not in name
+    ] == []  # the lab shares one busy disk
+
+
+def test_a_port_without_tls_needs_no_certificate(lab_factory, tmp_path):
+    lab = lab_factory(version="3.5.37")
+    drive.edit(lab, ports="{metrics: {port: 2381, tls: false}}")
+    drive.assert_line(drive.deploy(lab), ":2381", "without a certificate", "no keys or values")
+    assert "without a certificate" not in drive.deploy(lab).err
+    assert "certs.issue" not in drive.must(lab, "monitoring", "--out", str(tmp_path)).out
+    with prometheus.scraping(tmp_path) as found:
+        assert_quiet_and_drawn(found, tmp_path)
+
+
+def test_alerts_fire_for_a_full_database_a_member_down_and_no_leader(lab_factory, tmp_path):
+    lab = lab_factory(version="3.7.5")
+    n1, n2, n3 = lab.nodes
+    drive.edit(lab, settings="{quota-backend-bytes: 32MiB}")
+    drive.deploy(lab)
+    assert "certs.issue --kind prometheus" in drive.must(lab, "monitoring", "--out", str(tmp_path)).out
+    drive.must(lab, "certs.issue", "--kind", "prometheus", "--out", str(tmp_path))
+    with prometheus.scraping(tmp_path) as found:
+
+        def fire(*alerts):
+            until(lambda: {*alerts} <= found.alerts().keys(), found.alerts)
+
+        assert_quiet_and_drawn(found, tmp_path)
+        execute(n1, FILL)
+        execute(n3, "systemctl stop etcd")
+        fire(("EtcdAlarm", None), ("EtcdMemberDown", "n3"))
+        assert "EtcdDatabaseFull" in {name for name, _ in found.alerts()}  # the members' files differ in size
+        assert "`etcdctl-remote alarms.resolve`" in found.alerts()["EtcdAlarm", None]
+        assert {name for name, _ in found.alerts()}.isdisjoint({"EtcdNoQuorum", "EtcdNoLeader"})
+        execute(n2, "systemctl stop etcd")
+        fire(("EtcdNoLeader", "n1"), ("EtcdNoQuorum", None))

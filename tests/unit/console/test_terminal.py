@@ -1,0 +1,129 @@
+"""What a terminal gets that a pipe does not: lines that fit, changes in words, a readable log, a grid of checks."""
+
+from __future__ import annotations
+
+import json
+import shlex
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdctl_remote.console.diff_words import in_words
+from etcdctl_remote.console.lines import clipped, fitted, visible
+from etcdctl_remote.console.logs import LogLine, show_readable
+from etcdctl_remote.console.plans import PlanView
+from etcdctl_remote.console.reports import findings_grid
+from etcdctl_remote.console.style import ansi, plain
+from etcdctl_remote.console.tables import Table
+from etcdctl_remote.observed.findings import Finding, Grade
+from etcdctl_remote.observed.log_entry import LogEntry
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.node import RestartEtcd
+from tests.unit.console.streams import terminals
+
+
+def test_the_terminal_wraps_between_words_and_never_inside_backticks():
+    line = fitted("  → if it stays down, run `restart --node n2` again", 32)
+    assert (line[:32].rstrip(), line[32:]) == ("  → if it stays down, run", "    `restart --node n2` again")
+
+
+@given(st.text("ab '\"", max_size=60), st.integers(4, 20))
+def test_a_line_is_pasted_as_the_same_command(text, width):
+    assert "\n" not in fitted(text, width)
+    assert fitted(text, width).split() == text.split()
+
+
+def test_no_gap_is_widened_inside_quotes():
+    command = """sudo sh -c 'echo a b c >file' && rule add family="ip v4" accept"""
+    assert [shlex.split(fitted(command, width)) for width in range(8, 60)] == [shlex.split(command)] * 52
+
+
+def test_clipping_keeps_the_colours():
+    line = clipped(f"ab{ansi('cde', 'red')}f", 3)
+    assert (line, visible(line)) == (f"ab{ansi('c', 'red')}", 3)
+
+
+def test_a_narrow_terminal_leaves_out_optional_columns():
+    table = Table(("A", "B", "C", "D"), (("1", "2" * 10, "3" * 10, "4"),), optional=("C", "B"))
+    assert [table.text(plain, width).split()[:3] for width in (None, 28, 20)] == [
+        [*"ABC"],
+        [*"ABC"],
+        [*"ABD"],
+    ]
+
+
+DIGEST = "@@ -9,3 +9,3 @@\n-Environment=ETCDCTL_REMOTE_DIGEST=a\n+Environment=ETCDCTL_REMOTE_DIGEST=b\n"
+
+
+@pytest.mark.parametrize(
+    ("diff", "words"),
+    [
+        (
+            f"{DIGEST}-  --snapshot-count=1 \\\n+  --snapshot-count=2 \\\n+Nice=5\n-  --initial-cluster=a \\",
+            ["snapshot-count: 1 → 2", "Nice: not set → 5"],
+        ),
+        (DIGEST, ["no setting changes, but a drop-in, the trusted CAs or etcd's program does"]),
+        (f"{DIGEST}-  --urls={'a' * 60},b\n+  --urls={'a' * 60},c", ["urls: +c −b"]),
+        ("@@ -0,0 +1,2 @@\n+Nice=5", []),
+    ],
+)
+def test_a_diff_is_said_in_words(diff, words):
+    assert list(in_words(diff)) == words
+
+
+def test_notes_stand_last_on_a_terminal_and_first_in_a_pipe():
+    view = PlanView(Plan("title", (Stage("Restart", (RestartEtcd("n1"),)),), ("careful",)))
+    assert view.text(plain, 80).split("1 change on 1 host\n")[1].startswith("note: careful")
+    assert view.text(plain, None).startswith("title\nnote: careful")
+
+
+def test_checks_are_a_grid_and_each_finding_is_said_once():
+    found = [
+        Finding(node, check, grade, message)
+        for node in ("n1", "n2")
+        for check, grade, message in (("ports", Grade.PASS, "free"), ("swap", Grade.WARN, "turn it off"))
+    ]
+    assert findings_grid(found).text(plain, 80).splitlines() == [
+        "CHECK  n1    n2",
+        "ports  ✓     ✓",
+        "swap   warn  warn",
+        "",
+        "warn: swap on n1 n2: turn it off",
+        "2 passed, 2 warned, 0 failed",
+    ]
+
+
+def test_the_log_shows_what_matters_and_counts_repeats():
+    def line(level, text, **fields):
+        return LogLine(
+            0, "n1", json.dumps({"level": level, "ts": "x", "caller": "a.go", "msg": text, **fields})
+        )
+
+    output, out, _ = terminals(environ={"NO_COLOR": "1"})
+    slow = [line("warn", "slow", took=f"{number}.5ms") for number in range(3)]
+    show_readable(
+        output, [*slow, line("fatal", "\x1b[2Jcannot start", path="/a", error="disk full")], ("n1",)
+    )
+    assert out.getvalue().splitlines() == [
+        "1970-01-01, UTC",
+        "00:00:00.000 n1 warn  slow  took=0.5ms",
+        "             n1       2 more times: slow",
+        "00:00:00.000 n1 fatal cannot start  error=disk full path=/a",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("message", "level"),
+    [
+        ('{"level":"panic","msg":"x"}', "panic"),
+        ("2026-12-20 18:59:28.582254 C | etcdmain: crc mismatch", "fatal"),
+        ("etcd.service: Failed with result 'exit-code'.", "error"),
+        ("panic: runtime error", "error"),
+        ("Started etcd.service.", "info"),
+        ("[1]", "info"),
+    ],
+)
+def test_every_form_of_line_has_a_level(message, level):
+    entry = LogEntry.read(message)
+    assert (entry.level, entry.reaches("warn")) == (level, level != "info")

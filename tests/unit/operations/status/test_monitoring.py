@@ -1,0 +1,53 @@
+"""The files of `monitoring`."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+import yaml
+
+from etcdctl_remote.desired.monitoring.alerts import ALERTS
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.operations.status.monitoring import write
+from etcdctl_remote.tasks import namespace
+from tests.unit.desired.inventories import parse_inventory
+
+
+@pytest.mark.parametrize("alert", ALERTS, ids=lambda alert: alert.name)
+def test_an_alert_names_a_real_command(alert):
+    task, *words = alert.command.split()
+    (context,) = (each for each in namespace.to_contexts() if task in (each.name, *each.aliases))
+    assert {word for word in words if word.startswith("-")} <= set(context.flags)
+
+
+@pytest.mark.parametrize(
+    ("lines", "scheme", "port"),
+    [
+        ("", "https", "2379"),
+        ("ports: {metrics: 2381}", "https", "2381"),
+        ("ports: {metrics: {port: 2381, tls: false}}", "http", "2381"),
+        ("listen: {metrics: ['http://127.0.0.1:2381']}", "https", "2379"),
+        ("tls: {clients: off}", "http", "2379"),
+    ],
+)
+def test_the_job_scrapes_a_port_that_other_hosts_reach(tmp_path, lines, scheme, port):
+    written = write(parse_inventory(extra=f"{lines}\n"), tmp_path)
+    (job,) = yaml.safe_load((tmp_path / "prometheus.yml").read_text())["scrape_configs"]
+    first = json.loads((tmp_path / "targets.json").read_text())[0]
+    assert (job["scheme"], first["targets"][0].rpartition(":")[2], first["labels"]) == (
+        scheme,
+        port,
+        {"node": "n1"},
+    )
+    assert written.lacks_certificate == ("tls_config" in job) == (scheme == "https")
+
+
+@pytest.mark.parametrize("name", ["prometheus.yml", "alerts.yml"])
+def test_only_our_own_files_are_replaced(tmp_path, name):
+    for _ in range(2):
+        write(parse_inventory(), tmp_path / "ours")
+    (tmp_path / name).write_text("theirs")
+    with pytest.raises(Refused, match="was not written for"):
+        write(parse_inventory(), tmp_path)
+    assert [path.read_text() for path in tmp_path.glob("*.*")] == ["theirs"]

@@ -1,0 +1,99 @@
+"""From readings to the view and its events."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime
+
+import pytest
+
+from etcdctl_remote.console.lines import visible
+from etcdctl_remote.console.style import ansi
+from etcdctl_remote.console.watch import frame, graph
+from etcdctl_remote.observed.member_state import Endpoint, Member
+from etcdctl_remote.operations.watch.timeline import EVENTS, STEPS, Counters, MemberReading, Timeline
+from etcdctl_remote.operations.watch.watch import Watch
+
+WHEN = datetime(2026, 1, 1, tzinfo=UTC)
+MEMBERS = tuple(Member(number, f"n{number}", (), ("url",)) for number in (1, 2, 3))
+STOPPED, SILENT = (
+    MemberReading(0, error="etcd does not listen", down=True),
+    MemberReading(0, error="no answer"),
+)
+
+
+def up(number, at=0, leader=1, writes=0, started=1, **more):
+    status = replace(Endpoint(7, number, "3.6.18", leader, 2, 10, 10, 500, 100, False, 1), **more)
+    return MemberReading(at, status, MEMBERS, Counters(at, started, writes, {}, {}, 1000))
+
+
+def advance(timeline, at, *readings):
+    return timeline.advance({f"n{number}": each for number, each in enumerate(readings, 1)}, at, WHEN)
+
+
+@pytest.mark.parametrize(
+    ("readings", "state"),
+    [
+        ((up(1), up(2), up(3)), "healthy"),
+        ((up(1), up(2), SILENT), "degraded"),
+        ((up(1), up(2), up(3, leader=0)), "degraded"),
+        ((up(1), up(2)), "degraded"),
+        ((up(1), up(2), up(3), STOPPED), "degraded"),
+        ((up(1), up(2), up(3, leader=3, cluster_id=8)), "degraded"),
+        ((SILENT, SILENT, replace(up(3, learner=True), members=())), "degraded"),
+        ((up(1, errors=("memberID:1 alarm:NOSPACE",)), up(2), up(3)), "degraded"),
+        ((up(1, errors=("alarm:CORRUPT",)), up(2), up(3)), "down"),
+        ((up(1, leader=0), STOPPED, SILENT), "down"),
+        ((up(1, leader=0), SILENT, SILENT), "unknown"),
+        ((SILENT, SILENT, SILENT), "unknown"),
+    ],
+)
+def test_the_verdict_never_takes_silence_for_an_answer(readings, state):
+    timeline = Timeline()
+    advance(timeline, 0, *readings)
+    assert timeline.now.state == state
+
+
+def test_each_change_is_one_event():
+    timeline = Timeline()
+    assert advance(timeline, 0, up(1), up(2), up(3)) == ["n1 is the leader", "the cluster is healthy"]
+    assert advance(timeline, 1, up(1), up(2), up(3)) == []
+    assert advance(timeline, 3, up(1), up(2, 3, leader=2), up(3, 3, leader=2)) == [
+        "n1 cannot be seen: no answer",
+        "n2 is the leader",
+        "the cluster is degraded",
+    ]
+    assert advance(timeline, 4, *(up(number, 4, leader=2) for number in (1, 2, 3))) == [
+        "n1 is back, with etcd 3.6.18",
+        "the cluster is healthy",
+    ]
+
+
+def test_a_restart_is_a_gap_in_the_rate_and_no_negative_one():
+    timeline = Timeline()
+    for at, writes, started in ((0, 0, 1), (10, 50, 1), (20, 5, 2), (30, 25, 2)):
+        advance(timeline, at, up(1, at, writes=writes, started=started))
+    assert timeline.now.members[0].writes == [5, None, 2, 2]
+
+
+def test_what_is_kept_is_bounded_over_an_hour():
+    timeline = Timeline()
+    for at in range(3600):
+        advance(timeline, at, up(1, at, leader=1 + at % 2))
+    assert (len(timeline.events), len(timeline.now.members[0].writes)) == (EVENTS, STEPS)
+
+
+@pytest.mark.parametrize("width", [80, 120])
+def test_the_screen_fits_and_shows_a_members_text_without_its_escapes(width):
+    watch = Watch("demo", {})
+    advance(watch.timeline, 0, up(1, db_size=1 << 33), up(2, leader=0), MemberReading(0, error="\x1b[2Jgone"))
+    lines = frame(watch, ansi, width)
+    assert max(map(visible, lines)) < width
+    assert (any("n3: gone" in line for line in lines), any("\x1b[2J" in line for line in lines)) == (
+        True,
+        False,
+    )
+
+
+def test_a_graph_starts_at_zero_and_keeps_noise_low():
+    assert (graph([0, None, 5, 10], 5, 1), graph([0.001, 0.002], 2, 0.01)) == ("·▁·▅█", "▂▂")
