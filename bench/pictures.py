@@ -56,7 +56,7 @@ def _pieces(line: Text) -> Iterator[str]:
 
 
 def record(folder: Path) -> None:
-    """Deploy; then watch under load, while the members restart."""
+    """Deploy; then watch a restart and some load."""
     inventory = ".lab/prod/inventory.yaml"
 
     def run(*words: str) -> None:
@@ -73,13 +73,12 @@ def record(folder: Path) -> None:
             (DOCS / "deploy.svg").write_text(svg(shown.text(colours=True)), "utf-8")
             run("backup", "-i", inventory)
             shown.type("etcdctl-remote status --watch", "Enter")
-            time.sleep(30)
+            time.sleep(10)
+            run("restart", "-i", inventory, "--node", "n3", "-y")
             with suppress(
                 subprocess.CalledProcessError
             ):  # it is only load: 150 writes a second, for a minute
                 run("etcdctl", "-i", inventory, "-c", "check perf --load=s")
-            run("restart", "-i", inventory, "--node", "n3", "-y")
-            time.sleep(30)
             (DOCS / "watch.svg").write_text(svg(shown.text(colours=True)), "utf-8")
     finally:
         run("lab.down", "--name", "prod")

@@ -47,7 +47,7 @@ class PlanView:
             size, shown = counts(step.diff), step.diff if self.diffs or _worth_asking_about(step.diff) else ""
             if width and not self.diffs:
                 words = "\n".join(in_words(step.diff))
-                size, shown = ("", words) if words else (size, shown)
+                size, shown = ("", words) if words else (size, "")
             hosts.setdefault((one_line(str(step)), size, clean(shown)), []).append(step.host)
         names = {change: " ".join(dict.fromkeys(same)) for change, same in hosts.items()}
         column = max(map(len, names.values()))

@@ -72,7 +72,7 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
         *_table(now.members, points).text(paint).splitlines(),
         *(paint(f"{each.name}: {one_line(each.error)}", "red") for each in now.members if each.error),
         "",
-        paint(f"{datetime.now().astimezone():%H:%M:%S}  FSYNC and RTT are p99. q quits.", "dim"),
+        paint(f"FSYNC and RTT are p99. q quits. Events until {datetime.now().astimezone():%H:%M:%S}:", "dim"),
     ]
     events = reversed(watch.timeline.events)
     return [

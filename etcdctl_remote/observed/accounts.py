@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
 from ..secret import Login
-from .gateway import AUTHENTICATE, Denied, MemberApi
+from .gateway import AUTHENTICATE, Denied, MemberApi, decoded
 
 MARK = "etcdctl-remote"
 """A role without permissions, which marks the users that we created. It is part of every backup, as they are."""
@@ -31,6 +31,11 @@ class Permission:
         key = prefix.encode()
         start, end = (key, key[:-1] + bytes([key[-1] + 1])) if key else (b"\0", b"\0")
         return cls(base64.b64encode(start).decode(), base64.b64encode(end).decode(), access)
+
+    @property
+    def prefix(self) -> str:
+        """Its first key, in words."""
+        return decoded(self.key).strip("\0") or "all keys"
 
 
 @dataclass(frozen=True)

@@ -47,7 +47,7 @@ def granting(wanted: Iterable[Account], has: Accounts) -> Iterator[Change]:
     mark: list[Request] = [] if MARK in has.roles else [("role/add", {"name": MARK})]
     for account in wanted:
         if requests := tuple(_role(account, has)):
-            yield Change(f"let the role {account.role} {account.access}", requests)
+            yield Change(f"let the role {account.role} {account.access}, and nothing else", requests)
         if account.user not in has.users:
             known = "with a password" if account.password else "without a password"
             title = f"create the user {account.user} {known}, with the role {account.role}"

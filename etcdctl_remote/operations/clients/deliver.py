@@ -58,7 +58,7 @@ def forecast(session: Session, want: DesiredClients, seen: ClientState) -> Plan:
     files = planner.deliveries(want, seen)
     first, last = planner.access(want, seen), planner.restrictions(want, seen, files.left_out)
     admin = seen.admin or Admin(want.cluster.nodes[0].name, _unconnected, seen.accounts)
-    stages = (*admin.stages(GRANT, first), *files.stages.values(), *admin.stages(RESTRICT, last))
+    stages = (*admin.stages(_first_title(want), first), *files.stages.values(), *admin.stages(RESTRICT, last))
     title, left_out = f"update the clients of {want.cluster.name}", tuple(map(str, files.left_out))
     todo = Plan(title, stages, tuple(notes.notes(want, seen, files)), left_out, incomplete=bool(left_out))
     todo = todo.with_dangers(notes.dangers(want, seen))
@@ -77,7 +77,7 @@ def deliver(session: Session, job: Job) -> dict[Place, str]:
     if seen.denied and (want.auth is not None or job.rebuilds):
         raise seen.denied
     want = desired.saved(session, want)
-    _change(session, seen, GRANT, planner.access(want, seen))
+    _change(session, seen, _first_title(want), planner.access(want, seen))
     files = planner.deliveries(want, seen)
     failed = _deliver_files(session, want, seen, files)
 
@@ -90,6 +90,9 @@ def deliver(session: Session, job: Job) -> dict[Place, str]:
     _change(session, seen, RESTRICT, last)
     if want.auth is not None:
         _verify_auth(session, settled, behind, enabled=ENABLE in last)
+    if want.auth and not (seen.accounts.enabled or ENABLE in last):
+        hosts = {str(place): why for place, why in behind.items()}
+        raise Failed("etcd's auth is STILL OFF, because not every client has its password", "fix that", hosts)
     return behind
 
 
@@ -104,6 +107,10 @@ def departed(session: Session) -> tuple[str, ...]:
         if held
         else ()
     )
+
+
+def _first_title(want: DesiredClients) -> str:
+    return GRANT if want.auth else "Open etcd to all clients"
 
 
 def _deliver_files(

@@ -26,7 +26,7 @@ class Job:
     """What a task does for the clients, after its own plan."""
 
     sets_auth: bool = False
-    """Whether it applies the inventory's `auth`. Other tasks only deliver files, and delete the users of former nodes."""
+    """Whether it applies the inventory's `auth`. Other tasks only deliver files, and delete users that are replaced."""
     rebuilds: bool = False
     """Whether the task replaces etcd's data, and with it the users."""
     due: Due = EXPIRED
@@ -132,6 +132,12 @@ def with_logins(want: DesiredClients, has: Accounts, *, renew: bool) -> DesiredC
         client.name for client in want.cluster.clients if want.auth and needs_password(want.cluster, client)
     ]
     return replace(want, logins={name: login(name) for name in names})
+
+
+def superseded(want: DesiredClients, has: Accounts, user: str) -> bool:
+    """Whether a change of passwords has left this user behind: its client has a later one, which works."""
+    login = want.logins.get(client_of(user)) if want.cluster.auth else None
+    return login is not None and login in has.logins and _number(user) < _number(login.user)
 
 
 def client_of(user: str) -> str:

@@ -9,7 +9,7 @@ from ... import untrusted
 from ...codes import Coded
 from ...desired.client_files import CURRENT, ENDPOINTS
 from ...desired.inventory.model import ClientSpec
-from ...observed.accounts import MARK
+from ...observed.accounts import MARK, ROLE_PREFIX, Accounts
 from ...observed.connections import connected
 from ...observed.ports import ports_of
 from ...plan.step import Fact, Plan
@@ -22,22 +22,34 @@ from .state import ClientState, Place, places_of
 def notes(want: DesiredClients, seen: ClientState, todo: Deliveries) -> Iterator[str]:
     """Say which clients are affected and why, what they must do themselves, and which users are not ours."""
     for name, reason in want.due.items():
-        yield f"certificate for the client {name} ({reason})"
+        yield Fact(f"certificate for the client {name} ({reason})")
     for client in want.cluster.clients:
         changed = [seen.places[place] for place in places_of(client) if place in todo.stages]
         (endpoints,) = (file for file in want.files(client).files if file.path.endswith(f"/{ENDPOINTS}"))
         if any(not has.current for has in changed):
-            yield f"{client.name} gets its first files in {client.to}/{CURRENT}: point it to them, and restart it yourself"
+            yield Fact(
+                f"{client.name} gets its first files in {client.to}/{CURRENT}: point it to them, and restart it yourself"
+            )
         if any(has.current and not has.has(endpoints) for has in changed):
-            yield f"{client.name} gets the new endpoints {','.join(want.endpoints.values())}"
+            yield Fact(f"{client.name} gets the new endpoints {','.join(want.endpoints.values())}")
         if any(has.current for has in changed) and not client.reload and client.kind != "prometheus":
             yield f"{client.name} has no `reload`: if it reads its files only when it starts, restart it afterwards"
+    yield from _lost_access(want, seen.accounts)
     yield from (f"{place} is left out: {why}" for place, why in todo.left_out.items())
     wanted = {each.user for each in want.accounts} if want.auth else seen.accounts.users
     if others := sorted(seen.accounts.users.keys() - {*wanted, *seen.accounts.ours}):
         yield Fact(
             f"users that etcdctl-remote did not create stay as they are: {untrusted.line(', '.join(others))}"
         )
+
+
+def _lost_access(want: DesiredClients, has: Accounts) -> Iterator[str]:
+    """Name the prefixes that a client's role has now, and will not have. A typo in the inventory looks like that."""
+    wanted = {each.role: {one.key for one in each.permissions} for each in want.accounts}
+    for role, permissions in sorted(has.roles.items()) if want.auth and has.enabled else ():
+        if lost := sorted(one.prefix for one in permissions if one.key not in wanted.get(role, ())):
+            client = role.removeprefix(ROLE_PREFIX)
+            yield untrusted.line(f"the client {client} LOSES its access to {', '.join(lost)}")
 
 
 def dangers(want: DesiredClients, seen: ClientState) -> Iterator[Coded]:

@@ -17,7 +17,7 @@ from ...plan.step import Stage, Step
 from ...plan.steps.clients import Reload, WriteFolder
 from ...plan.steps.node import WriteFiles
 from ..auth.changes import DISABLE, ENABLE, Change, granting, removing
-from .desired import DesiredClients, client_of, needs_password
+from .desired import DesiredClients, client_of, needs_password, superseded
 from .state import ClientState, Place, places_of
 
 _TITLES = {CERTIFICATE: "certificate", CA: "CAs", ENDPOINTS: "endpoints", PASSWORD: "password"}
@@ -59,14 +59,14 @@ def deliveries(want: DesiredClients, seen: ClientState) -> Deliveries:
 def restrictions(want: DesiredClients, seen: ClientState, behind: Collection[Place]) -> list[Change]:
     """Plan to delete what is no longer wanted, and to enable auth. Both wait for the clients that are `behind`."""
     has = seen.accounts
+    waiting = {place.client for place in behind}
     if want.auth is None:
         kept = {shared_secrets.USER, *map(auth.user, want.nodes)} | {each.user for each in want.node_accounts}
-        return list(
-            removing([user for user in has.ours if user.startswith(auth.user("")) and user not in kept], has)
-        )
+        former = [user for user in has.ours if user.startswith(auth.user("")) and user not in kept]
+        old = [user for user in has.ours if client_of(user) not in waiting and superseded(want, has, user)]
+        return list(removing([*former, *old], has))
     if want.auth is False:
         return list(removing(has.ours, has, ()))
-    waiting = {place.client for place in behind}
     unwanted = [user for user in has.ours if client_of(user) not in waiting]
     users, roles = {each.user for each in want.accounts}, {each.role for each in want.accounts}
     changes = list(removing({*unwanted} - users, has, {*roles, MARK}))

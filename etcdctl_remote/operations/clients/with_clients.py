@@ -38,7 +38,7 @@ def with_clients(operation: Operation, job: Job) -> Operation:
         if not asked:
             replace(consent, extend=lambda plan: plan).given(todo)
         planned = shown[0] if shown[0].left_out else replace(shown[0], incomplete=False)
-        return _with_result(own.then(planned), planned, _finish(session, job))
+        return _with_result(own.then(planned), planned, _finish(session, job), job)
 
     return run
 
@@ -82,15 +82,18 @@ def _finish(session: Session, job: Job) -> Mapping[Place, str]:
     try:
         return deliver(confirmed(session), job)
     except Problem as problem:
-        again = f"run `{'deploy' if job.sets_auth else 'rotate-certs'}`, which finishes the clients' part"
         raise Failed(
-            problem.what, "; then ".join(filter(None, (problem.hint, again))), problem.hosts, rerun=True
+            problem.what, "; then ".join(filter(None, (problem.hint, _again(job)))), problem.hosts, rerun=True
         ) from problem
 
 
-def _with_result(todo: Plan, shown: Plan, behind: Mapping[Place, str]) -> Plan:
+def _again(job: Job) -> str:
+    return f"run `{'deploy' if job.sets_auth else 'rotate-certs'}`, which finishes the clients' part"
+
+
+def _with_result(todo: Plan, shown: Plan, behind: Mapping[Place, str], job: Job) -> Plan:
     """Add the places that turned out to stay behind. The task then exits with 1."""
     more = {str(place): why for place, why in behind.items() if str(place) not in shown.left_out}
     notes = [f"{place} is left out: {why}" for place, why in more.items()]
-    again = ["run `rotate-certs` when that is fixed, or `deploy` if `auth` was changed"] * bool(behind)
+    again = [f"when that is fixed, {_again(job)}"] * bool(behind)
     return todo.then(Plan("", notes=(*notes, *again), left_out=tuple(more), incomplete=bool(behind)))

@@ -133,7 +133,11 @@ def damaged(want: DesiredState, spec: HostSpec, host: HostState) -> Iterator[str
             elif found.sha256 != file.sha256:
                 yield f"{name} is not the one that was issued"
             elif (found.mode, found.owner, found.group) != (file.mode, file.owner, file.group):
-                yield f"{name} has the wrong mode or owner ({found.mode:04o} {found.owner}:{found.group})"
+                rights = f"{found.mode:04o} {found.owner}:{found.group}"
+                if name == "etcdctl.key" and rights in ("0600 root:root", f"0640 root:{want.cluster.user}"):
+                    yield f"{name} is for root alone only while `auth` is on"
+                else:
+                    yield f"{name} has the wrong mode or owner ({rights})"
 
 
 def other_bundle(want: DesiredState, node: str, host: HostState) -> bool:

@@ -28,6 +28,7 @@ METRICS = 2.0
 CERTIFICATES = 300.0
 WAIT = 1.5
 """Seconds for an answer."""
+NOT_LISTENING = "etcd does not listen"
 AFTER_REFUSAL = 120.0
 """Seconds between logins that are refused: more of them would get this computer banned."""
 
@@ -73,7 +74,7 @@ class NodeReader:
             try:
                 tunnel = host.dial(address, port, DIAL_SECONDS)
             except ConnectionRefusedError:
-                self._failed("etcd does not listen", down=True)
+                self._failed(NOT_LISTENING, down=True)
             except PermissionError as error:
                 self._failed(str(error.strerror))
             except (OSError, Problem):
@@ -82,6 +83,8 @@ class NodeReader:
             else:
                 try:
                     self._read_member(host, tunnel, address, port)
+                except ConnectionRefusedError:
+                    self._failed(NOT_LISTENING, down=True)
                 except answers.ERRORS as error:
                     self._failed(in_full(self._name, error) or "no answer")
                 with suppress(OSError, EOFError):

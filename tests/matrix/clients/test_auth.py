@@ -142,3 +142,24 @@ def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
     assert clients.ask(lab, node, "pg", "put", "/service/a", "1") == "OK"
     assert drive.run(lab, "deploy", *words, env=env).code == 0
     assert clients.ask(lab, node, "pg", "put", "/service/a", "2") == "OK"
+
+
+def test_after_a_failed_reload_the_printed_task_finishes_auth_and_new_passwords(lab_factory):
+    lab = lab_factory(1)
+    (node,), words = lab.nodes, ("--confirm", lab.name)
+    declared = {"pg": {**DECLARED["pg"], "reload": "test ! -e /run/etcd-broken"}}
+    clients.declare(lab, **declared)
+    drive.deploy(lab)
+    clients.declare(lab, True, **declared)
+    execute(node, "touch /run/etcd-broken")
+    done = drive.run(lab, "deploy", *words)
+    assert (done.code, "auth is STILL OFF" in done.err, "run `deploy`" in done.err) == (1, True, True), done
+    execute(node, "rm /run/etcd-broken")
+    drive.deploy(lab)
+    assert clients.auth_state(node)[0]
+    execute(node, "touch /run/etcd-broken")
+    assert drive.run(lab, "rotate-certs", "--passwords", "-y").code == 1
+    assert {"pg", "pg@2"} <= set(clients.users(node))
+    execute(node, "rm /run/etcd-broken")
+    drive.must(lab, "rotate-certs", "-y")
+    assert {"pg", "pg@2"} & set(clients.users(node)) == {"pg@2"}

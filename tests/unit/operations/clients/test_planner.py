@@ -10,6 +10,7 @@ from etcdctl_remote.observed.accounts import MARK, Accounts
 from etcdctl_remote.operations.auth.admin import Admin
 from etcdctl_remote.operations.clients import planner
 from etcdctl_remote.operations.clients.desired import DesiredClients, with_logins
+from etcdctl_remote.operations.clients.notes import _lost_access
 from etcdctl_remote.operations.clients.state import ClientState, Place
 from etcdctl_remote.secret import Login, Secret
 from tests.unit.desired.inventories import parse_inventory
@@ -81,3 +82,19 @@ def test_without_the_key_only_the_users_of_former_nodes_go():
     has = accounts(**{"etcdctl-n9": frozenset({MARK, "root"}), "gone": frozenset({MARK})})
     want = replace(WANT, auth=None)
     assert (planner.access(want, seen(has)), last(want, has)) == ([], ["delete the user etcdctl-n9"])
+
+
+def test_any_task_finishes_a_change_of_passwords_once_no_host_is_behind():
+    want = with_logins(WANT, accounts(), renew=True)
+    both, later = accounts(want, pg=frozenset({MARK})), replace(want, auth=None)
+    assert (last(later, both, PG), last(later, both)) == ([], ["delete the user pg"])
+    assert last(replace(later, logins=WANT.logins), replace(both, logins=frozenset({LOGIN}))) == [], (
+        "an old store"
+    )
+
+
+@pytest.mark.parametrize("clients", ["{app: {prefix: /ap/}}", "{ap: {prefix: /app/}}"])
+def test_a_typo_that_takes_access_away_is_said(clients):
+    want = replace(WANT, cluster=parse_inventory(extra=f"auth: true\nclients: {clients}\n"))
+    assert "the client app LOSES its access to /app/" in list(_lost_access(want, accounts()))
+    assert list(_lost_access(WANT, accounts())) == []
