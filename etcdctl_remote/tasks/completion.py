@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import pairwise
+from pathlib import Path
 
 from invoke.context import Context
 
@@ -14,24 +15,8 @@ from .help import topics
 
 FILES = "<files>"
 """Tells the script to offer file names."""
-SCRIPTS = {
-    "bash": """_etcdctl_remote() {
-  mapfile -t COMPREPLY < <(ETCDCTLREMOTE_COMPLETE=1 etcdctl-remote "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
-  if [ "${COMPREPLY[*]}" = '<files>' ]; then COMPREPLY=(); compopt -o default; fi
-}
-complete -F _etcdctl_remote etcdctl-remote""",
-    "zsh": """_etcdctl_remote() {
-  local -a found=(${(f)"$(ETCDCTLREMOTE_COMPLETE=1 etcdctl-remote "${(@Q)words[2,CURRENT]}" 2>/dev/null)"})
-  if [[ $found == '<files>' ]]; then _files; else compadd -a found; fi
-}
-compdef _etcdctl_remote etcdctl-remote""",
-    "fish": """function __etcdctl_remote
-  set -l word (commandline -ct)
-  set -l found (ETCDCTLREMOTE_COMPLETE=1 etcdctl-remote (commandline -opc)[2..] "$word" 2>/dev/null)
-  if test "$found" = '<files>'; __fish_complete_path "$word"; else; string join \\n -- $found; end
-end
-complete -c etcdctl-remote -f -a '(__etcdctl_remote)'""",
-}
+SHELLS = ("bash", "zsh", "fish")
+"""Each has its script beside this file."""
 _CHOICES = {
     "output": "text json",
     "level": "debug info warn error",
@@ -66,9 +51,9 @@ def completion(context: Context, shell: str = "") -> None:
 
     Example: `etcdctl-remote completion bash`
     """
-    if shell not in SCRIPTS:
-        raise UsageError(f"completion {shell}: expected a shell", f"choose from {', '.join(SCRIPTS)}")
-    print(SCRIPTS[shell])
+    if shell not in SHELLS:
+        raise UsageError(f"completion {shell}: expected a shell", f"choose from {', '.join(SHELLS)}")
+    print(Path(__file__).with_suffix(f".{shell}").read_text("utf-8"), end="")
 
 
 def candidates(words: Sequence[str]) -> list[str]:
@@ -93,7 +78,7 @@ def _following(before: Sequence[str], last: str) -> Iterable[str]:
         chosen = [value for name, value in pairwise(before) if name in ("-i", "--inventory")]
         return _values(task, flag.names[0].strip("_").replace("_", "-"), chosen[-1] if chosen else "", last)
     if not last.startswith("-") and task in ("help", "completion", "overview"):
-        return {"help": [*topics(), *contexts], "completion": list(SCRIPTS), "overview": [FILES]}[task]
+        return {"help": [*topics(), *contexts], "completion": list(SHELLS), "overview": [FILES]}[task]
     return sorted(name for name in context.flag_names() if name.startswith("--"))
 
 

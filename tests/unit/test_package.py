@@ -80,7 +80,7 @@ def test_wheel_contains_the_manual_and_its_links_resolve(wheel: ZipFile) -> None
             place = posixpath.normpath(posixpath.join(posixpath.dirname(page), target))
             assert any(name == place or name.startswith(f"{place}/") for name in names), f"{page}: {target}"
     (metadata,) = (wheel.read(name).decode() for name in names if name.endswith("/METADATA"))
-    assert "deploys an etcd cluster with mutual TLS" in metadata
+    assert "deploys etcd with mutual TLS" in metadata
     assert LINK.findall(metadata) == []
 
 

@@ -92,9 +92,9 @@ def backup(
         found = replace(found, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())
     found = sign_and_record(session, found)
     stored, refused = _store(doing, stores, _files(found, path, pki))
-    home = cluster.source.parent
+    home = cluster.source.parent.absolute()
     made = [
-        store.url for store in stores if store.made and not Path(store.url).is_relative_to(home.absolute())
+        store.url for store in stores if store.made and not Path(store.url).absolute().is_relative_to(home)
     ]
     return Saved(found, stored, (*problems, *coded("backup-not-stored", refused)), tuple(made))
 

@@ -27,6 +27,10 @@ from tests.unit.observed.host_states import (
 )
 
 
+def more(number):
+    return {"quota": 2 << 30, "endpoint": f"https://10.0.0.1{number}:2379"}
+
+
 def test_a_healthy_cluster_needs_no_advice() -> None:
     """One leader, voters, what may be lost, and not a word more."""
     report = status_of(healthy_hosts())
@@ -37,9 +41,9 @@ def test_a_healthy_cluster_needs_no_advice() -> None:
         "n1",
         1,
         (
-            StatusRow("n1", 0xA1, "leader", "3.6.14", 20480, 16384, 3, 100, 0, cert_days=300),
-            StatusRow("n2", 0xA2, "voter", "3.6.14", 20480, 16384, 3, 100, 0),
-            StatusRow("n3", 0xA3, "voter", "3.6.14", 20480, 16384, 3, 100, 0),
+            StatusRow("n1", 0xA1, "leader", "3.6.14", 20480, 16384, 3, 100, 0, cert_days=300, **more(1)),
+            StatusRow("n2", 0xA2, "voter", "3.6.14", 20480, 16384, 3, 100, 0, **more(2)),
+            StatusRow("n3", 0xA3, "voter", "3.6.14", 20480, 16384, 3, 100, 0, **more(3)),
         ),
     )
 
@@ -49,7 +53,9 @@ def test_an_unreachable_host_is_not_called_down() -> None:
     hosts = healthy_hosts()
     del hosts["n3"]
     report = status_of(hosts, n3="10.0.0.13:22: timed out")
-    assert report.members[2] == StatusRow("n3", 0xA3, "unreachable", error="10.0.0.13:22: timed out")
+    assert report.members[2] == StatusRow(
+        "n3", 0xA3, "unreachable", error="10.0.0.13:22: timed out", endpoint="https://10.0.0.13:2379"
+    )
     assert report.tolerates == 0
     assert report.advice == (
         "the state of n3 is unknown: 10.0.0.13:22: timed out; if it never comes back, put a new host at its address, "
@@ -71,7 +77,9 @@ def test_a_stopped_member_is_down() -> None:
     unit = UnitState("failed", "failed", result="exit-code")
     hosts = {**healthy_hosts(), "n2": HostState("n2", unit=unit, data=Data.MEMBER)}
     report = status_of(hosts)
-    assert report.members[1] == StatusRow("n2", 0xA2, "voter", error="etcd is failed (exit-code)")
+    assert report.members[1] == StatusRow(
+        "n2", 0xA2, "voter", error="etcd is failed (exit-code)", endpoint="https://10.0.0.12:2379"
+    )
     assert report.advice == (
         "n2 is down: etcd is failed (exit-code). See `logs --node n2`, then run `deploy` or `start`",
     )

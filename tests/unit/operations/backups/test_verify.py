@@ -83,7 +83,7 @@ def test_failed_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: 
     assert known.content
     for ends, said in (
         (Unrestorable("etcd does not take it"), "does not take it"),
-        (replace(known.content, keys=1), "it holds 1 keys"),
+        (replace(known.content, keys=1), "it holds 1 key "),
     ):
         assert said in drill(ends).problem
         assert not look(folder, "demo").manifests[0].drilled

@@ -112,7 +112,10 @@ def test_different_ca_bundle_is_detected_by_checksum(make_deployment: Deployment
     other = replace(want, generation=wider)
     assert switch_certificates.other_bundle(other, "n1", host)
     assert not switch_certificates.other_bundle(other, "n1", replace(host, paths={}))
-    assert set(switch_certificates.bundle_paths(want)) <= set(host.paths)
+    unseen = set(switch_certificates.bundle_paths(want)) - set(host.paths)
+    assert {path.rpartition("/")[2] for path in unseen} == {"token.key", "login.key"}, (
+        "a cluster without auth has none"
+    )
 
 
 def test_switching_lists_the_running_nodes_whose_certificates_change(
