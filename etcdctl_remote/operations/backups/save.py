@@ -93,9 +93,7 @@ def backup(
     found = sign_and_record(session, found)
     stored, refused = _store(doing, stores, _files(found, path, pki))
     home = cluster.source.parent.absolute()
-    made = [
-        store.url for store in stores if store.made and not Path(store.url).absolute().is_relative_to(home)
-    ]
+    made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
     return Saved(found, stored, (*problems, *coded("backup-not-stored", refused)), tuple(made))
 
 

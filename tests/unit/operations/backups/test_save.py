@@ -205,9 +205,9 @@ def test_newly_created_backup_folder_is_reported(
     save: Back, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Something may not be mounted, and another disk fills up: that is said."""
-    old, new, own = Folder(tmp_path / "old"), Folder(tmp_path / "nas"), Folder(Path("backups"))
+    old, new, own = Folder(tmp_path / "old"), Folder(tmp_path / "nas"), Folder(tmp_path / "old/backups")
     old.path.mkdir()
-    monkeypatch.chdir(tmp_path)
+    monkeypatch.chdir(old.path)
     found = save(old, new, own)
     assert own.made, "beside the inventory nothing is mounted"
     assert saved(found).splitlines()[-1].startswith(f"created the folder {new.url}; if you expected a disk")
