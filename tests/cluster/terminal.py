@@ -71,6 +71,7 @@ def on(
             **os.environ,
             "PYTHONPATH": str(drive.ROOT),
             "TERM": "xterm",
+            "COLUMNS": "400",  # so that no sentence is wrapped
             "TMPDIR": str(temporary),
             **(env or {}),
         },
