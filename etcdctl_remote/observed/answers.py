@@ -115,22 +115,18 @@ class MemberConnections:
 
     def ask(self, host: Host, address: str, port: int) -> Answers | None:
         """Ask the member now, from any thread. None: use `etcdctl` on the host instead."""
-        with suppress(*ERRORS):
-            return self.answers(host, address, port, SECONDS, quorum=True)
-        return None
-
-    def answers(self, host: Host, address: str, port: int, wait: float, *, quorum: bool) -> Answers:
-        """Ask as `asked` does, over a kept connection if there is one. Raises `ERRORS`."""
         place = (host.name, address, port)
         if kept := self._kept.pop(place, None):
             with suppress(*ERRORS):  # its etcd may have restarted since
-                return self._asked(place, kept, quorum)
-        return self._asked(place, self.connect(host, address, port, wait), quorum)
+                return self._asked(place, kept)
+        with suppress(*ERRORS):
+            return self._asked(place, self.connect(host, address, port, SECONDS))
+        return None
 
-    def _asked(self, place: tuple[str, str, int], connection: MemberApi, quorum: bool) -> Answers:
+    def _asked(self, place: tuple[str, str, int], connection: MemberApi) -> Answers:
         """A gRPC connection is not kept: a member that stops would wait for it."""
         try:
-            found = asked(connection, quorum=quorum)
+            found = asked(connection)
         except BaseException:
             connection.close()
             raise

@@ -92,21 +92,21 @@ class NodeReader:
             self._stop.wait(PERIOD / 2)
 
     def _read_member(self, host: Host, tunnel: Tunnel, address: str, port: int) -> None:
-        """Read until an error."""
-        pages = Gateway(tunnel, self._session.tls_context(self._name, HTTP1), address, WAIT)
-        connections, counters = (
-            self._session.connections or answers.MemberConnections(self._session.tls_context),
-            None,
-        )
-        while not self._stop.is_set():
-            if counters is None or time.monotonic() - counters.at >= METRICS - PERIOD / 2:
-                counters = Counters.read(pages.get("/metrics"), time.monotonic())
-            said = connections.answers(host, address, port, WAIT, quorum=False)
-            self.latest = MemberReading(time.monotonic(), said.endpoint, said.members or (), counters)
-            if time.monotonic() - self._certificates_at > CERTIFICATES:
-                self._certificates_at = time.monotonic()
-                threading.Thread(target=self._read_certificates, args=(host,), daemon=True).start()
-            self._stop.wait(PERIOD - time.monotonic() % PERIOD)  # all at once, so that their indexes compare
+        """Read until an error. Then both connections are closed at once: a member that stops waits for them."""
+        pages, counters = Gateway(tunnel, self._session.tls_context(self._name, HTTP1), address, WAIT), None
+        connections = self._session.connections or answers.MemberConnections(self._session.tls_context)
+        with closing(connections.connect(host, address, port, WAIT)) as member:
+            while not self._stop.is_set():
+                if counters is None or time.monotonic() - counters.at >= METRICS - PERIOD / 2:
+                    counters = Counters.read(pages.get("/metrics"), time.monotonic())
+                said = answers.asked(member, quorum=False)
+                self.latest = MemberReading(time.monotonic(), said.endpoint, said.members or (), counters)
+                if time.monotonic() - self._certificates_at > CERTIFICATES:
+                    self._certificates_at = time.monotonic()
+                    threading.Thread(target=self._read_certificates, args=(host,), daemon=True).start()
+                self._stop.wait(
+                    PERIOD - time.monotonic() % PERIOD
+                )  # all at once, so that their indexes compare
 
     def _read_certificates(self, host: Host) -> None:
         with suppress(Problem):
