@@ -117,7 +117,7 @@ def test_without_the_cas_key_the_commands_are_printed(lab_factory):
     for key in lab.state.glob("certs/*/ca/*/*.key"):
         key.unlink()
     done = drive.run(lab, "backup")
-    assert (done.code != 0, "--user root user add etcdctl-n1 --no-password" in done.err) == (True, True), done
+    assert (done.code, "--user root user add etcdctl-n1 --no-password" in done.err) == (4, True), done
     for words in ("add etcdctl-n1 --no-password", "grant-role etcdctl-n1 root"):
         execute(lab.nodes[0], f"etcdctl.sh --user root:secret user {words}")
     drive.must(lab, "backup")
