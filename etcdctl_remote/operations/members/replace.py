@@ -30,7 +30,8 @@ from ...plan.permit import Permit, permit, planned, without_recent_boots
 from ...plan.quorum_gate import Act, judge
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.node import ForgetUnit, MoveAside, Remove
+from ...plan.steps.data import MoveAside
+from ...plan.steps.node import ForgetUnit, Remove
 from ...preflight.packages import with_package_warnings
 from ..auth import node_users
 from ..backups.schedule import unscheduled
@@ -41,6 +42,7 @@ from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.plan_notes import with_unsigned
+from ..rollout.restart_member import once_handed_over
 from ..session import Session
 from . import initial_cluster, leave, new_hosts, replaced_member
 from .join import Joiner, join, unaddable
@@ -155,7 +157,8 @@ def plan(want: DesiredState, now: ClusterState, change: Replacement) -> Plan:
         stages = [*join(joiner, now), *leave.from_list(old, now, _permit_after_join(change, now)), *clear]
     else:
         joiner = Joiner(want, new, host, old.others(now.members))
-        stages = [*leave.from_list(old, now, planned(old.removal, now=now)), *clear, *join(joiner, now)]
+        joining = join(joiner, once_handed_over(old.target.name, now))
+        stages = [*leave.from_list(old, now, planned(old.removal, now=now)), *clear, *joining]
     members = old.others(joiner.members_after)
     stages.append(initial_cluster.updating(cluster, now, members, {new.name: joiner.host_after}))
     stages = [stage for stage in stages if stage.steps]

@@ -128,6 +128,20 @@ def move_leader_steps(name: str, now: ClusterState, *, stops: bool = True) -> tu
     return (MoveLeader(name, others[0].name, others[0].id, config.argv, stops),)
 
 
+def once_handed_over(name: str, now: ClusterState) -> ClusterState:
+    """Return the observation with the leader that `led_by_another` leaves, for planning later requests.
+
+    With auth on, a follower cannot promote a learner before 3.5.28 and 3.6.6 (etcd-io/etcd#20757).
+    """
+    if now.leader != name or not (hand := move_leader_steps(name, now)):
+        return now
+    led = {
+        node: replace(now.hosts[node], endpoint=replace(end, leader=hand[0].member_id))
+        for node, end in now.endpoints.items()
+    }
+    return replace(now, hosts={**now.hosts, **led})
+
+
 def led_by_another(name: str, now: ClusterState, happens: str) -> Iterator[Stage]:
     """Transfer leadership before a member leaves or moves. `happens` completes the stage's title."""
     if hand := move_leader_steps(name, now, stops=False) if name in now.serving else ():

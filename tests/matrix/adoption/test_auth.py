@@ -63,6 +63,7 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
             ("status",),
             ("backup",),
             ("defrag", "-y"),
+            ("move-leader", "--to", "n2", "-y"),
             ("replace-node", "--name", "n2", *confirm),
         ):
             drive.must(lab, *words)

@@ -16,7 +16,8 @@ from etcdctl_remote.operations.members.add import plan as growth
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.permit import risks
-from etcdctl_remote.plan.steps.membership import JoinAsLearner, RemoveMember
+from etcdctl_remote.plan.steps.leadership import MoveLeader
+from etcdctl_remote.plan.steps.membership import JoinAsLearner, PromoteMember, RemoveMember
 from tests.simulation.builders import desired_cluster
 from tests.simulation.cluster import ClusterWorld, Crash, run
 from tests.simulation.membership import MembershipWorld, lose_data, membership_world
@@ -229,3 +230,15 @@ def test_new_member_joins_first_unless_the_old_member_is_dead(tmp_path: Path, lo
         step for stage in plan_replacement(want, world.observe(), "n2", "n4").stages for step in stage.steps
     ]
     assert isinstance(next(s for s in steps if isinstance(s, JoinAsLearner | RemoveMember)), first)
+
+
+@pytest.mark.parametrize("leader", ["n1", "n2", "n3"])
+def test_a_replaced_leader_is_promoted_through_its_successor(tmp_path, leader):
+    """With auth on, older releases cannot promote through a follower."""
+    want, world = begun(tmp_path, "", "")
+    world.leader = leader
+    now = world.observe()
+    backwards = {name: replace(host, members=host.members[::-1]) for name, host in now.hosts.items()}
+    steps = plan_replacement(want, replace(now, hosts=backwards), leader, "").steps
+    (successor,) = (step.to for step in steps if isinstance(step, MoveLeader))
+    assert [step.host for step in steps if isinstance(step, PromoteMember)] == [successor]
