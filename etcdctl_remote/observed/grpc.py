@@ -28,6 +28,8 @@ from .gateway import AUTHENTICATE, ROUNDS, Closing, Denied, Token, refusal
 
 LOGIN_SECONDS = 5.0
 """Checking a password is slow on purpose."""
+WINDOW = 4 << 20
+"""Bytes that a member may send ahead. With HTTP/2's 64 KiB, a large answer would take many round trips."""
 
 
 class Grpc:
@@ -40,14 +42,20 @@ class Grpc:
         address: str,
         wait: float,
         token: Token | None = None,
+        limit: int = LIMIT,
     ) -> None:
-        """The context must offer HTTP/2. Without a `token`, the certificate names the user."""
+        """The context must offer HTTP/2. Without a `token`, the certificate names the user.
+
+        `limit` is the size of the largest answer.
+        """
+        self._limit = limit
         self._tunnel, self._token, self._scheme = tunnel, token, "https" if context else "http"
         self._stream, began = stream_over(tunnel, context, address, DIAL_SECONDS), time.monotonic()
         self._stream.handshake()
         self._patience = max(wait, ROUNDS * (time.monotonic() - began) if context else DIAL_SECONDS)
         self._http = h2.connection.H2Connection(h2.config.H2Configuration(header_encoding=None))
         self._http.initiate_connection()
+        self._http.increment_flow_control_window(WINDOW)
         self._stream.send(
             self._http.data_to_send()
         )  # a member that stops waits for a connection that sent nothing
@@ -57,6 +65,11 @@ class Grpc:
         used = self._token.text if self._token else ""
         try:
             return self._call(path, body, used)
+        except TimeoutError:
+            # A simple token holds a raft index. After a restore etcd waits for that index, and never rejects it.
+            if self._token and self._token.text == used:
+                self._token.text = ""
+            raise
         except Denied:
             if self._token is None or path == AUTHENTICATE:
                 raise
@@ -91,8 +104,8 @@ class Grpc:
         try:
             number = self._http.get_next_available_stream_id()
             self._http.send_headers(number, list(headers.items()))
-            self._http.send_data(number, struct.pack(">BI", 0, len(request)) + request, end_stream=True)
-            said, data = self._response()
+            self._http.increment_flow_control_window(WINDOW, number)
+            said, data = self._exchange(number, struct.pack(">BI", 0, len(request)) + request)
         except h2.exceptions.H2Error as error:
             raise ConnectionError(f"not a valid gRPC response: {untrusted.line(error, 200)}") from error
         if said.get(b"grpc-status") != b"0":
@@ -100,16 +113,27 @@ class Grpc:
         answer = messages.decode(method.answer, data[5:])
         return {"result": answer} if method.streams else answer
 
-    def _response(self) -> tuple[dict[bytes, bytes], bytes]:
-        """Send what is pending, then read the headers, trailers and data of the one open stream."""
+    def _send(self, number: int, unsent: bytes) -> bytes:
+        """Send as much of a request as the member accepts now, and all else that is pending. Return the rest."""
+        while unsent and (room := self._http.local_flow_control_window(number)) > 0:
+            size = min(room, self._http.max_outbound_frame_size)
+            self._http.send_data(number, unsent[:size], end_stream=size >= len(unsent))
+            unsent = unsent[size:]
+        if pending := self._http.data_to_send():
+            self._stream.send(pending)
+        return unsent
+
+    def _exchange(self, number: int, unsent: bytes) -> tuple[dict[bytes, bytes], bytes]:
+        """Send a request on the one open stream, and read the headers, trailers and data of its answer."""
         said: dict[bytes, bytes] = {}
         data, ended = bytearray(), False
         while not ended:
-            if pending := self._http.data_to_send():
-                self._stream.send(pending)
+            unsent = self._send(number, unsent)
             if not (received := self._stream.receive()):
                 raise Closing(CLOSED)
             for event in self._http.receive_data(received):
+                if getattr(event, "stream_id", number) != number:  # the late reset of a refused request
+                    continue
                 match event:
                     case h2.events.ResponseReceived() | h2.events.TrailersReceived():
                         said |= dict(event.headers)
@@ -120,6 +144,6 @@ class Grpc:
                         ended = True
                     case h2.events.ConnectionTerminated() | h2.events.StreamReset() if not ended:
                         raise Closing(CLOSED)
-            if len(data) > LIMIT:
-                raise ConnectionError(f"its response is larger than {LIMIT >> 20} MiB")
+            if len(data) > self._limit:
+                raise ConnectionError(f"its response is larger than {self._limit >> 20} MiB")
         return said, bytes(data)

@@ -52,6 +52,10 @@ _MEMBER: Shape = {
     "isLearner": (5, bool),
 }
 _PERMISSION: Shape = {"permType": (1, int), "key": (2, bytes), "range_end": (3, bytes)}
+_KEY: Shape = {"key": (1, bytes)}
+_KEY_VALUE: Shape = {**_KEY, "mod_revision": (3, int), "value": (5, bytes), "lease": (6, int)}
+_PUT: Shape = {**_KEY, "value": (2, bytes), "lease": (3, int)}
+_COMPARE: Shape = {"target": (2, int), "key": (3, bytes), "mod_revision": (6, int)}
 _NAME: Shape = {"name": (1, str)}
 _ROLE: Shape = {"role": (1, str)}
 _LOGIN: Shape = {**_NAME, "password": (2, str)}
@@ -66,10 +70,15 @@ METHODS: Mapping[str, Method] = {
     ),
     "/v3/kv/range": Method(
         "KV/Range",
-        {"key": (1, bytes), "range_end": (2, bytes), "limit": (3, int), "keys_only": (8, bool)},
-        {"kvs": (2, [{"key": (1, bytes), "value": (5, bytes)}]), "more": (3, bool)},
+        {**_KEY, "range_end": (2, bytes), "limit": (3, int), "revision": (4, int), "keys_only": (8, bool)},
+        {"kvs": (2, [_KEY_VALUE]), "more": (3, bool)},
     ),
-    "/v3/kv/put": Method("KV/Put", {"key": (1, bytes), "value": (2, bytes), "lease": (3, int)}),
+    "/v3/kv/put": Method("KV/Put", _PUT),
+    "/v3/kv/txn": Method(
+        "KV/Txn",
+        {"compare": (1, [_COMPARE]), "success": (2, [{"request_put": (2, _PUT)}])},
+        {"succeeded": (2, bool)},
+    ),
     "/v3/lease/grant": Method("Lease/LeaseGrant", {"TTL": (1, int), "ID": (2, int)}),
     "/v3/lease/revoke": Method("Lease/LeaseRevoke", {"ID": (1, int)}),
     "/v3/lease/keepalive": Method("Lease/LeaseKeepAlive", {"ID": (1, int)}, {"TTL": (3, int)}, streams=True),
@@ -98,7 +107,12 @@ METHODS: Mapping[str, Method] = {
 
 def encode(shape: Shape, body: Mapping[str, Any]) -> bytes:
     """Write a request. A password may be a `Secret`."""
-    return protobuf.message({shape[name][0]: _written(shape[name][1], value) for name, value in body.items()})
+    written = []
+    for name, value in body.items():
+        number, kind = shape[name]
+        kind, values = (kind[0], value) if isinstance(kind, list) else (kind, [value])
+        written += [protobuf.message({number: _written(kind, each)}) for each in values]
+    return b"".join(written)
 
 
 def _written(kind: Any, value: Any) -> int | bytes:

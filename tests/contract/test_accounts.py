@@ -9,12 +9,15 @@ import pytest
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import accounts
 from etcdctl_remote.observed.accounts import MARK, READ, READWRITE, Permission
-from etcdctl_remote.observed.gateway import Denied, encoded
+from etcdctl_remote.observed.certificates.tls import HTTP2
+from etcdctl_remote.observed.gateway import Denied, Token, encoded
+from etcdctl_remote.observed.grpc import Grpc
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.operations.auth.changes import DISABLE, ENABLE, Account, granting, removing
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.secret import Login, Secret
 from tests.contract.tls_member import LoopbackHost, running_member
+from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
 
@@ -66,3 +69,21 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
         apply([DISABLE, *removing(read().users, read(), ())])
         left = read()
         assert (left.enabled, list(left.users), set(left.roles) - {"root"}) == (False, ["theirs"], set())
+
+
+def test_a_token_from_before_a_restore_is_given_up(programs, tmp_path):
+    """etcd waits for the raft index in a simple token, which a restored cluster has not reached."""
+    with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0], "--bcrypt-cost=4") as etcd:
+        for words in ("user add root:secret", "user grant-role root root", "auth enable"):
+            assert etcd.etcdctl(*words.split())
+        token = Token(Login("root", Secret(b"secret")), "stale.999999")
+        context = etcd.session([]).tls_context("n1", HTTP2)
+
+        def ask(wait):
+            tunnel = LoopbackHost().dial("127.0.0.1", etcd.cluster.ports.client, PATIENCE)
+            with closing(Grpc(tunnel, context, "127.0.0.1", wait, token)) as member:
+                return member.ask("/v3/auth/user/list", {})
+
+        with pytest.raises(TimeoutError):
+            ask(0.2)
+        assert ask(PATIENCE) == {"users": ["root"]}
