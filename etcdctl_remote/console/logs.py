@@ -24,6 +24,7 @@ WINDOW = 0.3
 REPEATS = 99
 """After so many, a message is shown again: with `--follow`, no other line may come to end its count."""
 FIELDS, LONG = 3, 80
+_ID = re.compile(r"\b[0-9a-f]{12,16}\b")
 _LEVELS = {"debug": "dim", "info": "", "warn": "yellow"}
 _NOISE = (
     "ts",
@@ -112,6 +113,7 @@ def show_readable(output: Output, entries: Iterable[LogLine], nodes: tuple[str, 
     wide, day = max(map(len, nodes), default=0), ""
     last: dict[str, tuple[str, ...]] = {}
     repeats = Counter[str]()
+    names: dict[str, str] = {}  # by member id, once a member has logged its own
 
     def write(when: str, node: str, rest: str) -> None:
         line = f"{paint(when, 'dim')} {paint(node.ljust(wide), colours.get(node, ''))} {rest}"
@@ -123,8 +125,11 @@ def show_readable(output: Output, entries: Iterable[LogLine], nodes: tuple[str, 
 
     for line in entries:
         entry, when = LogEntry.read(line.message), datetime.fromtimestamp(line.at / 1e6, UTC)
-        fields = _fields(entry)
-        same = (entry.level, one_line(entry.text), re.sub(r"[0-9.]+(?=[µnm]?s\b)", "", fields))
+        names.setdefault(str(entry.fields.get("local-member-id")), line.node)
+        text, fields = (
+            _ID.sub(lambda id: names.get(id[0], id[0]), each) for each in (entry.text, _fields(entry))
+        )
+        same = (entry.level, one_line(text), re.sub(r"[0-9.]+(?=[µnm]?s\b)", "", fields))
         if last.get(line.node) == same and repeats[line.node] < REPEATS:
             repeats[line.node] += 1
             continue

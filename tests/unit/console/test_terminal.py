@@ -113,6 +113,16 @@ def test_the_log_shows_what_matters_and_counts_repeats():
     ]
 
 
+def test_the_log_names_members_that_have_logged_their_id():
+    own = {"level": "info", "msg": "ready", "local-member-id": "bed3466fd43340b"}
+    other = {"level": "info", "msg": "bed3466fd43340b leads", "peer-id": "4d451d34bd30806d"}
+    output, out, _ = terminals(environ={"NO_COLOR": "1"})
+    show_readable(
+        output, [LogLine(0, "n1", json.dumps(own)), LogLine(0, "n2", json.dumps(other))], ("n1", "n2")
+    )
+    assert out.getvalue().endswith("n2 info  n1 leads  peer-id=4d451d34bd30806d\n")
+
+
 @pytest.mark.parametrize(
     ("message", "level"),
     [
