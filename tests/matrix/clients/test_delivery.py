@@ -7,6 +7,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive
+from tests.cluster.killing import CUT, KILLED
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -80,3 +81,28 @@ def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
     assert clients.read(lab, away, "app", "ca.crt").count("BEGIN") == 1
     assert clients.ask(lab, n1, "app", "put", "a", "2") == "OK"
     drive.assert_converged(lab)
+
+
+def killed_until_done(lab, *words):
+    """Kill each run after its first step, until one has nothing left to do. Return how many were killed."""
+    for killed in range(20):
+        if (done := drive.run(lab, "any", "0", "after", *words, program=CUT)).code != KILLED:
+            assert done.code == 0, done
+            return killed
+    raise AssertionError("the runs make no progress")
+
+
+def test_a_run_killed_after_any_step_of_the_clients_is_finished_by_the_next(lab3):
+    n1, n2, _ = lab3.nodes
+    drive.name_only(lab3, "n1")
+    words = ("deploy", "--confirm", lab3.name)
+    clients.declare(lab3, auth=True)
+    drive.must(lab3, *words)
+    app = {"hosts": {"a": n2.address, "b": n1.address}, "prefix": "/app/", "reload": NOTE}
+    clients.declare(lab3, auth=True, app=app)
+    assert killed_until_done(lab3, *words) >= 4
+    assert drive.run(lab3, "a", "0", "after", "rotate-certs", "--force", "-y", program=CUT).code == KILLED
+    assert killed_until_done(lab3, "rotate-certs", "-y") >= 2
+    assert (reloads(n1, n2), set(on_disk(lab3).values())) == ([1, 1], {"ok"})
+    assert clients.ask(lab3, n1, "app", "put", "/app/a", "1") == "OK"
+    drive.assert_converged(lab3)
