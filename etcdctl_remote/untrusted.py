@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import base64
 import ipaddress
+import os
 import re
 import zlib
 
@@ -113,3 +114,20 @@ def clean(value: object, most: int = LINE) -> str:
     """Return a short, printable text unchanged, outer spaces included. Pass anything else through `line`."""
     plain = isinstance(value, str) and value.isprintable() and len(value) <= most
     return str(value) if plain else line(value, most)
+
+
+def key(name: bytes, most: int = 200) -> str:
+    r"""Write the name of an etcd key as one word that is safe to show. Odd bytes become `\xNN`."""
+    text = name[:most].decode("utf-8", "surrogateescape")
+    return "".join(map(_in_key, text)) + "…" * (len(name) > most)
+
+
+def _in_key(character: str) -> str:
+    if character.isprintable() and character not in " `\\":
+        return character
+    return "".join(f"\\x{byte:02x}" for byte in character.encode("utf-8", "surrogateescape"))
+
+
+def typed_key(text: str) -> bytes:
+    """Read a name from the command line, as `key` writes it."""
+    return re.sub(rb"\\x([0-9a-f]{2})", lambda odd: bytes([int(odd[1], 16)]), os.fsencode(text))

@@ -10,7 +10,9 @@ import hashlib
 import struct
 from pathlib import Path
 
-_MAGIC, _AT = struct.pack("<I", 0xED0CDAED), 16
+from .bbolt import MAGIC
+
+_MAGIC, _AT = struct.pack("<I", MAGIC), 16
 """The bytes that bbolt writes after the header of its first page."""
 _SECTOR = 512
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ..plan.permit import dangers, risks
-from ..plan.step import Plan, Stage
+from ..plan.step import PlainLines, Plan, Stage
 from ..quantities import counted
 from .clean import clean, one_line
 from .diff_words import in_words
@@ -15,6 +15,9 @@ from .style import Paint, plain
 
 SHORT = 12
 """The question shows a diff with up to this many changed lines. For a longer one it shows only the counts."""
+
+LISTED = 30
+"""The question shows this many lines of a step's list, such as keys."""
 
 _STYLES = {"+": "green", "-": "red", "@": "cyan"}
 
@@ -45,7 +48,9 @@ class PlanView:
         hosts: dict[tuple[str, str, str], list[str]] = {}
         for step in stage.steps:
             size, shown = counts(step.diff), step.diff if self.diffs or _worth_asking_about(step.diff) else ""
-            if width and not self.diffs:
+            if isinstance(step.diff, PlainLines):
+                size, shown = "", step.diff if self.diffs else _beginning(step.diff.splitlines())
+            elif width and not self.diffs:
                 words = "\n".join(in_words(step.diff))
                 size, shown = ("", words) if words else (size, "")
             hosts.setdefault((one_line(str(step)), size, clean(shown)), []).append(step.host)
@@ -55,6 +60,11 @@ class PlanView:
             row = f"   {paint(where.ljust(column), 'cyan')}  {title}  {paint(size, 'dim')}".rstrip()
             yield from wrapped(row, width, column + 5) if width else [row]
             yield from (f"       {paint(line, _STYLES.get(line[:1], 'dim'))}" for line in diff.splitlines())
+
+
+def _beginning(lines: list[str]) -> str:
+    more = [f"and {len(lines) - LISTED} more; --diff shows all"] if len(lines) > LISTED else []
+    return "\n".join([*lines[:LISTED], *more])
 
 
 def costs(plan: Plan) -> Iterator[str]:

@@ -51,7 +51,7 @@ class Step(Protocol):
 
     @property
     def diff(self) -> str:
-        """The change to files as a unified diff; empty if it changes none that may be shown."""
+        """The change to files as a unified diff, or a `PlainLines`. The journal does not get it."""
         ...
 
     def __str__(self) -> str:
@@ -95,6 +95,10 @@ class Stage:
     def hosts(self) -> tuple[str, ...]:
         """The hosts touched, in order of first mention."""
         return tuple(dict.fromkeys(step.host for step in self.steps))
+
+
+class PlainLines(str):
+    """A step's `diff` that is a plain list, of keys or of a command's lines."""
 
 
 class Fact(str):

@@ -13,7 +13,7 @@ from ...errors import Failed, Refused, in_full
 from ...observed import accounts, auth
 from ...observed.accounts import Accounts
 from ...observed.certificates import tls
-from ...observed.certificates.wire import reached
+from ...observed.certificates.wire import LIMIT, reached
 from ...observed.gateway import ERRORS, Denied, Gateway, MemberApi, Token, opening
 from ...observed.state import ClusterState
 from ...pki.authority import Credential
@@ -58,7 +58,18 @@ class Admin:
         return (Stage(title, steps),) if steps else ()
 
 
-def connect(session: Session, node: str, caller: Caller, *, gateway: bool = False) -> MemberApi:
+def as_node(session: Session, node: str, limit: int) -> MemberApi:
+    """Connect by gRPC as that node's etcdctl would, for answers of up to `limit` bytes."""
+    return connect(session, node, _own(require_certificates(session), node), limit=limit)
+
+
+def _own(held: Generation, node: str, root: Login | None = None) -> Caller:
+    return Caller(held.credentials.get((node, Kind.CLIENT)), root or held.login)
+
+
+def connect(
+    session: Session, node: str, caller: Caller, *, gateway: bool = False, limit: int = LIMIT
+) -> MemberApi:
     """Connect to a node's member from its own host: by gRPC, or to its JSON gateway. Raises `gateway.ERRORS`."""
     from ...observed.grpc import Grpc
 
@@ -69,7 +80,7 @@ def connect(session: Session, node: str, caller: Caller, *, gateway: bool = Fals
     with opening(reached(session.fleet.hosts[node], address, cluster.ports.client)) as tunnel:
         if gateway:
             return Gateway(tunnel, context, address, SECONDS)
-        return Grpc(tunnel, context, address, SECONDS, token)
+        return Grpc(tunnel, context, address, SECONDS, token, limit)
 
 
 def answering(now: ClusterState) -> list[str]:
@@ -120,7 +131,7 @@ def _through(session: Session, node: str, callers: Iterable[Caller], logins: Col
 def _callers(session: Session, node: str, root: Login | None) -> Iterator[Caller]:
     """Yield what may have the role root. What needs a passphrase or a question comes last."""
     held = require_certificates(session)
-    own = Caller(held.credentials.get((node, Kind.CLIENT)), root or held.login)
+    own = _own(held, node, root)
     yield own
     if session.running(node).knows_certificates:
         others = (

@@ -97,6 +97,14 @@ def backup(
     return Saved(found, stored, (*problems, *coded("backup-not-stored", refused)), tuple(made))
 
 
+def fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple[str, Path]:
+    """Save a snapshot into a private folder, only to be read. Return its node too."""
+    now = session.observe()
+    source, path = now.hosts[choose_member(now, node)], folder / "snapshot.db"
+    _save_snapshot(StageReporter(session, 1), source, path, datetime.now(UTC))
+    return source.node, path
+
+
 def clock_offset_note(now: ClusterState, here: datetime) -> timedelta:
     """Return how far the local clock is ahead of the hosts' (negative: behind).
 

@@ -1,0 +1,70 @@
+"""The step that writes keys. It disturbs no member, and deletes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field
+
+from ...errors import Failed, in_full
+from ...observed.gateway import ERRORS, MemberApi
+from ...observed.keys import KeyValue, text
+from ...quantities import counted
+from ...remote.host import Host
+from ..step import Progress, adding_up
+
+KEYS, BYTES = 64, 1 << 19
+"""The most in a transaction of several keys. By default etcd accepts twice as many, and three times as much."""
+MOD_REVISION = 2
+"""What a transaction compares. It is 0 for a key that does not exist."""
+_TOO_MUCH = ("too many operations", "request is too large", "larger than max")
+"""etcd's answers to a request beyond its limits."""
+
+
+@dataclass(frozen=True)
+class WriteKeys:
+    """Write each key if its last write is still the one that `modified` names. Leave any other as it is."""
+
+    host: str
+    verb: str
+    keys: tuple[KeyValue, ...] = field(repr=False)
+    connect: Callable[[], MemberApi] = field(repr=False, compare=False)
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.verb} {counted(len(self.keys), 'key')}"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        sent = adding_up(progress, _size(self.keys))
+        try:
+            with closing(self.connect()) as etcd:
+                self._write(etcd, self.keys, sent)
+        except ERRORS as error:
+            hint = "see `health`, then run the task again: it writes what is left"
+            raise Failed(f"{self.host}: {self}: {in_full(self.host, error)}", hint, rerun=True) from error
+
+    def _write(self, etcd: MemberApi, keys: Sequence[KeyValue], sent: Callable[[int], None]) -> None:
+        """Write them in one transaction, or else in halves. A single key that is left shows in the verification."""
+        fits = len(keys) == 1 or (len(keys) <= KEYS and _size(keys) <= BYTES)
+        if (fits and _written(etcd, keys)) or len(keys) == 1:
+            sent(_size(keys))
+            return
+        self._write(etcd, keys[: len(keys) // 2], sent)
+        self._write(etcd, keys[len(keys) // 2 :], sent)
+
+
+def _written(etcd: MemberApi, keys: Sequence[KeyValue]) -> bool:
+    unchanged = [
+        {"target": MOD_REVISION, "key": text(each.key), "mod_revision": each.modified} for each in keys
+    ]
+    puts = [{"request_put": {"key": text(each.key), "value": text(each.value)}} for each in keys]
+    try:
+        return bool(etcd.ask("/v3/kv/txn", {"compare": unchanged, "success": puts}).get("succeeded"))
+    except ConnectionError as answer:
+        if any(words in str(answer) for words in _TOO_MUCH):
+            return False
+        raise
+
+
+def _size(keys: Sequence[KeyValue]) -> int:
+    return sum(2 * len(each.key) + len(each.value) for each in keys)

@@ -1,0 +1,120 @@
+"""Our reader of snapshots agrees with etcd, and keys are written back exactly, on every release."""
+
+from __future__ import annotations
+
+import json
+import random
+import struct
+from contextlib import closing, suppress
+from dataclasses import replace
+from functools import partial
+
+import pytest
+
+from etcdctl_remote.backups.revisions import Revisions
+from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.observed import keys
+from etcdctl_remote.observed.keys import KeyValue, Selection, text
+from etcdctl_remote.observed.quota import LARGEST
+from etcdctl_remote.operations.auth import admin
+from etcdctl_remote.operations.backups.fetch import FetchedBackup
+from etcdctl_remote.operations.keys.restore import keys_in_backup
+from etcdctl_remote.operations.keys.usage import usage
+from etcdctl_remote.plan.steps.keys import WriteKeys
+from etcdctl_remote.plan.steps.snapshot import Damaged
+from tests.contract.tls_member import LoopbackHost, running_member
+
+pytestmark = pytest.mark.contract
+
+ALL = Selection((b"/", b"\xff"))
+PAGE = 4096
+
+
+def write(connect, some):
+    WriteKeys("n1", "create", tuple(some), connect).run(LoopbackHost(), lambda done, total: None)
+
+
+def read(connect, revision=0):
+    with closing(connect()) as etcd:
+        return {each.key: each for each in keys.read(etcd, ALL, revision)}
+
+
+def values(some):
+    return {each.key: each.value for each in some}
+
+
+def saved(etcd, path):
+    etcd.etcdctl("snapshot", "save", str(path))
+    return path
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(programs, tmp_path, version):
+    chance = random.Random(1)  # noqa: S311 (test data)
+    wanted = [KeyValue(b"/app/%d/%03d" % (n % 3, n), chance.randbytes(n * 9)) for n in range(300)]
+    wanted += [
+        KeyValue(b"\xff\xff\0\n", bytes(range(256))),
+        KeyValue(b"/large", chance.randbytes(LARGEST - 100)),
+    ]
+    with running_member(programs(version), tmp_path, version) as etcd:
+        connect = partial(admin.as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
+        write(connect, [*wanted, KeyValue(b"/too-large", bytes(LARGEST))])
+        before = read(connect)
+        assert values(before.values()) == values(wanted)
+
+        etcd.etcdctl("put", "/app/1/001", "newer")
+        etcd.etcdctl("del", "/app/1/004")
+        write(connect, [replace(each, value=b"again") for each in list(before.values())[:150]])
+        write(connect, [KeyValue(b"/app/2/299", b"was missing at the plan")])
+        now = read(connect)
+        assert (now[b"/app/1/001"].value, b"/app/1/004" in now) == (b"newer", False)
+        assert sum(each.value == b"again" for each in now.values()) == 148
+        assert now[b"/app/2/299"] == before[b"/app/2/299"]
+        assert read(connect, max(each.modified for each in before.values())) == before
+
+        with closing(connect()) as member:
+            member.ask("/v3/lease/grant", {"ID": 7, "TTL": 600})
+            member.ask("/v3/kv/put", {"key": text(b"/lock"), "lease": 7})
+        path = saved(etcd, tmp_path / "first.db")
+        found = list(keys_in_backup(FetchedBackup(path, "first.db"), ALL))
+        assert values(found) == values(read(connect).values())
+        assert [each.key for each in found if each.leased] == [b"/lock"]
+        assert usage(path).history > 150_000
+
+        etcd.etcdctl("del", "/large")
+        etcd.etcdctl("put", "/last", "x")
+        etcd.etcdctl("compact", "--physical", str(usage(saved(etcd, tmp_path / "second.db")).revision))
+        etcd.etcdctl("put", "/later", "so that the pages are released")
+        measured = usage(saved(etcd, tmp_path / "third.db"))
+        status = json.loads(etcd.etcdctl("endpoint", "status", "-w", "json"))[0]["Status"]
+        assert (measured.history, measured.tree.keys) == (0, len(read(connect)))
+        assert measured.size == status["dbSize"] + 32
+        assert measured.live + measured.other == pytest.approx(
+            status["dbSizeInUse"], abs=0.02 * measured.size
+        )
+        assert measured.other < 0.02 * measured.size
+        assert measured.free > LARGEST
+
+
+def test_a_damaged_file_is_refused_or_read_but_raises_nothing_else(programs, tmp_path):
+    """Damage goes where the structure is: the headers of pages, and the tables behind them."""
+    with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0]) as etcd:
+        connect = partial(admin.as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
+        write(connect, [KeyValue(b"/%d" % n, bytes(n * n % 5000)) for n in range(60)])
+        sound = saved(etcd, tmp_path / "sound.db").read_bytes()
+    chance, path, refused = random.Random(1), tmp_path / "damaged.db", 0  # noqa: S311 (test data)
+    for _ in range(1500):
+        data = bytearray(sound[: chance.randrange(len(sound))] if chance.random() < 0.05 else sound)
+        for _ in range(chance.choice((1, 3, 20))):
+            at = chance.randrange(len(sound) // PAGE) * PAGE + chance.randrange(0, 96, 2)
+            number = chance.choice(
+                (0, 1, 2, 0xFFFF, 0xFFFFFFFF, chance.randrange(64), chance.getrandbits(32))
+            )
+            with suppress(struct.error):
+                struct.pack_into("<I", data, at, number)
+        path.write_bytes(data)
+        try:
+            assert sum(len(each.content()[0]) for each in Revisions(path)) <= len(data)
+        except Damaged:
+            refused += 1
+    assert 500 < refused < 1500
