@@ -50,18 +50,32 @@ def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[Finding]:
     if not trips:
         return
     (one, other), took = max(trips.items(), key=lambda trip: trip[1])
-    beat = min(_number(node.settings.get("heartbeat-interval"), BEAT) for node in cluster.nodes)
-    election = min(_number(node.settings.get("election-timeout"), ELECTION) for node in cluster.nodes)
-    # The measurement may be off by a tenth.
-    if beat >= took * 0.45 and election >= took * 9:
+    if not too_far(cluster, took):
         return
-    better = min(math.ceil(took * 1.1 / STEP) * STEP, LONGEST // 10)
+    (beat, election), better = timeouts(cluster), heartbeat_for(took)
     text = (
         f"a round trip to {other} takes {took:.0f} ms: with heartbeat-interval {beat} and election-timeout {election}, "
         "healthy members may lose their leader. Copy the `settings` below this table into the inventory"
     )
     lines = ("settings:", f"  heartbeat-interval: {better}", f"  election-timeout: {better * 10}")
     yield Finding(one, CHECK, Grade.WARN, text, lines)
+
+
+def timeouts(cluster: ClusterSpec) -> tuple[int, int]:
+    """Return the shortest heartbeat interval and election timeout of any node."""
+    beat = min(_number(node.settings.get("heartbeat-interval"), BEAT) for node in cluster.nodes)
+    return beat, min(_number(node.settings.get("election-timeout"), ELECTION) for node in cluster.nodes)
+
+
+def too_far(cluster: ClusterSpec, round_trip: float) -> bool:
+    """Whether they are too short for this round trip. Its measurement may be off by a tenth."""
+    beat, election = timeouts(cluster)
+    return beat < round_trip * 0.45 or election < round_trip * 9
+
+
+def heartbeat_for(round_trip: float) -> int:
+    """Propose a heartbeat interval. The election timeout should be ten times as long."""
+    return min(math.ceil(round_trip * 1.1 / STEP) * STEP, LONGEST // 10)
 
 
 def _number(text: str | None, otherwise: int) -> int:

@@ -199,7 +199,8 @@ def test_every_program_that_scripts_run_is_checked_for() -> None:
     """A minimal image without one of them must fail here, not in the middle of a deploy."""
     asked = set(facts_command.NEEDED.split())
     names = {f"{path.parent.name}/{path.stem}" for path in scripts.FOLDER.glob("*/*.sh")}
-    text = "".join(map(scripts.load, names - {"preflight/firewall"}))  # that one does without its programs
+    # These look for their programs themselves, and no change depends on them.
+    text = "".join(map(scripts.load, names - {"preflight/firewall", "diagnose/log", "diagnose/sample"}))
     starts = r"(^|[;|&({]|do|then|if|exec|!) *"
     run = {name for name in PROGRAMS if re.search(starts + name + ' [-"]', text, re.M)}
     assert {"find", "rmdir", "mountpoint"} <= run

@@ -1,0 +1,103 @@
+"""What a member's journal says of elections, restarts and slow work. The host filters it."""
+
+from __future__ import annotations
+
+import enum
+import math
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from .. import scripts, untrusted
+from ..remote.host import Command, Host
+from .log_entry import LogEntry
+
+SECONDS = 5
+"""For reading a journal. What is older than that reaches is left out."""
+_LINE = re.compile(r"([0-9]{1,10}\.[0-9]{6}) \S+ (\S+?)\[[0-9]+\]: (.*)")
+_DURATION = re.compile(r"([0-9]{1,12}(?:\.[0-9]{1,9})?)(h|ms|m|s|µs|ns)")
+_UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
+
+
+class EventKind(enum.Enum):
+    """An event, by the text that etcd 3.4 to 3.7 or systemd writes for it."""
+
+    LATE_HEARTBEAT = "leader failed to send out heartbeat on time"
+    SLOW_SYNC = "slow fdatasync"
+    SLOW_APPLY = "apply request took too long"
+    SLOW_REQUEST = "request stats"
+    ELECTED = " elected leader "
+    LEADER_CHANGED = " changed leader from "
+    TRANSFERRED = "received MsgTimeoutNow"
+    CAMPAIGN = " is starting a new election"
+    STEPPED_DOWN = " stepped down to follower"
+    PEER_LOST = "peer became inactive"
+    PEER_BACK = "peer became active"
+    STARTING = "Starting "
+    STOPPING = "Stopping "
+    EXITED = "Main process exited"
+    OUT_OF_MEMORY = "Failed with result 'oom-kill'"
+
+
+SLOW = (EventKind.LATE_HEARTBEAT, EventKind.SLOW_SYNC, EventKind.SLOW_APPLY)
+_OF_SYSTEMD = (EventKind.STARTING, EventKind.STOPPING, EventKind.EXITED, EventKind.OUT_OF_MEMORY)
+
+
+@dataclass(frozen=True)
+class LogEvent:
+    """One line. `at` is in seconds since 1970."""
+
+    at: float
+    kind: EventKind
+    text: str = ""
+    fields: Mapping[str, object] = field(default_factory=dict)
+
+    def get(self, name: str) -> str:
+        """Return a field as one short line; empty if it is missing."""
+        return untrusted.line(self.fields.get(name, ""), 400)
+
+    @property
+    def seconds(self) -> float:
+        """How long the slow work took."""
+        took = self.get("took") or self.get("exceeded-duration") or self.get("time spent")
+        return sum(float(count) * _UNITS[unit] for count, unit in _DURATION.findall(took))
+
+
+@dataclass(frozen=True)
+class Log:
+    """Events, oldest first. Of frequent ones only some are here."""
+
+    events: tuple[LogEvent, ...] = ()
+    complete_since: float = 0.0
+    """Older events may be missing. Infinite if nothing could be read."""
+
+    def of(self, *kinds: EventKind) -> list[LogEvent]:
+        return [event for event in self.events if event.kind in kinds]
+
+
+def read(host: Host, since: int) -> Log:
+    """Read the last `since` seconds of a host's journal."""
+    words = (str(since), str(SECONDS), "|".join(kind.value for kind in EventKind))
+    command = Command(
+        scripts.load("diagnose/log"), words, "read etcd's log", writes=False, timeout=SECONDS + 3
+    )
+    return parse(untrusted.unpacked(host.run(command).stdout).decode("utf-8", "replace"))
+
+
+def parse(text: str) -> Log:
+    """Read the output of `diagnose/log.sh`; lines that are no event are skipped."""
+    events = filter(None, map(_event, reversed(text.split("\n"))))
+    cut = re.search(r"^incomplete before ?(.*)$", text, re.M)
+    before = (untrusted.seconds(cut[1]) or math.inf) if cut else 0.0
+    return Log(tuple(sorted(events, key=lambda event: event.at)), before)
+
+
+def _event(line: str) -> LogEvent | None:
+    """Only the message decides: the fields may hold a client's keys."""
+    if not (found := _LINE.fullmatch(line)):
+        return None
+    entry, systemd = LogEntry.read(found[3]), found[2] == "systemd"
+    for kind in EventKind:
+        if kind.value in entry.text and (systemd if kind in _OF_SYSTEMD else entry.fields):
+            return LogEvent(float(found[1]), kind, untrusted.line(entry.text, 200), entry.fields)
+    return None

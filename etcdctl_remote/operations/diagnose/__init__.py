@@ -1,0 +1,1 @@
+"""Why a cluster is slow, or lost its leader. `rules.py` has the causes."""

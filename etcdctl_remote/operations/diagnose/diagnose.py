@@ -1,0 +1,137 @@
+"""Gather the evidence from all hosts at once, and apply the rules. Only observes."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import closing
+from dataclasses import dataclass, replace
+from typing import TypeVar
+
+from ... import scripts, untrusted
+from ...desired.etcd.logs import only_files
+from ...errors import bare, in_full
+from ...observed import answers, log_events, metrics
+from ...observed.certificates.tls import HTTP1
+from ...observed.certificates.wire import reached
+from ...observed.gateway import Gateway
+from ...observed.log_events import Log
+from ...observed.state import ClusterState, HostState
+from ...remote.host import Command, Host
+from ..session import Session
+from .evidence import Evidence, MemberEvidence, Samples
+from .rules import FoundCause, causes
+from .timeline import Moment, timeline
+
+T = TypeVar("T")
+
+APART = 4
+"""Seconds between the two samples."""
+DEADLINE = 10.0
+"""Seconds for all answers. What comes later is reported as not seen."""
+SKEW = 2.0
+"""Seconds by which a host's clock must differ from ours before the times in its log are corrected."""
+_SYNC = "etcd_disk_wal_fsync_duration_seconds"
+
+
+@dataclass(frozen=True)
+class Findings:
+    """What was found, and what could not be looked at."""
+
+    evidence: Evidence
+    timeline: tuple[Moment, ...]
+    causes: tuple[FoundCause, ...]
+    gaps: tuple[str, ...]
+    down: tuple[str, ...]
+    """The nodes on which etcd does not run."""
+
+
+def diagnose(session: Session, since: int) -> Findings:
+    """Look at the last `since` seconds. A member that does not answer delays no other."""
+    session.require_a_host()
+    hosts, end = session.fleet.hosts, time.monotonic() + DEADLINE
+    gaps = [f"{name}: {bare(name, problem)}" for name, problem in session.unreachable.items()]
+    pool = ThreadPoolExecutor(1 + 3 * len(hosts))
+
+    def start(what: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
+        return {name: (f"{name}: {what}", pool.submit(read, host)) for name, host in hosts.items()}
+
+    def result(what: str, asked: Future[T], otherwise: T) -> T:
+        try:
+            return asked.result(max(0.0, end - time.monotonic()))
+        except answers.ERRORS as error:
+            gaps.append(f"{what}: {in_full(what.partition(':')[0], error) or 'no answer in time'}")
+            return otherwise
+
+    observing = pool.submit(session.observe)
+    counters = start("the host's counters", lambda host: _host_samples(session, host))
+    pages = start("etcd's metrics", lambda host: _metric_samples(session, host))
+    logs = start("etcd's log", lambda host: log_events.read(host, since))
+    pool.shutdown(wait=False)
+
+    now = result("the members' state", observing, ClusterState({}))
+    down = tuple(name for name, seen in now.hosts.items() if not seen.unit.running)
+    members = tuple(
+        _member(
+            now.hosts.get(name, HostState(name)),
+            result(*counters[name], Samples()),
+            Samples() if name in down else result(*pages[name], Samples()),
+            result(*logs[name], Log(complete_since=math.inf)),
+        )
+        for name in hosts
+    )
+    evidence = Evidence(session.cluster, members, time.time() - since, time.time())
+    own = [
+        (gap, member.node) for member in members if member.node not in down for gap in _gaps(evidence, member)
+    ]
+    gaps += (f"{' '.join(node for same, node in own if same == gap)}: {gap}" for gap in dict(own))
+    return Findings(evidence, tuple(timeline(evidence)), tuple(causes(evidence)), tuple(gaps), down)
+
+
+def _host_samples(session: Session, host: Host) -> Samples:
+    ports = session.cluster.ports
+    words = tuple(map(str, (APART, ports.peer, ports.client)))
+    command = Command(scripts.load("diagnose/sample"), words, "read counters", writes=False, timeout=DEADLINE)
+    return Samples.parse(untrusted.unpacked(host.run(command).stdout).decode("utf-8", "replace"))
+
+
+def _metric_samples(session: Session, host: Host) -> Samples:
+    address, port = session.cluster.node(host.name).bind, session.cluster.ports.client
+    context = session.tls_context(host.name, HTTP1)
+    with closing(reached(host, address, port)) as tunnel:
+        member = Gateway(tunnel, context, address, APART)
+        first = member.get("/metrics")
+        time.sleep(APART)
+        both = (first, member.get("/metrics"))
+    names = {"sync_seconds": f"{_SYNC}_sum", "syncs": f"{_SYNC}_count"}
+    return Samples(*({name: metrics.total(page, full) for name, full in names.items()} for page in both))
+
+
+def _member(seen: HostState, host: Samples, measured: Samples, log: Log) -> MemberEvidence:
+    ahead = seen.clock - seen.asked_at
+    if seen.clock and abs(ahead) > SKEW:
+        log = replace(log, events=tuple(replace(event, at=event.at - ahead) for event in log.events))
+    id = seen.member_id or (seen.marker.member_id if seen.marker else None)
+    booted_at = None if seen.booted is None else seen.asked_at - seen.booted
+    return MemberEvidence(
+        seen.node, f"{id:x}" if id else "?", host, measured, log, booted_at, bool(seen.unit.frozen)
+    )
+
+
+def _gaps(evidence: Evidence, member: MemberEvidence) -> Iterator[str]:
+    """Say which rules have had nothing to read."""
+    settings, host = evidence.cluster.node(member.node).settings, member.host
+    if only_files(settings) or (evidence.cluster.version.line == "3.4" and settings.get("logger") != "zap"):
+        yield "etcd's log: it is read only from the journal, with `logger: zap`"
+    elif member.log.complete_since == math.inf:
+        yield "etcd's log: `journalctl` gave no line in time"
+    elif before := member.log.complete_since:
+        yield f"etcd's log is long: all of it was read only for the last {evidence.now - before:.0f} s"
+    if host.first and not host["uptime"]:
+        yield "the host's counters: the second sample is missing"
+    elif host["uptime"] and len(evidence.members) > 1 and not any(host.items("peer.rtt")):
+        yield "its links: `ss` is missing, or it has no connection to a peer"
+    if member.metrics.second and not member.metrics.rise("syncs"):
+        yield "the speed of the disk now: nothing was written"

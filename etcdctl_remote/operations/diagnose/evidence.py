@@ -1,0 +1,86 @@
+"""What was measured and logged on each host, in the form that the rules read. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+
+from ...desired.inventory.model import ClusterSpec
+from ...observed.log_events import Log
+
+_COUNTER = re.compile(r"^([-\w.:,\[\]%]{1,200}) ([0-9]{1,20}(?:\.[0-9]{1,9})?)$", re.M | re.A)
+
+
+@dataclass(frozen=True)
+class Samples:
+    """Counters by name, read twice. One that is missing counts as 0."""
+
+    first: Mapping[str, float] = field(default_factory=dict)
+    second: Mapping[str, float] = field(default_factory=dict)
+
+    @classmethod
+    def parse(cls, text: str) -> Samples:
+        """Read the output of `diagnose/sample.sh`."""
+        parts = text.partition("\n@@second\n")[::2]
+        return cls(*({name: float(value) for name, value in _COUNTER.findall(part)} for part in parts))
+
+    def __getitem__(self, name: str) -> float:
+        return self.second.get(name, 0.0)
+
+    def rise(self, name: str) -> float:
+        """Return by how much a counter has grown."""
+        return max(0.0, self[name] - self.first.get(name, 0.0))
+
+    def ratio(self, name: str, other: str) -> float:
+        """Return the rise of one counter for each unit of another's."""
+        return self.rise(name) / self.rise(other) if self.rise(other) else 0.0
+
+    def rate(self, name: str) -> float:
+        """Return the rise in a second."""
+        return self.ratio(name, "uptime")
+
+    def items(self, counter: str) -> Iterator[str]:
+        """List the processes or connections that have this counter."""
+        return (name.partition(":")[2] for name in self.second if name.startswith(f"{counter}:"))
+
+    def fastest(self, counter: str) -> tuple[str, float]:
+        """Return the item whose counter has grown most, and its rise in a second."""
+        rates = ((item, self.rate(f"{counter}:{item}")) for item in self.items(counter))
+        return max(rates, key=lambda pair: pair[1], default=("", 0.0))
+
+
+@dataclass(frozen=True)
+class MemberEvidence:
+    """One node. Times are seconds since 1970."""
+
+    node: str
+    id: str = ""
+    """The member's id, as logs write it."""
+    host: Samples = field(default_factory=Samples)
+    metrics: Samples = field(default_factory=Samples)
+    log: Log = field(default_factory=Log)
+    booted_at: float | None = None
+    frozen: bool = False
+
+
+@dataclass(frozen=True)
+class Evidence:
+    """All nodes that were reached, between `since` and `now`."""
+
+    cluster: ClusterSpec
+    members: tuple[MemberEvidence, ...]
+    since: float
+    now: float
+
+    def others(self, member: MemberEvidence) -> list[MemberEvidence]:
+        return [other for other in self.members if other is not member]
+
+    def name(self, id: str) -> str:
+        """Return the node of a member id, or else the id."""
+        return next((member.node for member in self.members if member.id == id), id)
+
+
+def far_end(ends: str) -> str:
+    """Return the other side's address, from both ends of a connection or from `ADDRESS:PORT`."""
+    return ends.rpartition(",")[2].rpartition(":")[0].strip("[]").removeprefix("::ffff:")

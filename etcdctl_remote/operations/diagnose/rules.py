@@ -1,0 +1,229 @@
+"""The causes of a slow cluster: one function each, and one table. Pure.
+
+A rule looks at one member, and yields a `Sign` only from numbers that show the cause itself. A symptom is not enough:
+etcd blames the disk for every late heartbeat.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+from ... import untrusted
+from ...observed.log_events import SLOW, EventKind, LogEvent
+from ...preflight import latency
+from ...quantities import counted, seconds, size
+from .evidence import Evidence, MemberEvidence, far_end
+from .links import MeasuredLink, absences, blamed, logged
+
+SAME_TIME = 30.0
+"""Seconds within which two signs on one host may have one cause."""
+_RANGE = re.compile(r'key:"((?:[^"\\]|\\.)*)" +range_end:')
+_RESPONSE = re.compile(r"range_response_count:([0-9]{1,12}) size:([0-9]{1,15})")
+
+
+@dataclass(frozen=True)
+class Sign:
+    """The numbers that show a cause, what helps, and when it was last seen; None if it lasts."""
+
+    numbers: str
+    help: str
+    at: float | None = None
+
+
+def cpu_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+    host, slow = member.host, member.log.of(*SLOW)
+    if not (host["cpu.cfs_quota_us"] and host["cpu.cfs_period_us"]):
+        return
+    limit = f"its limit is {host['cpu.cfs_quota_us'] / host['cpu.cfs_period_us']:.0%} of a core"
+    help = "raise or remove `CPUQuota`; `systemctl cat etcd` on that host shows where it is set, or its slice"
+    if host.rise("nr_throttled") >= 5 and host.ratio("nr_throttled", "nr_periods") >= 0.25:
+        periods = f"{host.rise('nr_throttled'):.0f} of {host.rise('nr_periods'):.0f} periods"
+        yield Sign(f"etcd was throttled in {periods}; {limit}", help)
+    elif slow and host["nr_throttled"] >= max(100, 0.1 * host["nr_periods"]):
+        periods = f"{host['nr_throttled']:.0f} of {host['nr_periods']:.0f} periods since its start"
+        yield Sign(f"etcd logged slow work, and was throttled in {periods}; {limit}", help, slow[-1].at)
+
+
+def memory_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+    """The page cache fills any limit. That harms only if etcd then waits for its own pages."""
+    host = member.host
+    limits = (host[f"memory.{name}"] for name in ("max", "high", "limit_in_bytes"))
+    limit = min((each for each in limits if 0 < each < 1 << 50), default=0)
+    used, free = host["memory.current"] or host["memory.usage_in_bytes"], 1024 * host["MemAvailable:"]
+    help = "raise `MemoryMax` and `MemoryHigh` (see `systemctl cat etcd` there), add memory, or see `usage`"
+    if host.rate("faults") >= 10 or host.rate("pressure:memory.pressure") >= 100_000:
+        waits = f"it read {host.rate('faults'):.0f} pages a second back from disk"
+        if limit and used >= 0.8 * limit:
+            yield Sign(f"etcd uses {size(used)} of its limit of {size(limit)}, and {waits}", help)
+        elif free < 0.05 * 1024 * host["MemTotal:"]:
+            yield Sign(f"the host has only {size(free)} available for etcd, and {waits}", help)
+    if kills := member.log.of(EventKind.OUT_OF_MEMORY):
+        yield Sign(
+            f"the kernel killed etcd {counted(len(kills), 'time')} for lack of memory", help, kills[-1].at
+        )
+
+
+def busy_neighbour(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+    host = member.host
+    waited, stolen = host.rate("waited") / 1e9, host.ratio("steal", "ticks")
+    name, ticks = host.fastest("ticks")
+    if stolen >= 0.2:
+        said = f"the hypervisor gave {stolen:.0%} of this host's CPU time to other machines (steal)"
+        yield Sign(said, "move the VM, or give it dedicated cores")
+    elif waited >= 0.5 and host.ratio("waited", "ran") >= 4 and ticks >= 30:
+        said = f"etcd's threads waited {seconds(waited)} a second for a CPU, while {name} used {ticks:.0f}% of a core"
+        help = f"move {name} to another host, or set `service: {{CPUWeight: 10000}}` in the inventory and run `deploy`"
+        yield Sign(said + _pressure(member, "cpu"), help)
+
+
+def paused(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+    if member.frozen or member.host["stopped"]:
+        yield Sign("its process is stopped or frozen now", "`status` shows how to continue it")
+    help = "a VM snapshot or migration does that, or a signal: do those to one member at a time, and never to the leader"
+    for away in absences(member, evidence):
+        if not away.running and away.ended < evidence.now:
+            said = f"{away.witness} heard nothing from it for {seconds(away.ended - away.began)}"
+            yield Sign(f"{said}, in which it logged nothing and did not restart", help, away.ended)
+    for late in member.log.of(EventKind.LATE_HEARTBEAT):
+        synced = any(abs(each.at - late.at) < 1 for each in member.log.of(EventKind.SLOW_SYNC))
+        if late.seconds >= 2 and not synced and not logged(member, late.at - late.seconds, late.at - 0.5):
+            yield Sign(f"it sent no heartbeat and logged nothing for {seconds(late.seconds)}", help, late.at)
+
+
+def slow_disk(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+    metrics, host = member.metrics, member.host
+    name, rate = host.fastest("wrote")
+    beside = _pressure(member, "io") + (f"; {name} writes {size(rate)} a second" if rate >= 10 << 20 else "")
+    help = "give etcd a local SSD of its own; `check` measures a disk"
+    if metrics.ratio("sync_seconds", "syncs") >= 0.05:
+        times = {each.node: each.metrics.ratio("sync_seconds", "syncs") * 1000 for each in evidence.members}
+        others = ", ".join(
+            f"{node} {took:.1f} ms" for node, took in times.items() if took and node != member.node
+        )
+        said = f"a sync of its log takes {times[member.node]:.0f} ms, where etcd needs under 10"
+        yield Sign(f"{said}{f' ({others})' if others else ''}{beside}", help)
+    elif host["blocked"] and host.first.get("blocked") and metrics["syncs"] and not metrics.rise("syncs"):
+        yield Sign(
+            f"etcd waited for the disk in both samples, and finished no sync between them{beside}", help
+        )
+    if slow := member.log.of(EventKind.SLOW_SYNC):
+        longest = seconds(max(each.seconds for each in slow))
+        yield Sign(
+            f"it logged {counted(len(slow), 'sync')} of over a second, up to {longest}", help, slow[-1].at
+        )
+
+
+def large_lists(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+    """etcd logs the range of a request that takes 100 ms, and its client from 300 ms."""
+    by_prefix: dict[str, list[tuple[LogEvent, int, int]]] = defaultdict(list)
+    clients: dict[str, set[str]] = defaultdict(set)
+    for event in member.log.of(EventKind.SLOW_APPLY, EventKind.SLOW_REQUEST):
+        if asked := _RANGE.match(event.get("request") or event.get("request content")):
+            clients[asked[1]] |= {untrusted.key(far_end(event.get("remote")).encode())} - {""}
+            answer = _RESPONSE.match(event.get("response"))
+            if answer and (int(answer[1]) >= 1000 or int(answer[2]) >= 1 << 22):
+                by_prefix[asked[1]].append((event, int(answer[1]), int(answer[2])))
+    ends, rate = member.host.fastest("client.bytes_acked")
+    for prefix, lists in by_prefix.items():
+        event, keys, answered = lists[-1]
+        if len(lists) >= 3:
+            lasts = evidence.now - event.at < 10
+            who = ", ".join(sorted(clients[prefix])[:5]) or "a client whose address etcd did not log"
+            busiest = f"; {far_end(ends)} receives {size(rate)} a second" if lasts and rate >= 1 << 20 else ""
+            said = f"{who} listed {untrusted.key(prefix.encode())} at least {len(lists)} times"
+            numbers = f"{keys:,} keys and {size(answered)} in {seconds(event.seconds)}{busiest}"
+            help = "let that client watch the prefix, or read it in pages with a limit"
+            yield Sign(f"{said}: {numbers}", help, None if lasts else event.at)
+
+
+def short_timeouts(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+    if far := blamed(member, evidence, lambda link: latency.too_far(evidence.cluster, link.least)):
+        link, (beat, election) = max(far, key=lambda link: link.least), latency.timeouts(evidence.cluster)
+        better = latency.heartbeat_for(link.least)
+        yield Sign(
+            f"no round trip to {link.other} took less than {link.least:.0f} ms, with heartbeat-interval {beat} and "
+            f"election-timeout {election}",
+            f"if that distance is normal, set `settings: {{heartbeat-interval: {better}, election-timeout: "
+            f"{10 * better}}}` in the inventory and run `deploy`",
+        )
+
+
+def bad_link(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+    help = "look at this host's interface (`ip -s link`), its traffic limits and its switch port; `check` tests the ports"
+    for bad, describe in _LINK_FAULTS:
+        if found := blamed(member, evidence, bad):
+            yield Sign("; ".join(map(describe, found)), help)
+    gone = [away for away in absences(member, evidence) if away.running]
+    for away in gone if len({away.witness for away in gone}) == len(evidence.others(member)) else ():
+        said = f"it ran, but {away.witness} heard nothing from it for {seconds(away.ended - away.began)}"
+        yield Sign(said, help, away.ended if away.ended < evidence.now else None)
+
+
+_LINK_FAULTS: tuple[tuple[Callable[[MeasuredLink], bool], Callable[[MeasuredLink], str]], ...] = (
+    (
+        lambda link: link.resent >= max(3, 0.02 * link.sent),
+        lambda link: f"{link.resent:.0f} of {link.sent:.0f} packets to and from {link.other} were sent again",
+    ),
+    (
+        lambda link: link.round_trip >= max(80, 2 * link.least),
+        lambda link: (
+            f"a round trip to {link.other} takes {link.round_trip:.0f} ms, and took {link.least:.1f} before"
+        ),
+    ),
+)
+
+
+def _pressure(member: MemberEvidence, resource: str) -> str:
+    share = member.host.rate(f"pressure:{resource}") / 1e6
+    return f"; the host's {resource} pressure is {share:.0%}" if share >= 0.1 else ""
+
+
+@dataclass(frozen=True)
+class Rule:
+    """`unless` names earlier rules whose cause, on the same host and at the same time, also gives these numbers."""
+
+    code: str
+    title: str
+    signs: Callable[[MemberEvidence, Evidence], Iterator[Sign]]
+    unless: tuple[str, ...] = ()
+
+
+_STARVED = ("cpu-limit", "memory-limit", "busy-neighbour")
+RULES = (
+    Rule("cpu-limit", "a CPU limit", cpu_limit),
+    Rule("memory-limit", "too little memory", memory_limit),
+    Rule("busy-neighbour", "a busy neighbour", busy_neighbour, ("cpu-limit",)),
+    Rule("paused", "a paused process", paused, _STARVED),
+    Rule("large-lists", "a client that lists a large prefix", large_lists),
+    Rule("slow-disk", "a slow disk", slow_disk, (*_STARVED, "paused")),
+    Rule("short-timeouts", "timeouts too short for the distance", short_timeouts),
+    Rule("bad-link", "a slow or lossy link", bad_link, (*_STARVED, "paused")),
+)
+
+
+@dataclass(frozen=True)
+class FoundCause:
+    """A finding: what a rule saw on one node."""
+
+    rule: Rule
+    node: str
+    sign: Sign
+
+
+def causes(evidence: Evidence) -> list[FoundCause]:
+    """Apply every rule to every member. Causes that last come first, then the most recent."""
+
+    def when(sign: Sign) -> float:
+        return evidence.now if sign.at is None else sign.at
+
+    found: list[FoundCause] = []
+    for rule in RULES:
+        for member in evidence.members:
+            roots = [when(c.sign) for c in found if c.node == member.node and c.rule.code in rule.unless]
+            signs = rule.signs(member, evidence)
+            if own := [each for each in signs if all(abs(when(each) - at) > SAME_TIME for at in roots)]:
+                found.append(FoundCause(rule, member.node, max(own, key=when)))
+    return sorted(found, key=lambda cause: -when(cause.sign))

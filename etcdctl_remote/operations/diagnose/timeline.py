@@ -1,0 +1,80 @@
+"""Elections, restarts and slow periods of all members, in the order of time. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from ...observed.log_events import SLOW, EventKind, LogEvent
+from ...quantities import counted, seconds
+from .evidence import Evidence, MemberEvidence
+
+GAP = 30.0
+"""Seconds without slow work that end a slow period."""
+_LEADER = re.compile(r" ([0-9a-f]{1,16}) at term ([0-9]{1,20})$")
+_VERBS = {EventKind.STARTING: "starts", EventKind.STOPPING: "is stopped", EventKind.EXITED: "exits"}
+_NOUNS = {
+    EventKind.LATE_HEARTBEAT: "late heartbeat",
+    EventKind.SLOW_SYNC: "slow sync",
+    EventKind.SLOW_APPLY: "slow request",
+}
+
+
+@dataclass(frozen=True, order=True)
+class Moment:
+    """What happened on a node, in seconds since 1970."""
+
+    at: float
+    node: str
+    what: str
+
+
+def timeline(evidence: Evidence) -> list[Moment]:
+    """List all moments, oldest first."""
+    own = (
+        moment for each in evidence.members for moment in (*_restarts(each, evidence), *_slow_periods(each))
+    )
+    return sorted((*_elections(evidence), *own))
+
+
+def _elections(evidence: Evidence) -> Iterator[Moment]:
+    """Name each term once, when a member first learned of its leader."""
+    events = [event for member in evidence.members for event in member.log.events]
+    transfers = [event.at for event in events if event.kind is EventKind.TRANSFERRED]
+    terms: dict[tuple[str, str], float] = {}
+    for event in sorted(events, key=lambda event: event.at):
+        if event.kind in (EventKind.ELECTED, EventKind.LEADER_CHANGED) and (
+            found := _LEADER.search(event.text)
+        ):
+            terms.setdefault((found[1], found[2]), event.at)
+    for (id, term), at in terms.items():
+        how = (
+            "was handed leadership" if any(abs(at - each) < 2 for each in transfers) else "is elected leader"
+        )
+        yield Moment(at, evidence.name(id), f"{how} (term {term})")
+
+
+def _restarts(member: MemberEvidence, evidence: Evidence) -> Iterator[Moment]:
+    if member.booted_at and member.booted_at > evidence.since:
+        yield Moment(member.booted_at, member.node, "the host boots")
+    for event in member.log.of(*_VERBS):
+        how = f" ({event.text.partition(', ')[2]})" if event.kind is EventKind.EXITED else ""
+        yield Moment(event.at, member.node, f"etcd {_VERBS[event.kind]}{how}")
+
+
+def _slow_periods(member: MemberEvidence) -> Iterator[Moment]:
+    """A single slow request is normal, and no period."""
+    periods: list[list[LogEvent]] = []
+    for event in member.log.of(*SLOW):
+        if not periods or event.at - periods[-1][-1].at > GAP:
+            periods.append([])
+        periods[-1].append(event)
+    for events in periods:
+        longest = max(event.seconds for event in events)
+        if len(events) >= 3 or longest >= 1:
+            began = min(event.at - event.seconds for event in events)
+            counts = (counted(count, _NOUNS[kind]) for kind, count in Counter(e.kind for e in events).items())
+            said = f"slow for {seconds(events[-1].at - began)}: at least {', '.join(counts)}"
+            yield Moment(max(0.0, began), member.node, f"{said}; up to {seconds(longest)}")

@@ -1,0 +1,23 @@
+#!/bin/sh
+# Print the lines of etcd's journal that contain one of some texts, newest first, thinned out if there are many.
+# Arguments: $1 how many seconds back, $2 the seconds that this may take, $3 the texts, with | between them.
+# Writes: nothing.
+#
+# Of each text, three lines in a second and a thousand in all are kept. The last line says whether time ran out.
+# shellcheck disable=SC2016 # awk's variables
+
+command -v awk >/dev/null || { echo "there is no awk command" >&2; exit 1; }
+{ timeout "$2" nice journalctl -q --no-pager --all -r -u etcd.service -o short-unix --since="-$1s" || echo cut; } |
+  awk -v texts="$3" '
+    BEGIN { count = split(texts, text, "|") }
+    /cut$/ { cut = 1; next }
+    /^[0-9]/ {
+      cut = 0; oldest = $1; second = substr($1, 1, index($1, "."))
+      for (i = 1; i <= count; i++) if (index($0, text[i])) {
+        if (last[i] != second) { last[i] = second; now[i] = 0 }
+        if (++now[i] <= 3 && ++all[i] <= 1000) print substr($0, 1, 3000)
+        if (all[i] == 1001 && !thinned) thinned = $1
+        break
+      }
+    }
+    END { if (cut || thinned) print "incomplete before", thinned ? thinned : oldest }' | gzip -1

@@ -1,0 +1,176 @@
+"""The causes of a slow cluster, planted on one node each, and the ordinary load under which they show."""
+
+from __future__ import annotations
+
+import http.client
+import os
+import random
+import threading
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.lab.engine import connect
+from etcdctl_remote.lab.hosts import execute
+from tests.lab import faults
+
+from . import drive, latency
+from .database_load import GatewayClient, text
+
+KEYS = 60_000
+PREFIX = "/big/"
+RESTART = """systemctl stop etcd; sync /var/lib/etcd/member/snap/db
+dd if=/var/lib/etcd/member/snap/db iflag=nocache count=0 status=none; systemctl start etcd"""
+"""The new process reads its database from the disk, so that the pages count against its own memory."""
+THROTTLE = """group=/sys/fs/cgroup/blkio$(sed -n 's/^[0-9]*:blkio://p' /proc/1/cgroup); group=${group%/init.scope}
+echo "$2 $3" >"$group/blkio.throttle.$1" """
+UNLIMITED = """systemctl set-property --runtime etcd "$1"
+rm -rf /run/systemd/system.control/etcd.service.d; systemctl daemon-reload"""
+
+
+def fill(ask):
+    for first in range(0, KEYS, 100):
+        puts = [
+            {"key": _key(number), "value": text(os.urandom(1500))} for number in range(first, first + 100)
+        ]
+        ask("/v3/kv/txn", {"success": [{"requestPut": put} for put in puts]})
+
+
+def _key(number):
+    return text(f"{PREFIX}{number:06}".encode())
+
+
+@contextmanager
+def load(lab, context):
+    """Through each member, write 20 keys a second and read 60."""
+    over, chance = threading.Event(), random.Random(1)  # noqa: S311 (test data)
+
+    def use(node):
+        while not over.is_set():
+            with (
+                closing(GatewayClient(node, context, 5)) as ask,
+                suppress(OSError, http.client.HTTPException, AssertionError),
+            ):
+                while not over.wait(0.05):
+                    for _ in range(3):
+                        ask("/v3/kv/range", {"key": _key(chance.randrange(KEYS)), "serializable": True})
+                    ask("/v3/kv/put", {"key": text(node.name.encode()), "value": text(b"x")})
+
+    threads = [threading.Thread(target=use, args=(node,)) for node in lab.nodes]
+    for thread in threads:
+        thread.start()
+    try:
+        yield
+    finally:
+        over.set()
+        for thread in threads:
+            thread.join()
+
+
+@contextmanager
+def _throttled(node, limit, value):
+    if not Path("/sys/fs/cgroup/blkio").is_dir():
+        pytest.skip("the disk of a node is throttled by cgroup v1, which this machine lacks")
+    number = Path(connect().info()["DockerRootDir"]).stat().st_dev
+    device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").resolve()
+    disk = ((device.parent if (device / "partition").exists() else device) / "dev").read_text().strip()
+    execute(node, THROTTLE, limit, disk, str(value))
+    try:
+        yield
+    finally:
+        execute(node, THROTTLE, limit, disk, "0")
+
+
+def slow_disk(lab, node):
+    return _throttled(node, "write_iops_device", 8)
+
+
+def stalling_disk(lab, node):
+    return _throttled(node, "write_bps_device", 3000)
+
+
+@contextmanager
+def _limited(node, name, value, none):
+    execute(node, 'systemctl set-property --runtime etcd "$1"', f"{name}={value}")
+    try:
+        yield
+    finally:
+        execute(node, UNLIMITED, f"{name}={none}")
+
+
+def cpu_limit(lab, node):
+    return _limited(node, "CPUQuota", "1%", "")
+
+
+def memory_limit(lab, node):
+    """Room for its heap, but not for its database."""
+    heap = int(
+        execute(node, "sed -n 's/^RssAnon://p' /proc/$(systemctl show -P MainPID etcd)/status").split()[0]
+    )
+    return _limited(node, "MemoryMax", f"{heap + 50_000}K", "infinity")
+
+
+@contextmanager
+def _running(node, *words):
+    execute(node, 'systemd-run -q --unit=planted --collect -p RuntimeMaxSec=120 "$@"', *words)
+    try:
+        yield
+    finally:
+        execute(node, "systemctl stop planted")
+
+
+def busy_neighbour(lab, node):
+    hogs = "for n in 1 2 3 4 5 6 7 8; do sha256sum /dev/zero & done; wait"
+    return _running(node, "-p", "Nice=-20", "-p", "CPUWeight=1000", "sh", "-c", hogs)
+
+
+def lister(lab, node):
+    """The node on which the client of `large_lists` runs."""
+    return next(other for other in lab.nodes if other != node)
+
+
+def large_lists(lab, node):
+    once = (
+        f"/usr/local/bin/etcdctl.sh --endpoints https://{node.address}:2379 get --prefix {PREFIX} -w protobuf"
+    )
+    loops = f"for n in 1 2; do while :; do {once} >/dev/null; sleep 0.3; done & done; wait"
+    return _running(lister(lab, node), "-p", "Nice=19", "sh", "-c", loops)
+
+
+@contextmanager
+def lossy_link(lab, node):
+    drop = "-m statistic --mode random --probability 0.1 -m comment --comment lab-cut -j DROP"
+    execute(node, f"for end in sport dport; do iptables -w -I INPUT -p tcp --$end 2380 {drop}; done")
+    try:
+        yield
+    finally:
+        faults.rejoin(lab)
+
+
+@contextmanager
+def cut_link(lab, node):
+    faults.isolate(lab, node)
+    try:
+        yield
+    finally:
+        faults.rejoin(lab)
+
+
+def slow_link(lab, node):
+    return latency.delayed(node, 150)
+
+
+@contextmanager
+def far_away(lab, node):
+    """Its connections are new, so they have never been faster."""
+    with latency.delayed(node, 150):
+        leads = drive.document(lab, "status")["leader"] == node.name
+        execute(node, "systemctl restart etcd")
+        if leads:
+            drive.must(lab, "move-leader", "--to", node.name, "-y", "--no-canary")
+        yield
+
+
+def paused(lab, node):
+    return faults.frozen(node, "etcd.service")

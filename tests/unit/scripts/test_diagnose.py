@@ -1,0 +1,65 @@
+"""The scripts of `diagnose`, with their readers."""
+
+from __future__ import annotations
+
+import json
+import os
+
+from etcdctl_remote import scripts
+from etcdctl_remote.observed import log_events
+from etcdctl_remote.observed.log_events import EventKind
+from etcdctl_remote.operations.diagnose.evidence import Samples
+from etcdctl_remote.remote.host import Command
+from etcdctl_remote.untrusted import unpacked
+from tests.shells import runs
+from tests.simulation.fake_hosts import LocalHost
+
+
+def line(at, message, **fields):
+    return f"{at:.6f} n1 etcd[7]: {json.dumps({'level': 'warn', 'msg': message, 'ts': 0, **fields})}"
+
+
+def read(host, lines, then=""):
+    (journal := host.folder / "journal").write_text("\n".join(lines) + "\n")
+    host.add("journalctl", f"cat {journal}; {then}")
+    return log_events.read(LocalHost("n1", host.path), 3600)
+
+
+@runs("diagnose/log")
+def test_a_flood_is_thinned_and_hides_no_rare_event(host):
+    flood = [line(9000 - number / 10, EventKind.SLOW_APPLY.value, took="1.5s") for number in range(5000)]
+    rare = [line(20, "slow fdatasync", took="1m2s"), "10.000000 n1 systemd[1]: Starting etcd.service..."]
+    log = read(host, [*flood, *rare])
+    assert [(event.kind, event.seconds) for event in log.events[:3]] == [
+        (EventKind.STARTING, 0),
+        (EventKind.SLOW_SYNC, 62),
+        (EventKind.SLOW_APPLY, 1.5),
+    ]
+    assert len(log.of(EventKind.SLOW_APPLY)) == 1000
+    assert 8600 < log.complete_since < 8700
+
+
+@runs("diagnose/log")
+def test_a_key_cannot_pose_as_an_event_and_a_journal_that_ends_early_says_so(host):
+    lines = [line(9, "trace", key="slow fdatasync"), line(8, "Starting over"), line(7, "a short cut")]
+    assert read(host, lines) == log_events.Log()
+    assert read(host, lines, "exit 124") == log_events.Log(complete_since=7)
+    assert read(host, [], "exit 1").complete_since == float("inf")
+
+
+@runs("diagnose/sample")
+def test_counters_of_this_process_are_read_twice(host):
+    host.add("systemctl", f"echo {os.getpid()}")
+    ends = "[::ffff:10.0.0.1]:2380,[fd00::2]:9"
+    host.add(
+        "ss", f"echo 0 0 {ends.replace(',', ' ')}; printf '\\t cubic rtt:1.5/9 retrans:1/7 minrtt:0.2\\n'"
+    )
+    output = LocalHost("n1", host.path).run(
+        Command(scripts.load("diagnose/sample"), ("0.05", "2380", "2379"))
+    )
+    found = Samples.parse(unpacked(output.stdout).decode())
+    assert found.rise("uptime") > 0
+    assert min(found[name] for name in ("ticks", "MemTotal:", "MemAvailable:")) > 0
+    assert found.second["stopped"] == 0
+    assert [found[f"peer.{name}:{ends}"] for name in ("rtt", "retrans", "minrtt")] == [1.5, 7, 0.2]
+    assert any(found.items("ticks"))
