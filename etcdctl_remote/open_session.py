@@ -136,7 +136,13 @@ def _locked(session: Session, task: str, *, partial: bool) -> Iterator[Session]:
         holding = hold(fleet, operator(), task, tell=tell)
     with holding as lock:
         unreachable = {**session.unreachable, **lock.left_out}
-        yield replace(session, fleet=lock.fenced(fleet), unreachable=unreachable, still_ours=lock.require)
+        yield replace(
+            session,
+            fleet=lock.fenced(fleet),
+            unreachable=unreachable,
+            still_ours=lock.require,
+            lock_again=lambda name: lock.take_again(fleet.hosts[name]),
+        )
 
 
 @contextmanager

@@ -35,6 +35,7 @@ class Layout:
     LOCK = "/run/etcdctl-remote.lock"
     FIRST_START = "/run/etcdctl-remote.first-start"
     TRIAL = "/run/etcdctl-remote.trial"  # there is one trial at a time, because we hold the lock
+    COMMAND_OUTPUT = "/run/etcdctl-remote.output"  # of `reboot --run`
     TEMPORARY = "/run/etcdctl-remote.XXXXXX"  # for `mktemp`
 
     @property

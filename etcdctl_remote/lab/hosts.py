@@ -81,6 +81,7 @@ def _host_config(client: DockerClient, shape: Shape) -> dict[str, Any]:
     config: dict[str, Any] = client.api.create_host_config(
         cap_add=CAPABILITIES,
         security_opt=["seccomp=unconfined", "apparmor=unconfined"],
+        restart_policy={"Name": "unless-stopped"},  # a reboot ends the container
         tmpfs=tmpfs,
         ulimits=[Ulimit(name="nofile", soft=files, hard=files)],
         **_cgroups(client, shape.os),

@@ -88,6 +88,8 @@ class Session:
     unreachable: Mapping[str, Problem] = field(default_factory=dict)
     still_ours: Callable[[], None] = lambda: None
     """Raises when the lock on some host was lost."""
+    lock_again: Callable[[str], None] = lambda name: None
+    """Takes the lock on a host that this run has rebooted."""
     unedited: Callable[[], None] = lambda: None
     """Raises if the inventory was edited after this session read it."""
     begin: Callable[[], object] = _unconfirmed

@@ -66,6 +66,8 @@ class Tally:
     def __init__(self, nodes: Collection[str], clock: Callable[[], float]) -> None:
         self._clock, self._lock = clock, threading.Lock()
         self._writes, self._nodes = _Streak(), {name: _Streak() for name in nodes}
+        self._stopped: dict[str, _Streak] = {}
+        """Of nodes that were down when the connection to them was lost, as in a reboot."""
         self._leaders: dict[int, int] = {}
         self.acknowledged = self.stale = 0
 
@@ -94,6 +96,7 @@ class Tally:
     def answered(self, node: str, term: int, leader: int) -> None:
         """Count a node's answer, which names the leader of a term; 0 where it knows none."""
         with self._lock:
+            self._nodes[node] = self._stopped.pop(node, self._nodes[node])
             self._nodes[node].answered(self._clock(), always=False)
             if leader:
                 self._leaders[term] = leader
@@ -111,6 +114,8 @@ class Tally:
     def unseen(self, node: str) -> None:
         """Record that the connection to a node is lost, so it is unknown whether the node responds."""
         with self._lock:
+            if self._nodes[node].missed:
+                self._stopped.setdefault(node, self._nodes[node])
             self._nodes[node] = _Streak()
 
     def report(self, lost: int | None, election_timeout: float, why: str) -> CanaryReport:

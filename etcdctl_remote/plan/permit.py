@@ -20,13 +20,14 @@ from .steps.adoption import GiveBack, TakeOver
 from .steps.leadership import MoveLeader
 from .steps.membership import MoveMember, PromoteMember, RemoveMember
 from .steps.node import RestartEtcd, StopEtcd
+from .steps.reboot import Reboot, StopForReboot
 from .steps.upkeep import Defragment
 
 
 def disturbance(step: Step) -> Intent | None:
     """Return how a step disturbs which member; None if it disturbs none."""
     match step:
-        case RestartEtcd() | TakeOver() | GiveBack():
+        case RestartEtcd() | TakeOver() | GiveBack() | StopForReboot() | Reboot():
             return Intent(Act.RESTART, step.host)
         case StopEtcd():
             return Intent(Act.STOP, step.host)

@@ -30,6 +30,7 @@ from .wire import Timeouts, Unanswered
 
 if TYPE_CHECKING:
     from .jump_hosts import Gateways
+    from .ssh_host import SshHost
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -62,6 +63,8 @@ class Fleet:
     closers: list[Callable[[], None]] = field(default_factory=list)
     stopping: threading.Event = field(default_factory=threading.Event)
     """Set once the run is being interrupted; long work on the laptop should look at it."""
+    reconnect: Callable[[str], None] = lambda name: None
+    """Gives a host a new connection. Only after a reboot: any other lost connection has also lost the lock."""
 
     @classmethod
     def connect(
@@ -82,7 +85,7 @@ class Fleet:
         """
         tell(f"connecting to {counted(len(cluster.nodes), 'host')}")
         connector = _Connector(cluster, read_only, password, patience, tell)
-        fleet = cls({}, [connector.close])
+        fleet = cls({}, [connector.close], reconnect=connector.reconnect)
         try:
             found = fleet.spread({node.name: node for node in cluster.nodes}, connector.connect, HOSTS)
         except BaseException:
@@ -235,17 +238,28 @@ class _Connector:
         self._open: list[Callable[[], None]] = []
         self._closed = False
         self._seen: list[KnownKey] = []
+        self._hosts: dict[str, tuple[NodeSpec, SshHost]] = {}
 
     def connect(self, node: NodeSpec) -> Host:
         """Connect to a node. If it times out slowly, report that now: the run may still wait for other nodes."""
         try:
-            return self._connected(node)
+            host = self._connected(node)
         except Unanswered:
             if time.monotonic() - self._began > SOON and not self._closed:
                 self.tell(f"{node.name} is unreachable")
             raise
+        self._hosts[node.name] = node, host
+        return host
 
-    def _connected(self, node: NodeSpec) -> Host:
+    def reconnect(self, name: str) -> None:
+        """Replace the link of a host in place, so that all who use the host get the new one."""
+        node, host = self._hosts[name]
+        host.close()
+        if self._closed:
+            raise KeyboardInterrupt
+        host.link = self._connected(node).link
+
+    def _connected(self, node: NodeSpec) -> SshHost:
         """Resolve the route, then connect. fabric is imported here, while other threads already connect."""
         ssh_route = route(node.ssh, node.host)
         if any(each.unchecked for each in (*ssh_route.hops, ssh_route.target)):

@@ -65,6 +65,10 @@ class Lock:
             for held in list(self.held.values()):
                 held.beat()
 
+    def take_again(self, host: Host) -> None:
+        """Take the lock on a host that has rebooted."""
+        _take(self, lambda line: None, host)
+
     def alive(self) -> bool:
         """Whether every host still holds its lock for us."""
         return not any(held.ended() for held in self.held.values())

@@ -51,8 +51,8 @@ def plan(want: DesiredState, now: ClusterState, nodes: Sequence[str]) -> Plan:
     reached = [name for name in wanted if name in now.hosts]
     refuse_obstacles(now, reached)
     refuse_non_members(want, now)
-    _refuse_unfit(want, now, reached)
-    _refuse_too_few(want, now)
+    refuse_unfit(want, now, reached)
+    refuse_too_few(want, now)
     todo = order(reached, now)
     stages = [
         stage
@@ -81,9 +81,11 @@ def _notes(now: ClusterState) -> Iterable[str]:
         yield f"{', '.join(waiting)}: systemd has not reloaded the changed unit; `plan` shows the pending changes"
 
 
-def _refuse_unfit(want: DesiredState, now: ClusterState, nodes: Collection[str]) -> None:
-    """Refuse members that do not run, or would not come back."""
-    wrong = {name: why for name in nodes if (why := _unfit(want, now.hosts[name]))}
+def refuse_unfit(
+    want: DesiredState, now: ClusterState, nodes: Collection[str], *, stopped: bool = False
+) -> None:
+    """Refuse members that would not come back, and those that do not run unless they may be `stopped`."""
+    wrong = {name: why for name in nodes if (why := _unfit(want, now.hosts[name], stopped))}
     if wrong:
         raise Refused(
             "not every member can be restarted; nothing was changed",
@@ -92,7 +94,7 @@ def _refuse_unfit(want: DesiredState, now: ClusterState, nodes: Collection[str])
         )
 
 
-def _refuse_too_few(want: DesiredState, now: ClusterState) -> None:
+def refuse_too_few(want: DesiredState, now: ClusterState) -> None:
     """Refuse if too many members are stopped for a quorum: a restarted member would never become healthy."""
     voters = now.size(len(want.cluster.nodes))
     stopped = [name for name, host in sorted(now.hosts.items()) if not host.unit.running]
@@ -103,12 +105,12 @@ def _refuse_too_few(want: DesiredState, now: ClusterState) -> None:
         )
 
 
-def _unfit(want: DesiredState, host: HostState) -> str:
+def _unfit(want: DesiredState, host: HostState, stopped: bool) -> str:
     if (missing := describe_missing(want.cluster, host)) or host.data is not Data.MEMBER:
         return f"{missing or 'its data cannot be read'}, so it would not start again: see `status`"
     if host.missing:
         return str(missing_files(host))
-    return "" if host.unit.running else "etcd is not running: run `start`"
+    return "" if host.unit.running or stopped else "etcd is not running: run `start`"
 
 
 def _verify(todo: Plan, before: ClusterState, now: ClusterState) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from ...codes import code_of
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...installed import page
@@ -89,7 +90,9 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     notes = [_left_out(name, why, now, runs=name in voting) for name, why in sorted(left_out.items())]
     notes += [f"{name} {why}" for name in down if (why := describe_cause(cluster, now, name))]
     unhealthy = [] if down else [why for name, why in unhealthy_notes(cluster, now).items() if name in able]
-    incomplete = bool(unhealthy) or any(name in unsafe or name in now.theirs for name in missing)
+    incomplete = bool(unhealthy) or any(
+        name in (*unsafe, *now.theirs) or _busy(left_out[name]) for name in missing
+    )
     title, stages = f"start {cluster.name}", (stage,) if down else ()
     return Plan(title, stages, (*notes, *unhealthy), left_out=missing, incomplete=incomplete)
 
@@ -130,11 +133,18 @@ def _refuse_moved(cluster: ClusterSpec, now: ClusterState) -> None:
         )
 
 
+def _busy(why: str) -> bool:
+    """Whether a host was reached, but could not be locked: a command of an earlier run is at work there."""
+    return code_of(why) == Refused.code
+
+
 def _left_out(name: str, why: str, now: ClusterState, *, runs: bool) -> str:
     """Say why a node is not started, and what to do."""
     if runs:
         return f"{name} is running, but {why}; it will not come back after a restart"
-    if name in now.unreachable and name not in now.theirs:
+    if _busy(why):
+        why += "; run `start` again when that has ended"
+    elif name in now.unreachable and name not in now.theirs:
         why += "; it may or may not be running. Make the host reachable, then run `start` again"
     return f"{name} is not started: {why}"
 

@@ -28,6 +28,7 @@ from ...plan.canary import CanaryReport, Tally
 from ...plan.events import Watched
 from ...plan.permit import disturbance
 from ...plan.step import Plan
+from ...plan.steps.reboot import Reboot
 from ..session import Session
 
 PREFIX = "/etcdctl-remote/canary/"
@@ -102,7 +103,9 @@ class MemberClient:
 class Canary:
     """The threads of one run."""
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: Session, *, reconnects: bool = False) -> None:
+        """`reconnects`: whether a lost SSH connection comes back, as after a reboot."""
+        self._reconnects = reconnects
         nodes = [node for node in session.cluster.nodes if node.name in session.fleet.hosts]
         self._session = session
         self._members = [MemberClient(node.name, partial(connect, session, node.name)) for node in nodes]
@@ -213,7 +216,9 @@ class Canary:
             except (ConnectionLost, PermissionError) as error:
                 member.failed(error)
                 self._tally.unseen(member.name)
-                break
+                member.close()
+                if isinstance(error, PermissionError) or not self._reconnects:
+                    break
             except ERRORS as error:
                 member.failed(error)
                 self._tally.silent(member.name)
@@ -313,7 +318,7 @@ def with_canary(session: Session, todo: Plan, *, on: bool = True) -> Iterator[Ca
 
     Its report goes to the screen and the journal, however the plan ends.
     """
-    canary = Canary(session)
+    canary = Canary(session, reconnects=any(isinstance(step, Reboot) for step in todo.steps))
     if not (on and session.ui.canary and disturbs(todo)):
         yield canary
         return

@@ -85,6 +85,16 @@ def test_downtime_of_an_unreachable_member_is_unknown(clock: Clock, tally: Tally
     assert end(tally).stops["n1"] is None
 
 
+def test_downtime_across_a_reboot_is_counted(clock, tally):
+    tally.answered("n1", 2, 7)
+    tally.silent("n1")
+    tally.unseen("n1")
+    tally.unseen("n1")
+    clock.now += 40
+    tally.answered("n1", 2, 7)
+    assert end(tally).stops["n1"] == 40
+
+
 def test_leaders_are_counted_by_their_terms(tally: Tally) -> None:
     """A member that lags behind, or knows none, changes nothing."""
     for node, term, leader in (("n1", 2, 7), ("n2", 2, 7), ("n1", 3, 8), ("n2", 2, 7), ("n2", 4, 0)):

@@ -1,0 +1,166 @@
+"""Patch and reboot hosts one by one. The leader goes last, after it has transferred leadership.
+
+Dangers, and what is done about them:
+
+- A member that would not start again, or whose data is in memory, is refused.
+- A second unavailable member costs the quorum: the gate is asked before each stop, and again before each reboot.
+- The run may end while a member is stopped. Its host then starts it again, without this computer.
+- A host may not return. Its member must be healthy again before the next host is touched.
+- A reboot ends the host's lock. The other hosts keep theirs, and it is taken again before anything else is done there.
+
+Nothing is remembered: after an interrupted run, the next one takes every host again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cache
+from pathlib import Path
+
+from ...errors import Problem, Refused, unchanged
+from ...observed.boot import Boot, read_boot
+from ...observed.state import ClusterState
+from ...plan import conditions
+from ...plan.permit import planned
+from ...plan.quorum_gate import Act, Intent
+from ...plan.step import Fact, PlainLines, Plan, Stage
+from ...plan.steps.node import StartEtcd
+from ...plan.steps.reboot import Reboot, RunCommand, StopForReboot
+from ..auth import tokens
+from ..carry_out import carry_out
+from ..consent import Consent
+from ..deploy.restart import refuse_too_few, refuse_unfit
+from ..rollout import apply
+from ..rollout.data_stayed import data_stayed
+from ..rollout.desired_state import DesiredState
+from ..rollout.lost_certificates import require_certificates
+from ..rollout.restart_member import order, refuse_obstacles, restart_stages
+from ..rollout.safety_checks import refuse_non_members
+from ..session import Session, resolved
+
+_AFTERWARDS = (
+    "a member that was stopped starts by itself, once your command or the reboot has ended. A new run takes every host "
+    "again, unless you name the others with `--node`"
+)
+
+
+@dataclass(frozen=True)
+class RebootRequest:
+    """What the operator asked for. `within` is the seconds that a host has to return."""
+
+    nodes: Sequence[str] = ()
+    command: str = ""
+    if_needed: bool = False
+    within: float = 900.0
+
+
+def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
+    """Reboot all hosts, or those named; return the plan that was carried out."""
+    want = DesiredState(resolved(session.cluster), require_certificates(session))
+    names = [name for name in session.fleet.hosts if not request.nodes or name in request.nodes]
+    boots = session.fleet.each(lambda host: read_boot(host, want.cluster.paths.directories), names)
+    now = session.with_unusable(apply.observe(session, want, links=True))
+    todo = plan(session, want, now, request, boots)
+
+    def run(session: Session) -> None:
+        try:
+            session.execute(todo, now)
+        except Problem as problem:
+            problem.hint, problem.rerun = "; ".join(filter(None, (problem.hint, _AFTERWARDS))), True
+            raise
+        except KeyboardInterrupt as interrupt:
+            raise KeyboardInterrupt(_AFTERWARDS) from interrupt
+
+    if todo:
+        todo = todo.with_notes(tokens.restart_notes(session))
+        carry_out(session, consent, todo, now, run)
+    return todo
+
+
+def plan(
+    session: Session, want: DesiredState, now: ClusterState, request: RebootRequest, boots: Mapping[str, Boot]
+) -> Plan:
+    """Plan the turn of each host. With `if_needed` and no command, one that asks for no reboot has none."""
+    wanted = [node.name for node in want.cluster.nodes if not request.nodes or node.name in request.nodes]
+    lost = [name for name in wanted if name not in now.hosts]
+    every = request.command or not request.if_needed
+    due = order((name for name in wanted if name not in lost and (every or boots[name].needs_reboot)), now)
+    _refuse_unknown_need(boots if request.if_needed else {})
+    refuse_obstacles(now, due)
+    refuse_non_members(want, now)
+    refuse_unfit(want, now, due, stopped=True)
+    refuse_too_few(want, now)
+    _refuse_hosts({name: boots[name] for name in due})
+    stages = [stage for name in due for stage in _turn(session, want, now, request, name, due)]
+    spared = [name for name in wanted if name not in (*due, *lost)]
+    notes = (
+        *([Fact(f"the system asks for no reboot on {', '.join(spared)}")] if spared else []),
+        *_client_notes(want, due),
+        *(f"{name} is left out: {now.unreachable[name]}" for name in lost),
+    )
+    title = f"reboot {', '.join(due) or 'no host'} of {want.cluster.name}"
+    return Plan(title, tuple(stages), notes, left_out=tuple(lost), incomplete=bool(lost))
+
+
+def _turn(
+    session: Session,
+    want: DesiredState,
+    now: ClusterState,
+    request: RebootRequest,
+    name: str,
+    due: Sequence[str],
+) -> Iterator[Stage]:
+    """A restart in two halves, with the command and the reboot between them."""
+    stayed = data_stayed(want, now, [name])
+    _, restart = restart_stages(name, now, (), stayed, conditions.caught_up([name]), due)
+    yield Stage(f"Stop {name}", (*restart.steps[:-1], StopForReboot(name)), gate=restart.gate)
+    if request.command:
+        yield Stage(f"Patch {name}", (RunCommand(name, PlainLines(request.command), session.ui.tell),))
+    host, directories = session.fleet.hosts[name], want.cluster.paths.directories
+    needed = cache(lambda: read_boot(host, directories).needs_reboot)
+    asks = needed if request.if_needed and request.command else None
+    step = Reboot(name, request.within, session.fleet.reconnect, session.lock_again, asks)
+    also = conditions.every(stayed, _has_quorum) if len(now.voters) > 2 else stayed
+    gate = planned(Intent(Act.RESTART, name), now=now, repaired=due, also=also)
+    yield replace(restart, title=f"Reboot {name}", steps=(step, StartEtcd(name)), gate=gate)
+
+
+def _has_quorum(now: ClusterState) -> str | None:
+    """If another member has failed since the stop, this one is needed at once, and not after a reboot."""
+    return None if now.has_quorum else "the other members have lost their quorum"
+
+
+def _refuse_unknown_need(boots: Mapping[str, Boot]) -> None:
+    if silent := [name for name, boot in boots.items() if boot.cannot_tell]:
+        said = f"{', '.join(silent)} cannot tell whether a reboot is needed: `needs-restarting` is missing"
+        raise unchanged(Refused(said, "install the package dnf-utils there, or leave out `--if-needed`"))
+
+
+def _refuse_hosts(boots: Mapping[str, Boot]) -> None:
+    """Refuse a host that keeps its data in memory, and the one on which this program runs."""
+    here = own_boot()
+    found = {
+        name: "its data is on a tmpfs, and would be lost"
+        for name, boot in boots.items()
+        if boot.data_in_memory
+    }
+    found |= {name: "this program runs there" for name, boot in boots.items() if boot.id == here}
+    if found:
+        raise unchanged(Refused("not every host can be rebooted", "name the others with `--node`", found))
+
+
+def own_boot() -> str:
+    """Return this computer's boot id as `reboot/look.sh` writes it; empty if it is not Linux."""
+    with suppress(OSError, IndexError):
+        started = Path("/proc/1/stat").read_text("utf-8", "replace").rpartition(") ")[2].split()[19]
+        return f"{Path('/proc/sys/kernel/random/boot_id').read_text('ascii').strip()} {started}"
+    return ""
+
+
+def _client_notes(want: DesiredState, due: Sequence[str]) -> Iterator[str]:
+    rebooted = {want.cluster.node(name).host: name for name in due}
+    for client in want.cluster.clients:
+        if shared := [rebooted[host.host] for host in client.hosts if host.host in rebooted]:
+            yield f"the client {client.name} also runs on {', '.join(shared)}; the task waits only for etcd to return"

@@ -1,0 +1,101 @@
+"""The steps of a host's maintenance: stop its member, run the operator's command, reboot."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+from ... import scripts, untrusted
+from ...desired.layout import Layout
+from ...errors import CommandFailed, ConnectionLost, Failed, HostKeyRefused, Problem, Unreachable, bare
+from ...observed.boot import read_boot
+from ...remote.host import Command, Host
+from ..step import Progress
+
+PAUSE = 2.0
+"""Seconds between two attempts to reach a host that reboots."""
+
+
+@dataclass(frozen=True)
+class StopForReboot:
+    """Stop etcd as the first half of a restart. If the run ends early, the host starts it again."""
+
+    host: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return "stop etcd"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        host.run(Command(scripts.load("reboot/stop"), (Layout.LOCK,), about=str(self), timeout=180))
+
+
+@dataclass(frozen=True)
+class RunCommand:
+    """Run the operator's command as root, and pass on its output."""
+
+    host: str
+    diff: str
+    """The command. It is here and not in the title, because it may hold a password."""
+    tell: Callable[[str], None] = field(repr=False, compare=False)
+
+    def __str__(self) -> str:
+        return "run your command"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        command = Command(scripts.load("reboot/run"), (self.diff, Layout.COMMAND_OUTPUT), about=str(self))
+        try:
+            for line in host.lines(command):
+                self.tell(f"{self.host} | {line.rstrip()[: untrusted.LINE]}")
+        except CommandFailed as error:
+            raise Failed(
+                f"{self.host}: the command exited with {error.exit_status}, so the host was not rebooted",
+                f"its output is above, and in {Layout.COMMAND_OUTPUT} on that host",
+            ) from error
+
+
+@dataclass(frozen=True)
+class Reboot:
+    """Reboot a host, wait until it has another boot id, and take its lock again. Only a gated stage may carry it."""
+
+    host: str
+    within: float
+    reconnect: Callable[[str], None] = field(repr=False, compare=False)
+    lock_again: Callable[[str], None] = field(repr=False, compare=False)
+    needed: Callable[[], bool] | None = field(default=None, repr=False, compare=False)
+    """Asks the host first. It must remember its answer: if that is slow, the gate is asked again and the step repeated."""
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return "reboot if the system asks for it" if self.needed else "reboot"
+
+    def run(self, host: Host, progress: Progress) -> str | None:
+        if self.needed and not self.needed():
+            return "the system asks for no reboot"
+        before = read_boot(host)
+        with suppress(ConnectionLost):  # sshd may be gone before it answers
+            host.run(Command(scripts.load("reboot/reboot"), about="reboot"))
+        end = time.monotonic() + self.within
+        while why := self._not_back(host, before.id):
+            if time.monotonic() > end:
+                raise Unreachable(
+                    f"{self.host} is not back {self.within:g} s after its reboot: {why}",
+                    "look at its console. etcd starts by itself when the host is up; `status` shows that",
+                )
+            time.sleep(PAUSE)
+        return None
+
+    def _not_back(self, host: Host, boot: str) -> str:
+        try:
+            self.reconnect(self.host)
+            now = read_boot(host)
+            if now.id == boot or now.booting:
+                return "it is still booting" if now.booting else "it has not shut down yet"
+            self.lock_again(self.host)
+        except HostKeyRefused:
+            raise
+        except Problem as problem:
+            return bare(self.host, problem)
+        return ""

@@ -1,0 +1,6 @@
+#!/bin/sh
+# Reboot the host, without waiting.
+# Arguments: none.
+# Writes: reboots.
+
+exec systemctl --no-block reboot

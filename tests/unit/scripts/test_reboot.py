@@ -1,0 +1,48 @@
+"""The scripts of `reboot`."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.observed.boot import read_boot
+from etcdctl_remote.operations.upkeep.reboot import own_boot
+from tests.shells import runs
+from tests.simulation.fake_hosts import LocalHost
+
+
+@runs("reboot/look")
+@pytest.mark.parametrize("needed", [False, True])
+def test_the_boot_is_that_of_this_computer_and_needs_restarting_is_asked(host, tmp_path, needed):
+    host.add("systemctl", "echo 5 etcd.service start waiting")
+    host.add("needs-restarting", f"exit {int(needed)}")
+    host.add("stat", "echo filesystem tmpfs")
+    local = LocalHost("n1", host.path)
+    found = read_boot(local, (str(tmp_path),))
+    assert (found.id, found.booting, found.data_in_memory) == (own_boot(), True, True)
+    assert found.needs_reboot == (needed or read_boot(local).needs_reboot)
+
+
+@runs("reboot/run")
+def test_the_command_gives_its_output_and_exit_code(host, tmp_path):
+    command = 'echo "$DEBIAN_FRONTEND"; cat; echo bad >&2; exit 7'
+    assert host.run("reboot/run", command, tmp_path / "out")[:2] == (7, "noninteractive\nbad\n")
+    assert (tmp_path / "out").stat().st_mode & 0o777 == 0o600
+
+
+@runs("reboot/stop")
+@pytest.mark.parametrize("code", [0, 1])
+def test_etcd_is_stopped_only_once_its_start_is_arranged(host, code):
+    host.add("systemd-run", f"exit {code}")
+    host.add("systemctl")
+    assert host.run("reboot/stop", "/run/a.lock")[0] == code
+    assert host.calls[0].endswith(
+        "flock /run/a.lock true && flock /run/a.busy systemctl start --no-block etcd.service"
+    )
+    assert host.calls[1:] == ["systemctl stop etcd.service"] * (code == 0)
+
+
+@runs("reboot/reboot")
+def test_the_reboot_does_not_wait(host):
+    stub = host.add("stub")
+    assert host.run("reboot/reboot", swapped={"systemctl": stub})[0] == 0
+    assert host.calls == ["stub --no-block reboot"]
