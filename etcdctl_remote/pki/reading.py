@@ -77,6 +77,13 @@ def former(root: Path, opener: Opener) -> tuple[str, Generation] | None:
     return None
 
 
+def with_leaves(root: Path, opener: Opener) -> list[tuple[str, Generation]]:
+    """List the generations on disk that have certificates of nodes, by name, newest first."""
+    names = reversed(numbered(root / "generations"))
+    found = ((name, _generation(root, root / "generations" / name, opener)) for name in names)
+    return [(name, replace(each, seen=seen(root))) for name, each in found if each.leaves]
+
+
 def former_leaf(root: Path, serial: str) -> tuple[Slot, Credential, Leaf] | None:
     """Find a node's leaf by its serial in the generations on disk. Damaged ones are skipped."""
     for number in reversed(numbered(root / "generations")):

@@ -122,6 +122,20 @@ class Store:
         # Keep the lists: a member that was started with one refuses every connection without it.
         return replace(former, revocations=held.revocations, issued=(Reversal(name),))
 
+    def before_destroy(self, held: Generation, cluster_id: int) -> Generation:
+        """Return the last state of a destroyed cluster, to be saved as the next one.
+
+        A restore changes the cluster's id, so the last state with leaves is taken if none has this one. Any state
+        can run the data; the right one also has its CAs and its login for etcd's auth.
+        """
+        found = reading.with_leaves(self.root, self.keys.open)
+        same = [pair for pair in found if pair[1].formed and pair[1].formed.cluster_id == cluster_id]
+        name, former = next(iter(same or found), ("", held))
+        if former.token == held.token:
+            return held
+        lists = held.revocations if former.ca_bundle == held.ca_bundle else former.revocations
+        return replace(former, revocations=lists, issued=(Reversal(name),))
+
     def signed(self, generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
         """Replace the placeholders with real certificates, signed by a decrypted key or by the external CA.
 

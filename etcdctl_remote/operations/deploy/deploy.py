@@ -24,6 +24,7 @@ from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import open_metrics, with_unsigned
 from ..session import Session, resolved
 from . import enable_tls
+from .destroyed import destroyed_note
 from .former_backups import backups_note
 
 
@@ -62,12 +63,18 @@ def deploy(session: Session, consent: Consent) -> Plan:
     return todo
 
 
+def _former_cluster(session: Session, want: DesiredState, now: ClusterState) -> str:
+    """Say how the data of an earlier cluster comes back. Only a store with old CAs can have had one destroyed."""
+    destroyed = "" if want.generation.new_authorities else destroyed_note(session, now)
+    return destroyed or backups_note(want.cluster)
+
+
 def _plan(session: Session, want: DesiredState, now: ClusterState) -> Plan:
     """Plan, with notes on distribution packages, unsigned certificates, backups of a former cluster, and http."""
     first = enable_tls.first_state(want, now)
     todo = enable_tls.with_second_restart(planner.plan(first, now), first, want, now)
     todo = with_unsigned(with_package_warnings(todo, want.cluster, session.fleet), want)
     todo = todo.with_notes(open_metrics(want, now))
-    if todo and not now.formed and (backups := backups_note(want.cluster)):
-        return replace(todo, notes=(*todo.notes, backups))
+    if todo and not now.formed and (former := _former_cluster(session, want, now)):
+        return todo.with_notes([former])
     return enable_tls.with_notes(todo, want, now)

@@ -1,6 +1,6 @@
 """Take a cluster down for good: stop it and remove what deploy installed.
 
-Data directories are moved aside with a date, so that a rename can undo a mistake; only `delete_data`
+Data directories are moved aside with a date, so that `undo_destroy` can bring them back; only `delete_data`
 deletes them. The CAs on this computer stay. The cluster token is replaced, so that a leftover member
 can never join the next cluster.
 """

@@ -13,7 +13,7 @@ from datetime import UTC, datetime, timedelta
 from ...desired.inventory.model import ClusterSpec
 from ...observed.state import ClusterState, Data
 from ...plan.step import Plan
-from ...plan.steps.node import ASIDE
+from ...plan.steps.data import ASIDE
 from ..consent import Consent
 from ..deploy.start_stop import start
 from ..rollout.restore_state import MovedAside, RestoreNote, is_back, mixed, moved_aside, unfinished

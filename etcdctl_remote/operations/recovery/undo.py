@@ -27,7 +27,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.state import ClusterState, quorum
 from ...plan.step import Plan, Stage
-from ...plan.steps.node import ASIDE
+from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
 from ..auth import tokens
 from ..carry_out import carry_out

@@ -12,7 +12,7 @@ from ...errors import Failed, Refused
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.step import Plan, Stage
-from ...plan.steps.node import ASIDE
+from ...plan.steps.data import ASIDE
 from ...plan.steps.restore import Places, PutBack
 from ..carry_out import carry_out
 from ..consent import Consent

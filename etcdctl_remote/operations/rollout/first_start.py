@@ -19,7 +19,8 @@ from ...observed.state import ClusterState, Data
 from ...plan import conditions
 from ...plan.permit import over
 from ...plan.step import Gate, Plan, Stage, Step
-from ...plan.steps.node import SetAside, StartEtcd, StopEtcd
+from ...plan.steps.data import SetAside
+from ...plan.steps.node import StartEtcd, StopEtcd
 from .check_settings import installed
 from .data_stayed import data_stayed
 from .desired_state import DesiredState

@@ -20,7 +20,8 @@ from ...errors import Refused, Unreachable
 from ...observed.file_state import PathState
 from ...observed.state import ClusterState, Data
 from ...plan.step import Plan, Stage
-from ...plan.steps.node import ASIDE, Remove, WriteFiles
+from ...plan.steps.data import ASIDE
+from ...plan.steps.node import Remove, WriteFiles
 from ...plan.steps.restore import IDENTITY
 from ...remote.host import Command
 from ..session import Session

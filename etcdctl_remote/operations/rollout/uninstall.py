@@ -12,7 +12,8 @@ from ...observed.data_location import is_link
 from ...observed.diagnosis.data_loss import data_paths
 from ...observed.state import Data, HostState
 from ...plan.step import Step
-from ...plan.steps.node import ForgetUnit, MoveAside, Remove
+from ...plan.steps.data import MoveAside
+from ...plan.steps.node import ForgetUnit, Remove
 from ...plan.steps.timer import ForgetTimer
 
 OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)

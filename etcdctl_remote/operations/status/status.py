@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -10,12 +11,14 @@ from ...codes import Coded, coded
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import NotOurs
+from ...observed import log_events
 from ...observed.certificates.fitness import bundle
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.unusable import with_unusable
 from ...observed.diagnosis.data_loss import never_deployed
 from ...observed.diagnosis.member import find_cause
 from ...observed.diagnosis.other_clusters import describe_clone
+from ...observed.log_events import SLOW, Log
 from ...observed.report import Status
 from ...observed.report import status as report
 from ...observed.state import ClusterState, quorum
@@ -24,6 +27,7 @@ from ...pki.profiles import Kind
 from ...pki.rotation import title, waits
 from ...plan import fault_tolerance
 from ...preflight import checks
+from ..deploy.destroyed import destroyed_note
 from ..deploy.former_backups import backups_note
 from ..rollout import lost_certificates, pending_change, restore_state
 from ..rollout.host_checks import unguarded
@@ -32,6 +36,8 @@ from ..rollout.membership_checks import misnamed
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
 
+SLOW_EVENTS = 10
+"""In a minute. A few are normal, for example after a start."""
 _LEAVES = frozenset(f"{kind.stem}.crt" for kind in Kind)
 
 
@@ -42,6 +48,7 @@ def status(session: Session) -> Status:
     paths = {node.name: (cluster.paths.restore_note, Layout.PENDING_CHANGE) for node in cluster.nodes}
     held = session.readable()
     dials = tuple(session.fleet.hosts) if held else ()
+    slow = _slow_members(session)
     now = session.examined(settled(lambda: session.observe(paths, dials), len(cluster.nodes), SHORT_SETTLE))
     certificates = session.certificates()
     now = with_unusable(now, held, certificates)
@@ -58,11 +65,31 @@ def status(session: Session) -> Status:
         advice = advice if now.formed else tuple(Coded("not-ours", " ".join(line.split())) for line in theirs)
     advice = (*dict.fromkeys(pending.values()), *advice)
     _mention_old_ca(session, held)
+    if names := slow.result():
+        session.ui.tell(
+            f"note: {', '.join(names)} logged slow work in the last minute: `diagnose` looks for the cause"
+        )
     network = coded("no-peer-link", (*_apart(session, now), *_blocked(session, held, now)))
     waiting = coded("ca-replacement-unfinished", _waiting(held))
-    return replace(
-        found, advice=(*_first(session, now), *network, *advice, *waiting, *_without_tls(session.cluster))
-    )
+    first = tuple(_first(session, now))
+    if any(each.code == "destroyed" for each in first):  # it also says what `deploy` would do
+        advice = tuple(each for each in advice if each.code != "not-installed")
+    return replace(found, advice=(*first, *network, *advice, *waiting, *_without_tls(session.cluster)))
+
+
+def _slow_members(session: Session) -> Future[list[str]]:
+    """Start reading the last minute of each log, beside the observation."""
+
+    def read() -> list[str]:
+        logs = session.fleet.spread(session.fleet.hosts, lambda host: log_events.read(host, 60))
+        return [
+            name for name, log in logs.items() if isinstance(log, Log) and len(log.of(*SLOW)) >= SLOW_EVENTS
+        ]
+
+    beside = ThreadPoolExecutor(1)
+    found = beside.submit(read)
+    beside.shutdown(wait=False)
+    return found
 
 
 def _without_tls(cluster: ClusterSpec) -> Iterator[Coded]:
@@ -146,7 +173,9 @@ def _first(session: Session, now: ClusterState) -> Iterator[Coded]:
         said = "the CA keys are lost, or were never imported, so no certificate can be issued"
         yield Coded("ca-keys-lost", f"{said}: {lost_certificates.NEW_KEYS}")
     blank = now.hosts and len(never_deployed(now)) == len(now.hosts)
-    if blank and (backups := backups_note(session.cluster)):
+    if blank and (destroyed := destroyed_note(session, now)):
+        yield Coded("destroyed", destroyed)
+    elif blank and (backups := backups_note(session.cluster)):
         yield Coded("backups-exist", backups)
 
 

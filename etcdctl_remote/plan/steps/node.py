@@ -12,9 +12,7 @@ from ... import scripts
 from ...desired.host import service
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ...desired.layout import Layout
-from ...errors import CommandFailed, Refused
-from ...observed.data_directory import read_contents
-from ...observed.state import Data
+from ...errors import CommandFailed
 from ...remote import files, units
 from ...remote.host import Command, Host
 from ..step import Progress, adding_up
@@ -30,12 +28,6 @@ Members that start at the same moment wait 7 s for each other's hash (`InitialCo
 
 BAD_ARCHIVE = 65
 """Exit code of the script if the archive has no usable etcd (EX_DATAERR)."""
-
-IN_USE = 73
-"""Exit code of the script if an etcd uses the data, or is about to (EX_CANTCREAT)."""
-
-ASIDE = "moved-aside"
-"""Prefix of the directory that holds moved data inside a mount point. It does not count as a member's data."""
 
 
 @dataclass(frozen=True)
@@ -252,60 +244,6 @@ class StopEtcd:
             while time.monotonic() < end and responds(host, url, None, 1.0):
                 time.sleep(0.05)
         host.run(units.end() if self.replaced else units.stop())
-
-
-@dataclass(frozen=True)
-class MoveAside:
-    """Rename a directory to `<path>.<date>`. Data is never deleted without the operator's consent."""
-
-    host: str
-    path: str
-    stamp: str
-    identity: str = ""
-    """The file that records which member the data belongs to. A copy moves along, so that the move can be undone."""
-    link: bool = False
-    """Whether it was seen to be a link. As with a mount point, the contents then move within it."""
-    diff: str = ""
-
-    def __str__(self) -> str:
-        return f"move {self.path} aside to {self.path}{f'/{ASIDE}' * self.link}.{self.stamp}"
-
-    def run(self, host: Host, progress: Progress) -> None:
-        values = (self.path, f"{self.path}.{self.stamp}", f"{self.path}/{ASIDE}.{self.stamp}", self.identity)
-        host.run(Command(scripts.load("data/move_aside"), values, about=str(self)))
-
-
-@dataclass(frozen=True)
-class SetAside:
-    """Move the files of an unfinished first start aside, within their directory. A log with records stays."""
-
-    host: str
-    data: str
-    wal: str = ""
-    diff: str = ""
-
-    def __str__(self) -> str:
-        return f"move aside what an unfinished first start left in {self.data}, unless its log has records"
-
-    def run(self, host: Host, progress: Progress) -> None:
-        about = "inspect the data directory"
-        seen = host.run(Command(scripts.load("data/holds"), (self.data, self.wal), about=about, writes=False))
-        if Data.NO_LOG in read_contents(seen.text.splitlines()):
-            places = (self.data, self.wal) if self.wal else (self.data,)
-            try:
-                host.run(Command(scripts.load("data/set_aside"), places, about=str(self)))
-            except CommandFailed as error:
-                if error.exit_status != IN_USE:
-                    raise
-                raise Refused(
-                    f"{self.host}: {error.stderr.strip()}; nothing was moved", self._hint()
-                ) from error
-
-    def _hint(self) -> str:
-        return (
-            f"stop the etcd that uses {self.data} with `sudo systemctl stop etcd` (if it was started by hand, find it with "
-            "`ps -C etcd -o pid,args` and stop it), then run the task again"
-        )
 
 
 @dataclass(frozen=True)

@@ -20,7 +20,7 @@ from ...desired.layout import Layout
 from ...errors import CommandFailed, Failed, Refused
 from ...remote.host import Command, Host
 from ..step import Progress, adding_up
-from .node import ASIDE, IN_USE
+from .data import ASIDE, IN_USE
 
 BAD, NO_ROOM = 65, 28
 """Exit codes of `scripts/restore/prepare.sh`: etcd rejects the snapshot; there is not enough free space."""

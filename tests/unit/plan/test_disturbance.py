@@ -38,6 +38,9 @@ HARMLESS = {
     "RewriteMembers": "says what every member knows already",
     "LoadUnit": "systemd reads it; what runs, runs on",
     "MoveAside": "planned behind the stop of who has the data only",
+    "MoveBack": "looks itself that no etcd runs",
+    "RunCommand": "planned behind the stop of the host's member only",
+    "WriteKeys": "writes as a client does",
     "PrepareData": "beside the data, which nobody touches",
     "ProveWrites": "writes nothing",
     "PutBack": "looks itself that no etcd has the data",
@@ -68,7 +71,7 @@ ELSEWHERE = {
 
 DISTURBS = re.compile(
     r"""\bunits\.(stop|end|restart)\b | \bunits\ import\b
-    | (?<!sudo\ )\bsystemctl\ (stop|restart|kill|try-restart)\b
+    | (?<!sudo\ )\bsystemctl\ (stop|restart|kill|try-restart|--no-block\ reboot)\b
     | "member",\s+"(remove|promote|update)" | \bmember\ (remove|promote|update)\ \W{0,2}\$
     | \*\w+(\.\w+)*,[^)]*"defrag"\) | \bdefrag\ \W{0,2}\$
     | \*\w+(\.\w+)*,\s+"move-leader" | \bmove-leader\ \W{0,2}\$""",

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.plan.steps.node import IN_USE
+from etcdctl_remote.plan.steps.data import IN_USE
 from tests.shells import runs
 
 from .programs import Programs

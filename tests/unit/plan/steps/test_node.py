@@ -17,6 +17,7 @@ from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed.certificates import wire
 from etcdctl_remote.plan.execute import FRESH
 from etcdctl_remote.plan.steps import node
+from etcdctl_remote.plan.steps.data import MoveAside
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.node import (
     CreateUser,
@@ -24,7 +25,6 @@ from etcdctl_remote.plan.steps.node import (
     InstallRelease,
     InstallUnit,
     LoadUnit,
-    MoveAside,
     Remove,
     RestartEtcd,
     StartEtcd,

@@ -15,7 +15,8 @@ import pytest
 from etcdctl_remote.desired.host.spec import DirSpec
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed import database_copies
-from etcdctl_remote.plan.steps.node import MoveAside, Remove
+from etcdctl_remote.plan.steps.data import MoveAside
+from etcdctl_remote.plan.steps.node import Remove
 from etcdctl_remote.plan.steps.upkeep import RemoveCopies
 from etcdctl_remote.preflight import disk
 from etcdctl_remote.remote import files

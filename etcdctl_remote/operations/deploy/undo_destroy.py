@@ -1,0 +1,151 @@
+"""Bring a destroyed cluster back: its state of the certificate store, its data, and then what `deploy` installs.
+
+Dangers, and what is done about them:
+
+- A host may also have older data, of a member that was replaced. Only the date that a majority has counts.
+- Another cluster may have been deployed since. Any data in place that is not this cluster's is refused.
+- A member without its data must never start. It is left out, and replaced afterwards.
+- The run may be killed. All markers are written before any data moves back, so the next run knows what is in place.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from ...desired.host.identity import Identity
+from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
+from ...desired.inventory.model import ClusterSpec
+from ...errors import NotOurs, Refused, unchanged
+from ...observed.state import ClusterState, Data, quorum
+from ...pki.generation import Generation
+from ...plan import conditions
+from ...plan.step import Fact, Plan, Stage
+from ...plan.steps.data import MoveBack
+from ...plan.steps.node import WriteFiles
+from ..carry_out import carry_out
+from ..consent import Consent
+from ..rollout import apply, planner
+from ..rollout.desired_state import DesiredState
+from ..rollout.lost_certificates import require_certificates
+from ..rollout.safety_checks import refuse_unreachable
+from ..session import Session, resolved
+from .destroyed import Destroyed, destroys, moved_data
+
+_NO_MEMBER = (Data.ABSENT, Data.EMPTY, Data.OTHER)
+
+
+def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
+    """Undo the last destroy, or that of `date`; return the plan that was carried out."""
+    cluster, held, now = resolved(session.cluster), require_certificates(session), session.observe()
+    refuse_unreachable(now)
+    found = list(destroys(cluster, now, moved_data(session)))
+    chosen = _chosen(cluster, now, found, date)
+    if not chosen.aside:
+        return _with_lost(cluster, chosen, _deploy(session, consent, chosen.nodes))
+    former = session.store().before_destroy(held, chosen.cluster_id)
+    notes = (*_store_notes(held, former), *_other_dates(found, chosen))
+    todo = _with_lost(cluster, chosen, plan(cluster, now, chosen).with_notes(notes))
+    apply.archives(session, cluster.version, now, consent.dry_run)
+
+    def run(session: Session) -> None:
+        session.begin()
+        session.save(former)
+        session.execute(todo)
+        _deploy(session, replace(consent, yes=True, show=lambda plan: None), chosen.nodes)
+
+    carry_out(session, consent, todo, now, run, canary=False)
+    return todo
+
+
+def _chosen(cluster: ClusterSpec, now: ClusterState, found: list[Destroyed], date: str) -> Destroyed:
+    """Markers on the hosts decide which cluster is meant. Without a unit, they are those of an interrupted undo."""
+    marked = [host for host in now.hosts.values() if host.marker]
+    ids = {host.marker.cluster_id for host in marked if host.marker}
+    other = next((each.date for each in found if each.cluster_id not in ids), "")
+    if now.has_quorum or (other and marked and all(host.installed for host in marked)):
+        hint = (
+            f"for the cluster from before, run `backup` and `destroy`, then `destroy --undo --date {other}`"
+        )
+        raise unchanged(
+            Refused(f"{cluster.name} is installed", f"see `status`{f'; {hint}' if other else ''}")
+        )
+    if fitting := [each for each in found if date in ("", each.date) and ids <= {each.cluster_id}]:
+        return fitting[0]
+    in_place = tuple(host.node for host in marked if host.data is Data.MEMBER)
+    if len(ids) == 1 and len(in_place) >= quorum(len(cluster.nodes)):
+        return Destroyed(date, ids.pop(), {}, in_place)
+    raise unchanged(_nothing_found(cluster, [each.date for each in found], date))
+
+
+def _nothing_found(cluster: ClusterSpec, dates: list[str], date: str) -> Refused:
+    which = f"the destroy of {date}" if date else "a destroy"
+    where = f"it would be in {cluster.paths.data}.DATE; see `backup.list`"
+    hint = f"the dates are {', '.join(dates)}" if dates else where
+    return Refused(f"no majority of the hosts has data from {which} that can be put back", hint)
+
+
+def plan(cluster: ClusterSpec, now: ClusterState, destroyed: Destroyed) -> Plan:
+    """Move the data back. The deploy that follows can only be planned then."""
+    hosts = (now.hosts[name] for name in destroyed.aside)
+    if taken := [host.node for host in hosts if not (host.unit.idle and host.data in _NO_MEMBER)]:
+        raise unchanged(
+            NotOurs(f"another etcd uses {cluster.paths.data} on {', '.join(taken)}", "see `status`")
+        )
+    marks = (_mark(cluster, name, whose) for name, (_, whose) in destroyed.aside.items())
+    # The log goes first: a data directory that is in place is then complete.
+    paths = cluster.paths.directories[::-1]
+    moves = (MoveBack(name, path, date) for name, (date, _) in destroyed.aside.items() for path in paths)
+    stages = (
+        Stage("Mark the hosts", tuple(marks)),
+        Stage("Move the data back", tuple(moves), gate=conditions.none_runs(tuple(destroyed.aside))),
+    )
+    notes = (
+        Fact(f"then etcd is installed and started as by `deploy`, as cluster {destroyed.cluster_id:x} again"),
+        f"the inventory must have the etcd version ({cluster.version}) and the addresses that the members had",
+    )
+    title = f"undo the destroy of {cluster.name} ({destroyed.date} UTC)"
+    return Plan(title, stages, notes)
+
+
+def _with_lost(cluster: ClusterSpec, destroyed: Destroyed, todo: Plan) -> Plan:
+    lost = tuple(node.name for node in cluster.nodes if node.name not in destroyed.nodes)
+    notes = (
+        f"{name} has no data of that date: afterwards, run `replace-node --name {name}`" for name in lost
+    )
+    return replace(todo.with_notes(notes), left_out=lost, incomplete=bool(lost))
+
+
+def _store_notes(held: Generation, former: Generation) -> Iterator[str]:
+    yield from (Fact(f"the certificate store changes: {change}") for change in former.news)
+    if former.ca_bundle != held.ca_bundle:
+        yield "that brings back the CA of that time: clients need their certificates from then"
+
+
+def _mark(cluster: ClusterSpec, name: str, whose: Identity) -> WriteFiles:
+    paths = cluster.paths
+    identity, marker = FileSpec(paths.identity, whose.encode()), LinkSpec(paths.marker, "identity")
+    return WriteFiles(
+        name, "mark the host as a member again", (identity,), (DirSpec(paths.config, 0o750),), (marker,)
+    )
+
+
+def _other_dates(found: list[Destroyed], chosen: Destroyed) -> Iterator[str]:
+    for other in found:
+        if other.cluster_id != chosen.cluster_id:
+            yield f"the hosts also have the data of another cluster: for that, add `--date {other.date}`"
+
+
+def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
+    """Deploy to the nodes that have their data. With one missing, the cluster cannot be verified against the inventory."""
+    cluster, held = resolved(session.cluster), session.prepare(moving=True)
+    execute = apply.execute_and_verify if len(nodes) == len(cluster.nodes) else apply.execute
+    hosts = {name: host for name, host in session.fleet.hosts.items() if name in nodes}
+    cluster = replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name in nodes))
+    session = replace(session, cluster=cluster, fleet=replace(session.fleet, hosts=hosts))
+    want = DesiredState(cluster, held if consent.dry_run else session.signed(held))
+    now = apply.observe(session, want)
+    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
+    todo = planner.plan(want, now)
+    carry_out(session, consent, todo, now, lambda ready: execute(ready, want, now, todo), canary=False)
+    return todo
