@@ -14,7 +14,8 @@ NOSPACE = "NOSPACE"
 """The alarm of a member whose database has reached its quota."""
 
 _FIX = {
-    NOSPACE: "the cluster rejects writes. Run `alarms.resolve` to compact, defragment each member and disarm the alarm",
+    NOSPACE: "the cluster rejects writes. Run `alarms.resolve` to compact, defragment each member and disarm the alarm; "
+    "`usage` shows what fills the database",
     CORRUPT: "its data differs from that of the other members, and the cluster rejects writes. Run `alarms.resolve` to "
     "compare the members and find the one with wrong data",
 }

@@ -13,6 +13,7 @@ from . import (
     certificates,
     completion,
     deploy,
+    diagnosis,
     help,
     lab,
     members,
@@ -25,7 +26,7 @@ from . import (
 )
 
 namespace = Collection("etcdctl_remote")
-for _subject in (deploy, adoption, status, overview, members, releases, rotate, recovery, upkeep):
+for _subject in (deploy, adoption, status, diagnosis, overview, members, releases, rotate, recovery, upkeep):
     for _task in _subject.TASKS:
         namespace.add_task(_task)
 namespace.add_task(help.help_, "help")

@@ -7,6 +7,7 @@ import functools
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..errors import UsageError
 from .flags import command, helps, inventory_path
 from .printed_commands import naming
 from .running import ChangeFlags, and_clients, change, changing, consent_on, screen, show_plan, user_interface
@@ -200,14 +201,59 @@ def restart(
     change("restart", run, asked, done, partial=True, noted={"node": node, "again": again})
 
 
+@changing
+@helps(
+    run="a shell command to run as root on each host, while its member is stopped",
+    if_needed="reboot only where the system asks for it",
+    node="take only this node; can be repeated (default: all nodes)",
+    within="how long a host may take to return (default: 15m)",
+)
+def reboot(
+    context: Context,
+    asked: ChangeFlags,
+    run: str | None = None,
+    if_needed: bool = False,
+    node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
+    within: str = "15m",
+) -> None:
+    """Patch and reboot the hosts, one at a time.
+
+    On each host it stops the member, runs your command, reboots, and waits
+    until the member has caught up. The leader goes last, and a safety check
+    runs before each stop. If the command fails or a host does not return, the
+    run stops and leaves the other hosts untouched.
+
+    Example: `etcdctl-remote reboot --run 'apt-get -y upgrade' --if-needed`
+    """
+    from ..desired.inventory.durations import parse_duration
+    from ..desired.inventory.reader import load
+    from ..operations.certificates.rotate import refuse_unknown
+    from ..operations.upkeep.reboot import RebootRequest
+    from ..operations.upkeep.reboot import reboot as operation
+
+    refuse_unknown(node, load(inventory_path(asked.inventory)))
+    if run is not None and not run.strip():
+        raise UsageError("--run was given no command", "leave it out to reboot without one")
+    request = RebootRequest(node, run or "", if_needed, parse_duration(within, "--within").total_seconds())
+    noted = {"node": node, "run": bool(run), "if_needed": if_needed}
+    done = "every member is back and healthy"
+    change("reboot", functools.partial(operation, request=request), asked, done, partial=True, noted=noted)
+
+
 @command
-@helps(delete_data="permanently delete the data directories (default: move them aside)")
+@helps(
+    delete_data="permanently delete the data directories (default: move them aside)",
+    undo="bring the destroyed cluster back, from the data that was moved aside",
+    date="with --undo: which destroy, as in the names of that data (default: the last)",
+)
 def destroy(
     context: Context,
     inventory: str = "",
     output: str = "text",
     confirm: str = "",
     delete_data: bool = False,
+    undo: bool = False,
+    date: str = "",
     yes: bool = False,
     dry_run: bool = False,
 ) -> None:
@@ -220,11 +266,20 @@ def destroy(
     Example: `etcdctl-remote destroy --confirm demo`
     """
     from ..operations.deploy.destroy import destroy as operation
+    from ..operations.deploy.undo_destroy import undo_destroy
 
-    run = functools.partial(operation, delete_data=delete_data)
-    noted = {"delete_data": delete_data}
     asked = ChangeFlags(inventory, output, yes, dry_run, confirm)
-    change("destroy", run, asked, "the cluster is removed from its hosts", noted=noted)
+    if (undo and delete_data) or (date and not undo):
+        raise UsageError("--undo cannot be used with --delete-data, and --date needs --undo")
+    if undo:
+        done = "the cluster runs with its data again. Next: `health`, and `backup.schedule` if you had one"
+        change("destroy", functools.partial(undo_destroy, date=date), asked, done, noted={"undo": True})
+        return
+    done = (
+        f"the cluster is removed from its hosts{'' if delete_data else '; `destroy --undo` brings it back'}"
+    )
+    run = functools.partial(operation, delete_data=delete_data)
+    change("destroy", run, asked, done, noted={"delete_data": delete_data})
 
 
-TASKS = (init, check, plan, deploy, start, stop, restart, destroy)
+TASKS = (init, check, plan, deploy, start, stop, restart, reboot, destroy)

@@ -7,6 +7,7 @@ import re
 import shutil
 import sys
 import textwrap
+from collections.abc import Iterator
 from pathlib import Path
 
 from invoke.context import Context
@@ -19,10 +20,10 @@ from .flags import command, helps
 GROUPS = {
     "Start": ("init", "adopt", "check", "plan", "deploy", "destroy"),
     "Look": (
-        "status", "overview", "health", "logs", "members", "versions", "alarms.list", "may", "audit", "etcdctl",
-        "monitoring",
+        "status", "overview", "health", "diagnose", "usage", "logs", "members", "versions", "alarms.list", "may",
+        "audit", "etcdctl", "monitoring",
     ),
-    "Change": ("restart", "start", "stop", "upgrade", "downgrade", "defrag", "compact"),
+    "Change": ("restart", "reboot", "start", "stop", "upgrade", "downgrade", "defrag", "compact"),
     "Certificates": (
         "certs.list", "rotate-certs", "certs.init", "certs.issue", "certs.export", "certs.revoke",
         "certs.backup", "certs.restore",
@@ -78,8 +79,11 @@ def _spelled(flag: Argument) -> str:
     if flag.kind is bool:
         value, long = "", f"no-{long}" if flag.default is True else long
     else:
-        known = (word for word, names in VALUES.items() if long.replace("-", "_") in names.split())
+        known: Iterator[str] = (
+            word for word, names in VALUES.items() if long.replace("-", "_") in names.split()
+        )
         named = re.search(r"\b(version|node)\b", flag.help or "") if long == "to" else None
+        known = iter(()) if flag.kind is list and long == "key" else known  # one of etcd's, not a file
         value = " N" if flag.kind is int else f" {next(known, named[1] if named else long).upper()}"
     return "".join((*(f"-{each}, " for each in short), f"--{long}", value))
 

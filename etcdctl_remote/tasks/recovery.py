@@ -14,6 +14,7 @@ from .flags import helps, inventory_path
 from .running import ChangeFlags, and_clients, change, changing, consent_on, screen, user_interface
 
 if TYPE_CHECKING:
+    from ..console.output import Output
     from ..operations.backups.fetch import FetchedBackup
     from ..plan.step import Plan
 
@@ -23,20 +24,46 @@ if TYPE_CHECKING:
     from_="the backup: latest, a name from `backup.list`, a file, or a URL such as sftp://…",
     undo="undo the last restore: put the previous data back; writes since the restore are lost",
     foreign="allow a backup of another cluster",
+    prefix="restore only the keys with this prefix; can be repeated",
+    key="restore only this key; can be repeated",
+    revision="take those keys from the cluster's own history at this revision, instead of a backup",
+    overwrite="also put back those keys that have another value now (default: only create missing ones)",
 )
 def restore(
-    context: Context, asked: ChangeFlags, from_: str = "", undo: bool = False, foreign: bool = False
+    context: Context,
+    asked: ChangeFlags,
+    from_: str = "",
+    undo: bool = False,
+    foreign: bool = False,
+    prefix: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
+    key: list[str] = [],  # noqa: B006
+    revision: int = 0,
+    overwrite: bool = False,
 ) -> None:
-    """Restore the whole cluster from a backup.
+    """Restore some keys, or the whole cluster.
 
-    The cluster loses everything written after the backup. Works on the same
-    hosts or on blank ones. The backup is checked and prepared before any member
-    stops. The current data is moved aside; if a majority of the members had
-    data, --undo puts it back. You must type the cluster's name or give
-    --confirm CLUSTER.
+    With --prefix or --key, it creates the keys that are missing. No member
+    stops, and all other keys stay.
 
-    Example: `etcdctl-remote restore --from latest`
+    Without them, the cluster loses everything written after the backup. Works
+    on the same hosts or on blank ones. The backup is checked and prepared
+    before any member stops. The current data is moved aside; if a majority of
+    the members had data, --undo puts it back. You must type the cluster's name
+    or give --confirm CLUSTER.
+
+    Example: `etcdctl-remote restore --from latest --prefix /app/`
     """
+    if prefix or key or revision or overwrite:
+        mistakes = {
+            "--undo cannot be used for some keys": undo,
+            "--revision and --overwrite need --prefix or --key": not (prefix or key),
+            "--prefix and --key cannot be empty": "" in (*prefix, *key),
+            "give either --from or --revision": bool(from_) == bool(revision),
+        }
+        if said := next((said for said, made in mistakes.items() if made), ""):
+            raise UsageError(said, "for example `restore --from latest --prefix /app/`")
+        _restore_keys(asked, from_ or revision, prefix, key, foreign=foreign, overwrite=overwrite)
+        return
     if undo and (from_ or foreign):
         raise UsageError(
             f"--undo cannot be used with {'--from' if from_ else '--foreign'}",
@@ -67,19 +94,55 @@ def _restore(asked: ChangeFlags, source: str, *, foreign: bool) -> None:
             change("restore", run, asked, done, noted={"from": backup.name, "foreign": foreign})
 
 
-def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
-    """Fetch the backup into `folder` and check it, before any host is contacted."""
+def _restore_keys(
+    asked: ChangeFlags,
+    source: str | int,
+    prefixes: list[str],
+    keys: list[str],
+    *,
+    foreign: bool,
+    overwrite: bool,
+) -> None:
+    from ..backups.spool import spool
+    from ..observed.keys import Selection
+    from ..operations.keys.restore import KeyRequest, restore_keys
+    from ..operations.session import spool_dir
+    from ..untrusted import typed_key
+
+    selection = Selection(tuple(map(typed_key, prefixes)), tuple(map(typed_key, keys)))
+    with spool(spool_dir()) as folder:
+        fetch = functools.partial(fetched, asked.inventory, screen(asked.output), foreign=foreign)
+        request = KeyRequest(
+            selection, source if isinstance(source, int) else fetch(source, folder), overwrite
+        )
+        run = functools.partial(restore_keys, request=request)
+        noted = {"from": request.origin, "overwrite": overwrite}
+        change("restore keys", run, asked, "the keys in the plan are back", partial=True, noted=noted)
+
+
+def fetched(
+    inventory: str, out: Output, source: str, folder: Path, *, foreign: bool, with_pki: bool = False
+) -> FetchedBackup:
+    """Fetch a backup into `folder` and check it. Contacts no node."""
     from ..console.transfer_progress import transfer_progress
     from ..desired.inventory.reader import load
     from ..operations.backups.fetch import Fetcher, located
+
+    cluster = load(inventory_path(inventory))
+    stores, name = located(cluster, source, user_interface(out).password)
+    with transfer_progress(out, "fetch the backup") as sent:
+        return Fetcher(cluster, stores, folder, sent, foreign=foreign).take(name, with_pki=with_pki)
+
+
+def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
+    """Fetch the backup into `folder` and check it, before any host is contacted."""
+    from ..desired.inventory.reader import load
     from ..operations.recovery.restore import accept
     from ..pki.store import Store
 
     cluster, out = load(inventory_path(asked.inventory)), screen(asked.output)
-    stores, name = located(cluster, source, user_interface(out).password)
-    with transfer_progress(out, "fetch the backup") as sent:
-        fetcher = Fetcher(cluster, stores, folder, sent, foreign=foreign)
-        backup = fetcher.take(name, with_pki=Store.beside(cluster).load() is None)
+    with_pki = Store.beside(cluster).load() is None
+    backup = fetched(asked.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
 
     def show(todo: Plan) -> None:
         if asked.confirm:  # without --confirm, the question shows it

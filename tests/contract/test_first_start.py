@@ -14,7 +14,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data_directory import read_contents
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.plan.steps.node import SetAside
+from etcdctl_remote.plan.steps.data import SetAside
 from tests.contract.plain_member import SECONDS, SEGMENT, running_etcd, wait_for_leader
 from tests.lab.fixture_types import Release
 from tests.shells import sh

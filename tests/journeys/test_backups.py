@@ -23,6 +23,10 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
     assert saved["drilled"]
     drive.put(lab3.nodes[0], "after", "the backup")
 
+    execute(lab3.nodes[0], "etcdctl.sh del before")
+    drive.must(lab3, "restore", "--from", "latest", "--key", "before", "-y")
+    assert (drive.get(lab3.nodes[1], "before"), drive.get(lab3.nodes[1], "after")) == ("kept", "the backup")
+
     restored(lab3)
     drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     holds(lab3, before="kept", after="the backup")

@@ -23,6 +23,7 @@ from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.observed.member_state import Endpoint, Member, Served, Wire
 from etcdctl_remote.observed.state import ClusterState, HostState, clock, quorum
 from etcdctl_remote.plan.step import Plan, Stage, Step
+from etcdctl_remote.plan.steps.data import MoveAside, SetAside
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.node import (
     CreateUser,
@@ -30,10 +31,8 @@ from etcdctl_remote.plan.steps.node import (
     InstallRelease,
     InstallUnit,
     LoadUnit,
-    MoveAside,
     Remove,
     RestartEtcd,
-    SetAside,
     StartEtcd,
     StopEtcd,
     WriteFiles,

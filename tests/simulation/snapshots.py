@@ -8,7 +8,7 @@ from pathlib import Path
 
 from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.plan.step import Step
-from etcdctl_remote.plan.steps.node import ASIDE
+from etcdctl_remote.plan.steps.data import ASIDE
 from etcdctl_remote.plan.steps.recover import SnapshotFromData
 from etcdctl_remote.plan.steps.restore import IDENTITY as BESIDE
 from etcdctl_remote.plan.steps.restore import RAISE, PrepareData, PutBack, SwapData

@@ -36,7 +36,7 @@ no-terminal, not-ours, overdue, refused, sudo, timed-out, unreachable, usage
 SENTENCES = """
 adoption-unfinished, alarm, already-voter, apiserver, auth-denied, backup-damaged, backup-differs,
 backup-not-stored, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished,
-certificate-expired, certificate-expiring, cloned-host, corrupt, data-lost, destroys, disk-unmounted,
+certificate-expired, certificate-expiring, cloned-host, corrupt, data-lost, destroyed, destroys, disk-unmounted,
 downgrade-unfinished, etcd-error, even-voters, existing-user, few-inodes, frozen, healthy-voter, host-busy, hosts-blank,
 just-booted, known-bugs, learner, locks-out, loses-writes, masked, member-change-unfinished, members-differ,
 mixed-versions, needs-repair, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
@@ -44,7 +44,7 @@ no-quorum, no-response, no-spare, no-tls, not-a-member, not-adoptable, not-compa
 not-installed, not-ours, not-running, only-voter, other-version, outage, plain-clients, quorum-unknown,
 quota-nearly-full, rebuilds, replaceable, restarting, restore-unfinished, revisions-go-back, security-holes,
 several-clusters, spare-in-use, start-unguarded, store-missing, tls-differs, too-few-voters, too-slow,
-unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreachable, unsigned-backup,
+unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreachable, unsigned-backup, unverified-backup,
 wrong-data, wrong-name
 """
 CHECKS = """

@@ -32,6 +32,15 @@ def test_typed_forms_become_invokes(typed, meant):
 
 
 @pytest.mark.parametrize("program", [PROGRAM, CHECKOUT])
+def test_a_repeatable_flag_without_a_value_does_not_select_everything(program, tmp_path):
+    done = run(
+        "restore", "--from", "latest", "--prefix", "--confirm", "prod", folder=tmp_path, program=program
+    )
+    assert done.returncode != 0
+    assert "--prefix needed value" in done.stderr
+
+
+@pytest.mark.parametrize("program", [PROGRAM, CHECKOUT])
 def test_both_programs_take_these_forms(program, tmp_path):
     (tmp_path / "a.yaml").write_text(INVENTORY)
     done = run("-i", "a.yaml", "backup", "list", folder=tmp_path, program=program)

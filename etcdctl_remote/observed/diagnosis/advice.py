@@ -184,7 +184,7 @@ def _room(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
             fix = (
                 "run `defrag`"
                 if host.endpoint.db_in_use < NEARLY * limit
-                else "delete keys, or raise the quota. If old history fills it, discard that with "
+                else "delete keys, or raise the quota. If `usage` shows that old history fills it, discard that with "
                 f"`compact --revision {host.endpoint.revision}`, then run `defrag`"
             )
             yield f"the database of {node.name} fills {share} % of its quota ({inside} % in use): {fix}"
@@ -194,8 +194,8 @@ def _lag(rows: Sequence[StatusRow]) -> Iterator[str]:
     for row in rows:
         if row.applied_lag is not None and row.applied_lag > LAG:
             yield (
-                f"{row.name} is {row.applied_lag} entries behind: its disk or network may be slow, or it has just "
-                "started"
+                f"{row.name} is {row.applied_lag} entries behind: it has just started, or is slow. `diagnose` looks "
+                "for the cause"
             )
 
 

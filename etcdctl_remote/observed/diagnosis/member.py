@@ -74,7 +74,10 @@ def describe_unhealthy(cluster: ClusterSpec, now: ClusterState, name: str) -> st
             f"was started but is not ready: {why}. etcd may be loading a large database, which takes minutes, or "
             f"waiting for a quorum. Do not restart it. See `logs --node {name}` and `check`"
         )
-    return f"is running but unhealthy: {why}. See `logs --node {name}`, and fix what `check` finds. {by_hand}"
+    return (
+        f"is running but unhealthy: {why}. It may only be slow: run `diagnose`. See `logs --node {name}`, and fix what "
+        f"`check` finds. {by_hand}"
+    )
 
 
 def unhealthy_notes(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:

@@ -1,40 +1,105 @@
-"""A destroy undone as docs/backups.md says, also where one member's data is lost."""
+"""`destroy --undo` brings back the cluster with all its writes."""
 
 from __future__ import annotations
+
+import re
 
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, each
-from tests.cluster import drive, saved_cluster
+from tests import released
+from tests.cluster import compatibility, drive, invariants, saved_cluster
+from tests.cluster.killing import CUT, KILLED
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-UNDO = r"""
-mv -T /var/lib/etcd.2* /var/lib/etcd
-install -d -m 0750 /etc/etcd
-install -m 0644 /var/lib/etcd/etcdctl-remote.identity /etc/etcd/identity
-ln -sT identity /etc/etcd/member
-"""
+UNDO = ("destroy", "--undo", "-y")
 
 
-def test_a_destroy_is_undone_without_one_member(lab3: Lab) -> None:
-    """Two of three come back with their keys; the third is named until it is replaced."""
+def destroyed(lab):
+    drive.put(lab.nodes[0], "kept", "yes")
+    id = drive.document(lab, "status")["cluster_id"]
+    assert "`destroy --undo`" in drive.must(lab, "destroy", "--confirm", lab.name).out
+    return id
+
+
+def assert_back(lab, id):
+    assert [drive.get(node, "kept") for node in lab.nodes] == ["yes"] * len(lab.nodes)
+    assert drive.document(lab, "status")["cluster_id"] == id
+    invariants.assert_consistent(lab.nodes)
+    drive.assert_converged(lab)
+
+
+def test_status_names_the_undo_and_a_killed_undo_is_finished(lab3):
     saved_cluster.restore(lab3)
-    drive.put(lab3.nodes[0], "kept", "yes")
-    drive.must(lab3, "destroy", "--confirm", lab3.name, "-y")
-    store = lab3.state / "certs" / lab3.name
-    before, _ = sorted(path.name for path in (store / "generations").iterdir())
-    (store / "current").unlink()
-    (store / "current").symlink_to(f"generations/{before}")
-    each(lab3.nodes[:2], lambda node: execute(node, UNDO))
-    drive.fails(lab3, 4, "has lost its quorum", "remove n3 from the inventory for one deploy")
+    drive.must(lab3, "backup")
+    id = destroyed(lab3)
+    advice = drive.document(lab3, "status")
+    assert advice["advice_codes"] == ["destroyed"]
+    assert "restore" not in " ".join(advice["advice"])
+    with drive.untouched(lab3):
+        drive.must(lab3, "destroy", "--undo", "-n")
+    for host, step in (("n1", "0"), ("n2", "1"), ("n3", "0"), ("any", "2")):
+        assert drive.run(lab3, host, step, "after", *UNDO, program=CUT).code == KILLED
+    assert "the hosts changed" not in (done := drive.must(lab3, *UNDO)).err, str(done)
+    assert_back(lab3, id)
+    assert drive.run(lab3, *UNDO).code == 4
 
-    whole = lab3.inventory.read_text(encoding="utf-8")
-    fewer = [line for line in whole.splitlines(keepends=True) if not line.startswith("  n3:")]
-    lab3.inventory.write_text("".join(fewer), encoding="utf-8")
-    drive.fails(lab3, 4, "the deploy finished its plan", "is not in the inventory")
-    lab3.inventory.write_text(whole, encoding="utf-8")
-    assert drive.get(lab3.nodes[1], "kept") == "yes"
+
+def test_a_member_without_data_is_left_out_and_replaced(lab3):
+    saved_cluster.restore(lab3)
+    id = destroyed(lab3)
+    execute(lab3.node("n3"), "mv /var/lib/etcd.2* /var/lib/etcd.20200101T000000")
+    assert drive.run(lab3, "any", "3", "after", *UNDO, program=CUT).code == KILLED
+    done = drive.run(lab3, *UNDO)
+    assert done.code == 1, done
+    drive.assert_line(done, "`replace-node --name n3`")
     assert drive.document(lab3, "status")["tolerates"] == 0
-    drive.fails(lab3, 4, "n3: was member", "mount it. Otherwise replace it with `replace-node")
+    drive.must(lab3, "replace-node", "--name", "n3", "-y")
+    assert_back(lab3, id)
+
+
+def test_the_cluster_from_before_a_new_deploy_is_chosen_by_its_date(lab3):
+    """With auth, whose key for tokens belongs to the old state of the store."""
+    drive.edit(lab3, auth="true")
+    drive.deploy(lab3)
+    id = destroyed(lab3)
+    drive.assert_line(drive.deploy(lab3), "`destroy --undo`")
+    drive.must(lab3, "stop", "--confirm", lab3.name)
+    refused = drive.run(lab3, *UNDO)
+    assert refused.code == 4, refused
+    (date,) = re.findall(r"--date (\w+)", refused.err)
+    drive.must(lab3, "destroy", "--confirm", lab3.name)
+    drive.must(lab3, *UNDO, "--date", date)
+    assert_back(lab3, id)
+
+
+def test_data_on_mount_points_comes_back_after_a_restore(lab_factory):
+    """There, the data from before the restore lies beside that of the destroy."""
+    lab = lab_factory(disks={"/mnt/data": 400, "/mnt/wal": 400})
+    drive.edit(lab, paths="{data: /mnt/data, wal: /mnt/wal}")
+    drive.deploy(lab)
+    drive.must(lab, "backup")
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    drive.assert_line(drive.run(lab, "reboot", "-y"), "tmpfs")
+    id = destroyed(lab)
+    drive.must(lab, *UNDO)
+    assert_back(lab, id)
+
+
+def test_deleted_data_is_refused(lab3):
+    saved_cluster.restore(lab3)
+    drive.must(lab3, "destroy", "--confirm", lab3.name, "--delete-data")
+    done = drive.run(lab3, *UNDO)
+    assert done.code == 4, done
+    drive.assert_line(done, "no majority of the hosts has data")
+
+
+@pytest.mark.parametrize("former", released.COMMITS, indirect=True)
+def test_a_destroy_by_a_released_version_is_undone(lab3, former):
+    drive.must(lab3, "deploy", "-y", program=compatibility.program(former))
+    drive.put(lab3.nodes[0], "kept", "yes")
+    id = drive.document(lab3, "status")["cluster_id"]
+    drive.must(lab3, "destroy", "--confirm", lab3.name, "-y", program=compatibility.program(former))
+    drive.must(lab3, *UNDO)
+    assert_back(lab3, id)

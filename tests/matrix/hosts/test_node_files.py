@@ -16,7 +16,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode, each
-from etcdctl_remote.plan.steps.node import SetAside
+from etcdctl_remote.plan.steps.data import SetAside
 from etcdctl_remote.plan.steps.release import SaveSnapshot
 from etcdctl_remote.remote.fleet import Fleet
 from tests.cluster import drive, invariants, saved_cluster

@@ -90,14 +90,15 @@ def test_hanging_member_gets_advice_to_restart_by_hand() -> None:
     report = status_of({**healthy_hosts(), "n3": HANGING_HOST})
     assert (report.tolerates, report.members[2].error) == (0, "context deadline exceeded")
     assert report.advice == (
-        "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`, and fix what `check` finds. "
+        "n3 is running but unhealthy: context deadline exceeded. It may only be slow: run `diagnose`. "
+        "See `logs --node n3`, and fix what `check` finds. "
         "If it stays unhealthy, run `sudo systemctl restart --no-block etcd` on n3 (the others keep the quorum)",
     )
     alone = replace(serving_host("n3", None, leader=0), members_error="no leader")
     assert (
         status_of({**healthy_hosts(), "n3": alone})
         .advice[0]
-        .startswith("n3 is running but unhealthy: no leader. See")
+        .startswith("n3 is running but unhealthy: no leader. It may only be slow")
     )
 
 
@@ -425,7 +426,7 @@ def test_lag_is_measured_against_the_committed_index() -> None:
     assert [row.applied_lag for row in report.members] == [0, 8900, 8900]
     assert (
         report.advice[0]
-        == "n2 is 8900 entries behind: its disk or network may be slow, or it has just started"
+        == "n2 is 8900 entries behind: it has just started, or is slow. `diagnose` looks for the cause"
     )
     report = status_of(
         {**healthy_hosts(), "n1": serving_host("n1", raft_index=1 << 62, raft_applied=1 << 62)}

@@ -28,7 +28,7 @@ from tests.unit.tasks.all_tasks import TASKS
 CHANGING = {
     "deploy", "start", "stop", "destroy", "rotate-certs", "certs.revoke", "restart", "upgrade", "downgrade",
     "move-leader", "add-node", "promote", "remove-node", "replace-node", "readdress", "backup.schedule", "backup.prune",
-    "restore", "recover", "defrag", "compact", "alarms.resolve", "adopt",
+    "restore", "recover", "defrag", "compact", "alarms.resolve", "adopt", "reboot",
 }  # fmt: skip
 UNASKING = {
     "backup.save", "backup.verify", "certs.init", "certs.issue", "certs.export", "certs.backup", "certs.restore",

@@ -31,6 +31,8 @@ SAMPLES = {
     "--cluster": "demo",
     "--confirm": "demo",
     "--crl": "inventory.yaml",
+    "--date": "20261121T062927",
+    "--free": "25",
     "--from": "inventory.yaml",
     "--identity": "inventory.yaml",
     "--keep": "7",

@@ -17,7 +17,8 @@ from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.uninstall import installed
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.plan.steps.node import ForgetUnit, MoveAside, Remove, StopEtcd
+from etcdctl_remote.plan.steps.data import MoveAside
+from etcdctl_remote.plan.steps.node import ForgetUnit, Remove, StopEtcd
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster, foreign_world
 from tests.simulation.cluster import IDENTITY, MARKER, ClusterWorld, Crash, Machine, run
 

@@ -13,7 +13,8 @@ from etcdctl_remote.operations.rollout.data_stayed import data_stayed
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.plan.step import Plan, Stage
-from etcdctl_remote.plan.steps.node import SetAside, StartEtcd, StopEtcd
+from etcdctl_remote.plan.steps.data import SetAside
+from etcdctl_remote.plan.steps.node import StartEtcd, StopEtcd
 from tests.simulation.builders import desired_cluster, first_stage_done
 from tests.simulation.cluster import ClusterWorld, run
 

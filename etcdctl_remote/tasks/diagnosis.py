@@ -1,0 +1,103 @@
+"""The tasks that say why a cluster is slow, and why it is full."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from invoke.context import Context
+from invoke.exceptions import Exit
+
+from ..errors import UsageError
+from .flags import command, helps, inventory_path
+from .recovery import fetched
+from .running import look, screen, user_interface
+
+if TYPE_CHECKING:
+    from ..console.output import Output
+
+DEEPEST = 20
+
+
+@command
+@helps(since="how far back to read the logs, such as 10m or 2d (default: 1h)")
+def diagnose(context: Context, inventory: str = "", output: str = "text", since: str = "1h") -> None:
+    """Find out why the cluster is slow, or lost its leader.
+
+    Compares each member's metrics and log with the state of its host. Shows
+    a timeline, then each cause with its numbers and what helps. Changes
+    nothing. Exits 1 if it found a cause.
+
+    Example: `etcdctl-remote diagnose --since 30m`
+    """
+    from ..console.diagnosis import DiagnosisView, document
+    from ..desired.inventory.durations import parse_duration
+    from ..operations.diagnose.diagnose import diagnose as operation
+
+    seconds = max(1, int(parse_duration(since, "--since").total_seconds()))
+    found = look("diagnose", lambda opened: operation(opened, seconds), inventory, output)
+    screen(output).result(DiagnosisView(found), document(found))
+    if found.causes:
+        raise Exit(code=1)
+
+
+@command
+@helps(
+    from_="read this backup: latest, a name, a file or a URL (default: a fresh snapshot)",
+    node="take the snapshot from this node (default: a follower)",
+    prefix="show only the keys with this prefix",
+    depth="how many levels of prefixes to show (default: 2)",
+)
+def usage(
+    context: Context,
+    inventory: str = "",
+    output: str = "text",
+    from_: str = "",
+    node: str = "",
+    prefix: str = "",
+    depth: int = 2,
+) -> None:
+    """Show what fills the database.
+
+    Splits its size into live keys, history and free pages, then by prefix.
+    It reads a snapshot on this computer, so the cluster gets no range
+    requests. Shows no values, and changes nothing.
+
+    Example: `etcdctl-remote usage --prefix /registry/ --depth 1`
+    """
+    from ..backups.spool import spool
+    from ..console.usage import UsageView, document
+    from ..operations.keys.usage import usage as operation
+    from ..operations.session import spool_dir
+    from ..untrusted import typed_key
+
+    if from_ and node:
+        raise UsageError("--node cannot be used with --from", "leave out one of the two")
+    out = screen(output)
+    with spool(spool_dir()) as folder:
+        if from_:
+            backup = fetched(inventory, out, from_, folder, foreign=True)
+            title, path = backup.name, backup.path
+        else:
+            title, path = _snapshot(inventory_path(inventory), out, node, folder)
+        found = operation(path, typed_key(prefix), min(depth, DEEPEST))
+    out.result(UsageView(title, found, live=not from_), {"source": title, **document(found)})
+
+
+def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path]:
+    from ..console.progress import progress
+    from ..open_session import session
+    from ..operations.backups.save import fresh_snapshot
+    from ..operations.members.arguments import known
+
+    known(inventory, node)
+    with (
+        progress(out) as listen,
+        session(inventory, "usage", "command", partial=True, ui=user_interface(out, listen)) as opened,
+    ):
+        opened.require_a_host()
+        source, path = fresh_snapshot(opened, folder, node)
+    return f"the database of {source}", path
+
+
+TASKS = (diagnose, usage)

@@ -1,0 +1,76 @@
+"""Some keys come back while the cluster serves, and `usage` says what fills it."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import database_load, drive, full_database
+from tests.cluster.killing import CUT, KILLED
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+
+def keys(lab):
+    words = execute(lab.nodes[0], "etcdctl.sh get --prefix /").split()
+    return dict(zip(words[::2], words[1::2], strict=True))
+
+
+@pytest.mark.parametrize("auth", ["false", "true"])
+def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
+    drive.edit(lab3, auth=auth)
+    drive.deploy(lab3)
+    node = lab3.nodes[0]
+    for key in ("/app/a", "/app/b", "/app/c", "/app/changed", "/other"):
+        drive.put(node, key, "old")
+    execute(node, "etcdctl.sh put --lease $(etcdctl.sh lease grant 600 | cut -d' ' -f2) /app/lock me")
+    drive.must(lab3, "backup")
+    execute(node, "etcdctl.sh del --prefix /")
+    (deleted,) = drive.document(lab3, "usage", "--prefix", "/other")["rewritten"]
+    revision = str(deleted["last_revision"] - 1)
+    newer = {"/app/changed": "new", "/app/new": "new"}
+    for key, value in newer.items():
+        drive.put(node, key, value)
+    pids, words = drive.pids(lab3), ("restore", "--from", "latest", "--prefix", "/app/")
+
+    shown = drive.must(lab3, *words, "-n").out
+    assert "missing: 3; with another value: 1; unchanged: 0; only in the cluster, and kept: 1" in shown
+    assert "+/app/a\n" in shown
+    assert list(drive.lines_with(shown, "lease", "/app/lock"))
+    assert keys(lab3) == newer
+    assert drive.run(lab3, *words, "--overwrite", "-y").code == 2
+
+    forced = (*words, "--overwrite", "--confirm", lab3.name)
+    assert drive.run(lab3, "any", "0", "after", *forced, program=CUT).code == KILLED
+    assert keys(lab3) == {"/app/a": "old", "/app/b": "old", "/app/c": "old", **newer}
+    assert "nothing to do" in drive.must(lab3, *words).out
+    drive.must(lab3, *forced)
+    drive.must(lab3, "restore", "--revision", revision, "--key", "/other", "-y")
+    old = dict.fromkeys(("/app/a", "/app/b", "/app/c", "/app/changed", "/other"), "old")
+    assert keys(lab3) == {**old, "/app/new": "new"}
+    assert drive.pids(lab3) == pids
+
+    execute(node, 'etcdctl.sh compact "$1"', str(int(revision) + 1))
+    done = drive.run(lab3, "restore", "--revision", revision, "--key", "/other", "-y")
+    assert done.code == 2, done
+    drive.assert_line(done, "was compacted")
+
+
+def test_usage_works_during_nospace_and_no_key_is_written(lab3, tmp_path):
+    drive.edit(lab3, settings=f"{{quota-backend-bytes: {full_database.QUOTA}MB}}")
+    drive.deploy(lab3)
+    ask = database_load.GatewayClient(lab3.nodes[0], database_load.trusted(lab3.nodes[0], tmp_path))
+    drive.put(lab3.nodes[0], "gone", "a secret value")
+    drive.must(lab3, "backup")
+    execute(lab3.nodes[0], "etcdctl.sh del gone")
+    full_database.overfill(ask, "again", 1)
+    ask.close()
+    assert "`usage`" in drive.must(lab3, "status").out
+    found = drive.document(lab3, "usage", "--node", "n2")
+    assert found["size"] == pytest.approx(database_load.sizes(lab3)["n2"][0], rel=0.02)
+    assert found["history"] > 20 * found["live"]
+    assert [(each["name"], each["keys"]) for each in found["tree"]["below"]] == [("again/", 100)]
+    shown = drive.must(lab3, "usage", "--from", "latest").out
+    assert "gone" in shown
+    assert "secret" not in shown
+    assert drive.run(lab3, "restore", "--from", "latest", "--key", "gone", "-y").code == 4
