@@ -91,9 +91,10 @@ def test_a_deploy_killed_between_member_update_and_restart_is_finished(lab3, tmp
             for stage in drive.run(lab3, "plan", "-o", "json").json()["stages"]
             for step in stage["steps"]
         ]
-        first = next(step for step in moves if "https://" in step)
+        # By its number: after an election, another member moves first.
+        first = next(str(number) for number, step in enumerate(moves) if "https://" in step)
         with adopting.traffic(lab3, INSTALLER, tmp_path, wait=1.0):
-            assert drive.run(lab3, "all", first, "after", "deploy", "-y", program=CUT).code == KILLED
+            assert drive.run(lab3, "any", first, "after", "deploy", "-y", program=CUT).code == KILLED
             assert schemes(lab3, "peerURLs") == {"http", "https"}
             drive.deploy(lab3)
         assert schemes(lab3, "peerURLs") == {"https"}
