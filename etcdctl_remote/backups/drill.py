@@ -23,6 +23,7 @@ from ..observed import etcdctl
 from ..pki.temporary_root import temporary_root
 from ..plan.steps.restore import MARGIN, restore_timeout
 from ..plan.steps.snapshot import said
+from ..remote import compression
 from ..remote.host import Command, Host
 from ..untrusted import SIGNED
 from .manifest import Content
@@ -105,17 +106,12 @@ def drill_on_node(
     need = _need(snapshot) + snapshot.stat().st_size + MARGIN
     values = (programs, temporary_root(), "-", str(need), Layout.OWN, str(compact), Layout.FORMER_DRILLS)
     began = time.monotonic()
-    with snapshot.open("rb") as file:
-        command = Command(
-            scripts.load("backups/drill"),
-            values,
-            about="run a test restore of the snapshot",
-            timeout=restore_timeout(need),
-        )
-        try:
-            answer = host.run(command, file, sent=sent)
-        except CommandFailed as error:
-            raise _explained(host.name, snapshot, error.exit_status, error.stderr) from error
+    about = "run a test restore of the snapshot"
+    command = Command(scripts.load("backups/drill"), values, about=about, timeout=restore_timeout(need))
+    try:
+        answer = compression.upload(host, command, snapshot, sent)
+    except CommandFailed as error:
+        raise _explained(host.name, snapshot, error.exit_status, error.stderr) from error
     return _read(answer.text, host.name, time.monotonic() - began)
 
 

@@ -16,7 +16,7 @@ import json
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import BinaryIO, Protocol
 
@@ -59,7 +59,7 @@ class Fence:
             return command
         what = _described(command.about, now) + (f", for {command.timeout:g} s at most" if ends else "")
         own = (self.busy, self.lock, self.holder, what, "ends" * ends)
-        return _after(scripts.load("lock/under"), own, command)
+        return command.after(scripts.load("lock/under"), *own)
 
 
 @dataclass(frozen=True)
@@ -75,7 +75,7 @@ class Beside:
         if ends or not (command.writes and command.root):
             return command
         own = (self.busy, self.lock, _described(f"{command.about} for {self.whose}", now))
-        return _after(scripts.load("lock/beside"), own, command)
+        return command.after(scripts.load("lock/beside"), *own)
 
 
 @dataclass
@@ -93,12 +93,7 @@ class StartBy:
         if self.begun or not (command.writes and command.root):
             return command
         self.begun = True
-        return _after(scripts.load("lock/due"), (f"{self.by:.0f}",), command)
-
-
-def _after(guard: scripts.Script, args: tuple[str, ...], command: Command) -> Command:
-    """Put a guard with its arguments before a command."""
-    return replace(command, script=scripts.joined(guard, command.script), args=(*args, *command.args))
+        return command.after(scripts.load("lock/due"), f"{self.by:.0f}")
 
 
 def _described(about: str, now: datetime) -> str:

@@ -6,10 +6,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import BinaryIO, Protocol
 
-from ..scripts import Script
+from ..scripts import Script, joined
 
 
 @dataclass(frozen=True)
@@ -33,6 +33,10 @@ class Command:
     """Whether it is given keys or passwords: Refused where sudo would record them."""
     detects_log: bool = False
     """Whether its script must be able to detect sudo's recording: see `sudo_log`."""
+
+    def after(self, first: Script, *args: str) -> Command:
+        """Return the same command, with another script and its arguments before it."""
+        return replace(self, script=joined(first, self.script), args=(*args, *self.args))
 
 
 @dataclass(frozen=True)

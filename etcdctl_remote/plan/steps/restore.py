@@ -18,6 +18,7 @@ from pathlib import Path
 from ... import scripts
 from ...desired.layout import Layout
 from ...errors import CommandFailed, Failed, Refused
+from ...remote import compression
 from ...remote.host import Command, Host
 from ..step import Progress, adding_up
 from .data import ASIDE, IN_USE
@@ -62,19 +63,18 @@ class PrepareData:
         command = Command(
             scripts.load("restore/prepare"), values, about=str(self), timeout=restore_timeout(size)
         )
-        with self.snapshot.open("rb") as file:
-            try:
-                host.run(command, file, sent=adding_up(progress, size))
-            except CommandFailed as error:
-                if error.exit_status not in (BAD, NO_ROOM):
-                    raise
-                raise Refused(
-                    f"{self.host}: cannot restore the snapshot: {error.stderr.strip()[-500:]}; "
-                    "the existing data is unchanged",
-                    "free some space on that host, then run the task again"
-                    if error.exit_status == NO_ROOM
-                    else "check the backup with `backup.verify`",
-                ) from error
+        try:
+            compression.upload(host, command, self.snapshot, adding_up(progress, size))
+        except CommandFailed as error:
+            if error.exit_status not in (BAD, NO_ROOM):
+                raise
+            raise Refused(
+                f"{self.host}: cannot restore the snapshot: {error.stderr.strip()[-500:]}; "
+                "the existing data is unchanged",
+                "free some space on that host, then run the task again"
+                if error.exit_status == NO_ROOM
+                else "check the backup with `backup.verify`",
+            ) from error
 
 
 @dataclass(frozen=True)

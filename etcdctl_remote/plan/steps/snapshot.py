@@ -15,7 +15,9 @@ import json
 import os
 import re
 import shutil
+import zlib
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -23,6 +25,7 @@ from ... import scripts
 from ...desired.layout import Layout
 from ...errors import Failed, Refused, unchanged
 from ...quantities import size
+from ...remote import compression
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
 
@@ -99,7 +102,8 @@ def received(
     try:
         free = shutil.disk_usage(into.parent).free
         room = free - free // 20
-        return _received(host, command, into, sent, room if size is None else min(room, 2 * size + GROWTH))
+        most = room if size is None else min(room, 2 * size + GROWTH)
+        return _received(host, command, into, sent, size, most)
     except OSError as error:
         raise Failed(
             f"{into.parent}: the snapshot cannot be written: {error.strerror or error}",
@@ -107,7 +111,9 @@ def received(
         ) from error
 
 
-def _received(host: Host, command: Command, into: Path, sent: Callable[[int], None], most: int) -> Sums:
+def _received(
+    host: Host, command: Command, into: Path, sent: Callable[[int], None], about: int | None, most: int
+) -> Sums:
     trailed, errors = TrailerCheck(), ErrorTail()
     with os.fdopen(os.open(into, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
 
@@ -122,7 +128,8 @@ def _received(host: Host, command: Command, into: Path, sent: Callable[[int], No
             file.write(data)
             sent(len(data))
 
-        host.stream(command, None, take, errors.take)
+        with suppress(zlib.error):  # the snapshot's own checksum decides
+            compression.download(host, command, about, take, errors.take)
     if not trailed.sound:
         why = said(str(errors)) if trailed.size < _LEAST else "the download is incomplete or damaged"
         raise Incomplete(host.name, command.about, why, trailed.size)

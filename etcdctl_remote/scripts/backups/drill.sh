@@ -2,7 +2,7 @@
 # Restore a snapshot in a temporary directory, start an etcd on it that listens on sockets there, and print what
 # it holds. It also runs on the operator's computer.
 # Arguments: $1 the folder of the programs, $2 what `lib/temporary_root.sh` takes, $3 the snapshot, or - for standard
-# input, $4 bytes that have to be free, $5 where to work, $6 the revision to compact to first, or 0, $7 where former
+# input (plain or gzip), $4 bytes that have to be free, $5 where to work, $6 the revision to compact to first, or 0, $7 where former
 # releases worked.
 # Writes: a directory in $5, removed at the end; removes those that killed runs left.
 #
@@ -50,7 +50,7 @@ alone() { env -i PATH="$PATH" "$@" 4>&-; }
 try() { rm -f said; alone nice -n 19 $idle "$@" >said 2>&1 || failed; }
 idle=; ! command -v ionice >/dev/null || idle="ionice -c 3"
 temporary_root "$root" || exit 28
-[ "$from" != - ] || { cat >snapshot || exit 28; from=snapshot; }
+[ "$from" != - ] || { gzip -cdf | cat >snapshot || exit 28; from=snapshot; }
 tool=$programs/etcdutl; [ -x "$tool" ] || tool=$programs/etcdctl
 try "$tool" snapshot status "$from"
 try "$tool" snapshot restore "$from" --data-dir=data --name=drill \

@@ -8,6 +8,7 @@
 # none, and its etcdctl does it. We have the lock, so no run needs an older copy. Our first release kept its copy
 # in /var/tmp, where other users may have files of that name.
 
+. lib/compressed.sh
 . lib/login.sh
 log_in "$@"
 own=$1 need=$2; shift 2
@@ -23,4 +24,4 @@ trap 'trap "" HUP INT TERM PIPE; exit 1' HUP INT TERM PIPE
 "$@" --dial-timeout=5s --command-timeout=1h snapshot save "$place/db" >/dev/null || exit
 tool=${1%ctl}utl; [ -x "$tool" ] || tool=$1
 said=$("$tool" snapshot status "$place/db" 2>&1) || { echo "the saved snapshot cannot be read: $said" >&2; exit 1; }
-cat -- "$place/db"
+compressed <"$place/db"

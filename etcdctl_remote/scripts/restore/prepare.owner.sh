@@ -12,7 +12,7 @@ need=$(((size * 2 + margin) / 1024))
 [ "$free" -ge "$need" ] || { echo "$data has $free KiB free, $need KiB are needed" >&2; exit 28; }
 trap 'rm -rf -- "$new" $log' EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
-mkdir -- "$new" ${wal:+"$log"} && cat >"$new/snapshot" || exit 28
+mkdir -- "$new" ${wal:+"$log"} && gzip -cdf | cat >"$new/snapshot" || exit 28
 failed() {
   code=$?
   [ "$code" -lt 129 ] || { echo "the restore was killed by signal $((code - 128)), possibly for lack of memory" >&2; exit 1; }

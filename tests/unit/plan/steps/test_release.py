@@ -23,6 +23,7 @@ from etcdctl_remote.plan.steps.release import (
     SaveSnapshot,
 )
 from etcdctl_remote.plan.steps.snapshot import TrailerCheck, said
+from etcdctl_remote.remote import compression
 from etcdctl_remote.remote.host import Command
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
@@ -97,9 +98,10 @@ class Endless(Streaming):
     sent: int = 0
 
     def stream(self, command: Any, stdin: Any, out: Any, err: Any) -> int:
-        while True:
+        while command.about != compression.TIMING:
             out(bytes(1 << 20))
             self.sent += 1 << 20
+        return 0
 
 
 def test_endless_snapshot_download_stops_at_a_size_limit(

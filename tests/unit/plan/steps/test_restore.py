@@ -19,6 +19,7 @@ import pytest
 from etcdctl_remote.backups.drill import drill_on_node
 from etcdctl_remote.errors import CommandFailed, Failed, Refused
 from etcdctl_remote.plan.steps.restore import Places, PrepareData, PutBack, SwapData
+from etcdctl_remote.remote import compression
 from etcdctl_remote.remote.host import Command
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost
@@ -353,7 +354,8 @@ def test_timeouts_allow_a_large_snapshot_over_a_slow_link(tmp_path: Path) -> Non
     host: Any = CannedHost("n1")
     PrepareData("n1", snapshot, ETCD, "/data", "", ("etcdutl",)).run(host, quiet)
     drill_there(host, snapshot)
-    assert min(command.timeout for command in host.asked) > 3 * (8 << 33) / 10e6
+    restore, drill = (command.timeout for command in host.asked if command.about != compression.TIMING)
+    assert min(restore, drill) > 3 * (8 << 33) / 10e6
 
 
 def drill_there(host: Any, snapshot: Path) -> None:

@@ -1,0 +1,135 @@
+"""Send and receive snapshots, compressed where that is faster.
+
+The line is timed first, and on a slow one gzip is tried on a sample. Both ends recognise compressed data by gzip's
+header, which no snapshot begins with. Callers see only the plain bytes.
+"""
+
+from __future__ import annotations
+
+import io
+import time
+import zlib
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, BinaryIO
+
+from .. import scripts, untrusted
+from ..errors import Failed
+from .exchange import PIECE
+from .host import Command, Host, Result
+
+SMALL = 4 << 20
+"""Bytes below which timing the line costs more than compression can save."""
+FAST = 20e6
+"""Bytes a second from which a line is about as fast as gzip."""
+SAMPLE = 1 << 20
+"""The most bytes with which the line is timed. It takes at most a 64th of the snapshot."""
+WORTH = 0.8
+"""gzip's time, and its output's time on the line, must each be at most this part of the plain data's time."""
+GZIP, FIRST_BYTE = 16 + zlib.MAX_WBITS, b"\x1f"
+TIMING = "time the line"
+
+Take = Callable[[bytes], None]
+
+
+def upload(host: Host, command: Command, path: Path, sent: Callable[[int], None] | None = None) -> Result:
+    """Run a command with a file as its input, which its script reads by `gzip -cdf`. `sent` counts plain bytes."""
+    with path.open("rb") as file:
+        if not _faster_up(host, file, path.stat().st_size):
+            return host.run(command, file, sent=sent)
+        return host.run(command, io.BufferedReader(_Compressed(file, sent)))
+
+
+def download(host: Host, command: Command, size: int | None, out: Take, err: Take) -> None:
+    """Stream about `size` bytes, which the command's script prints by `lib/compressed.sh`.
+
+    Raises `zlib.error` for damaged compressed data.
+    """
+    speed = FAST if size is not None and size < SMALL else _speed_down(host, _probe_size(size))
+    if speed < FAST:
+        command = command.after(scripts.load("transfer/slow_line"), f"{speed:.0f}")
+        out = _Plain(out).take
+    host.stream(command, None, out, err)
+
+
+def _probe_size(size: int | None) -> int:
+    return SAMPLE if size is None else min(SAMPLE, size // 64)
+
+
+def _faster_up(host: Host, file: BinaryIO, size: int) -> bool:
+    """Try gzip on parts from all over the file. The line is timed only for data that shrinks."""
+    if size < SMALL:
+        return False
+    sample = b""
+    for part in range(16):
+        file.seek(size // 16 * part)
+        sample += file.read(_probe_size(size) // 16)
+    file.seek(0)
+    began = time.monotonic()
+    if len(zlib.compress(sample, 1)) > WORTH * len(sample):
+        return False
+    compressing = time.monotonic() - began
+    probe = Command(scripts.load("transfer/probe_up"), about=TIMING, root=False, writes=False, timeout=600)
+    said = host.run(probe, bytes(len(sample)), check=False).text.strip()
+    plain = (untrusted.seconds(said) or 0.0) / 1e6
+    return plain > len(sample) / FAST and compressing <= WORTH * plain
+
+
+def _speed_down(host: Host, size: int) -> float:
+    """Measure the bytes a second from a host, after the first piece: it has waited for the command to start."""
+    arrivals: list[tuple[float, int]] = []
+    probe = Command(scripts.load("transfer/probe_down"), (str(size),), about=TIMING, root=False, writes=False)
+
+    def arrived(data: bytes) -> None:
+        arrivals.append((time.monotonic(), len(data)))
+        if sum(count for _, count in arrivals) > size:
+            raise Failed(f"{host.name}: {TIMING}: the host sent more than was asked for", "check that host")
+
+    host.stream(probe, None, arrived, lambda said: None)
+    if len(arrivals) < 2:
+        return FAST
+    return sum(count for _, count in arrivals[1:]) / max(arrivals[-1][0] - arrivals[0][0], 1e-9)
+
+
+class _Compressed(io.RawIOBase):
+    """A file as gzip would print it."""
+
+    def __init__(self, file: BinaryIO, sent: Callable[[int], None] | None) -> None:
+        self._file, self._sent, self._waiting, self._ended = file, sent, bytearray(), False
+        self._gzip = zlib.compressobj(1, wbits=GZIP)
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        while not (self._waiting or self._ended):
+            piece = self._file.read(PIECE)
+            self._ended = not piece
+            self._waiting += self._gzip.compress(piece) if piece else self._gzip.flush()
+            if self._sent and piece:
+                self._sent(len(piece))
+        count = min(len(buffer), len(self._waiting))
+        buffer[:count] = self._waiting[:count]
+        del self._waiting[:count]
+        return count
+
+
+@dataclass
+class _Plain:
+    """Passes a stream on, and decompresses it if it is gzip's: in bounded pieces, however far it expands."""
+
+    out: Take
+    _first: bytes = b""
+    _gunzip: zlib._Decompress = field(default_factory=lambda: zlib.decompressobj(GZIP))
+
+    def take(self, data: bytes) -> None:
+        self._first = self._first or data[:1]
+        if self._first != FIRST_BYTE:
+            self.out(data)
+            return
+        while piece := self._gunzip.decompress(data, PIECE):
+            self.out(piece)
+            data = self._gunzip.unconsumed_tail
+        if self._gunzip.unused_data:
+            raise zlib.error("data after the end")

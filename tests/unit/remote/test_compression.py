@@ -1,0 +1,164 @@
+"""Snapshots are compressed on their way only where that is faster, and arrive as they were."""
+
+from __future__ import annotations
+
+import gzip
+import hashlib
+import os
+import zlib
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote import scripts
+from etcdctl_remote.errors import Failed
+from etcdctl_remote.plan.steps import snapshot
+from etcdctl_remote.remote import compression
+from etcdctl_remote.remote.exchange import PIECE
+from etcdctl_remote.remote.host import Command
+from tests.shells import runs
+from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
+
+SIZE = compression.SMALL + 12345
+DATA = {
+    "text": b"\0" + b"".join(b"key %09d: value\n" % n for n in range(SIZE // 20))[: SIZE - 1],
+    "random": b"\0" + os.urandom(SIZE - 1),
+}
+SLOW, FAST = 1e3, 1e9
+"""Bytes a second. No machine is so busy that gzip is slower than the first."""
+
+
+@dataclass
+class OnLine(LocalHost):
+    """This machine behind a line of a given speed, which notes what the last command moved."""
+
+    speed: float = SLOW
+    moved: list[bytes] = field(default_factory=list)
+
+    def run(self, command, stdin=b"", *, check=True, sent=None):
+        data = stdin if isinstance(stdin, bytes) else stdin.read()
+        result = super().run(command, data, check=check, sent=sent)
+        if command.script == scripts.load("transfer/probe_up"):
+            assert int(result.text) >= 0
+            return command_result(f"{len(data) / self.speed * 1e6:.0f}\n")
+        self.moved = [data, result.stdout]
+        return result
+
+
+def downloaded(host, path: Path, size: int | None, monkeypatch) -> bytes:
+    monkeypatch.setattr(compression, "_speed_down", lambda host, size: host.speed)
+    pieces: list[bytes] = []
+    compression.download(
+        host,
+        Command(scripts.load("lib/compressed") + 'compressed <"$1"', (str(path),)),
+        size,
+        pieces.append,
+        lambda said: None,
+    )
+    return b"".join(pieces)
+
+
+CASES = [("text", SLOW, True), ("text", FAST, False), ("random", SLOW, False)]
+
+
+@runs()
+@pytest.mark.parametrize(("kind", "speed", "compressed"), CASES)
+def test_upload_is_compressed_only_if_that_is_faster(tmp_path, kind, speed, compressed) -> None:
+    (tmp_path / "db").write_bytes(DATA[kind])
+    host, sent = OnLine("n1", speed=speed), []
+    assert compression.upload(host, Command("gzip -cdf"), tmp_path / "db", sent.append).stdout == DATA[kind]
+    assert len(host.moved[0]) < SIZE / 3 if compressed else host.moved[0] == DATA[kind]
+    assert sum(sent) == SIZE
+    assert len(host.asked) == (1 if kind == "random" else 2)
+
+
+@runs()
+@pytest.mark.parametrize(("kind", "speed", "compressed"), CASES)
+def test_download_is_compressed_only_if_that_is_faster(
+    tmp_path, monkeypatch, kind, speed, compressed
+) -> None:
+    (tmp_path / "db").write_bytes(DATA[kind])
+    host = OnLine("n1", speed=speed)
+    assert downloaded(host, tmp_path / "db", SIZE, monkeypatch) == DATA[kind]
+    assert len(host.moved[1]) < SIZE / 3 if compressed else host.moved[1] == DATA[kind]
+
+
+@runs()
+def test_a_host_whose_gzip_is_slower_than_the_line_sends_plain_data(tmp_path, monkeypatch) -> None:
+    (tmp_path / "db").write_bytes(DATA["text"])
+    (tmp_path / "gzip").write_text('#!/bin/sh\nsleep 0.2; exec /bin/gzip "$@"\n')
+    (tmp_path / "gzip").chmod(0o755)
+    host = OnLine("n1", path=f"{tmp_path}:{LocalHost.path}", speed=10e6)
+    assert downloaded(host, tmp_path / "db", SIZE, monkeypatch) == host.moved[1] == DATA["text"]
+
+
+@runs()
+@pytest.mark.parametrize("content", [b"", b"\0" * 1000])
+def test_output_that_is_shorter_than_the_sample_arrives(tmp_path, monkeypatch, content) -> None:
+    (tmp_path / "db").write_bytes(content)
+    assert downloaded(OnLine("n1"), tmp_path / "db", None, monkeypatch) == content
+
+
+@runs("transfer/probe_up", "transfer/probe_down")
+def test_the_line_is_timed_with_a_small_part_and_only_for_a_large_snapshot(tmp_path) -> None:
+    host, path = LocalHost("n1"), tmp_path / "db"
+    for size, probes in ((compression.SMALL - 1, 0), (SIZE, 2)):
+        host.asked.clear()
+        path.write_bytes(DATA["text"][:size])
+        compression.upload(host, Command("cat"), path)
+        compression.download(host, Command("true"), size, len, len)
+        timed = [each for each in host.asked if each.about == "time the line"]
+        assert [(each.root, each.writes) for each in timed] == [(False, False)] * probes
+    assert timed[1].args == (str(SIZE // 64),)
+
+
+def test_a_host_that_answers_the_probe_without_end_is_stopped() -> None:
+    host = CannedHost("n1", {"time": command_result("0" * (compression.SAMPLE + 1))})
+    with pytest.raises(Failed, match=r"^n1: time the line: the host sent more than was asked for"):
+        compression.download(host, Command("", about="save"), None, len, len)
+
+
+def sending(data: bytes, monkeypatch) -> CannedHost:
+    monkeypatch.setattr(compression, "_speed_down", lambda host, size: SLOW)
+    host = CannedHost("n1")
+    monkeypatch.setattr(host, "stream", lambda command, stdin, out, err: out(data))
+    return host
+
+
+def test_data_that_expands_a_thousandfold_is_passed_on_in_small_pieces(monkeypatch) -> None:
+    sizes: list[int] = []
+    host = sending(gzip.compress(bytes(32 << 20)), monkeypatch)
+    compression.download(host, Command(""), None, lambda data: sizes.append(len(data)), len)
+    assert (sum(sizes), max(sizes)) == (32 << 20, PIECE)
+
+
+def test_data_after_the_end_is_not_kept(monkeypatch) -> None:
+    with pytest.raises(zlib.error):
+        compression.download(sending(gzip.compress(b"a") + b"more", monkeypatch), Command(""), None, len, len)
+
+
+@pytest.mark.parametrize(
+    "damage", [lambda data: data[:-9000], lambda data: data[:9000] + bytes(50) + data[9050:]]
+)
+def test_a_compressed_snapshot_has_the_plain_checksum_and_damage_is_refused(
+    tmp_path, monkeypatch, damage
+) -> None:
+    pages = DATA["text"][: 1 << 20]
+    whole = pages + hashlib.sha256(pages).digest()
+    packed, save = gzip.compress(whole), Command("", about="save")
+    sums = snapshot.received(sending(packed, monkeypatch), save, tmp_path / "sound", lambda size: None)
+    assert (tmp_path / "sound").read_bytes() == whole
+    assert sums == snapshot.Sums(len(whole), hashlib.sha256(whole).hexdigest())
+    with pytest.raises(snapshot.Incomplete, match="incomplete or damaged"):
+        snapshot.received(sending(damage(packed), monkeypatch), save, tmp_path / "damaged", lambda size: None)
+
+
+@runs("transfer/slow_line")
+def test_the_speed_of_the_line_is_passed_on_without_its_argument() -> None:
+    host, first = LocalHost("n1"), scripts.load("transfer/slow_line")
+    assert host.run(Command(first, ("7",))).exit == 0
+    assert (
+        host.run(Command("""sh -c 'echo "$LINE_SPEED $1"' sh "$1" """, ("own",)).after(first, "7")).text
+        == "7 own\n"
+    )
