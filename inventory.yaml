@@ -38,6 +38,7 @@ ssh:
 release:
   from: archive                     # or distribution: the hosts' apt mirror, without the keys below
   url: https://github.com/etcd-io/etcd/releases/download
+  fetch: laptop                     # or hosts: each host downloads from `url` itself
   archive: releases/etcd-v{version}-linux-{arch}.tar.gz   # a local file instead of the download
   sha256:
     etcd-v3.6.18-linux-amd64.tar.gz: "0000000000000000000000000000000000000000000000000000000000000000"

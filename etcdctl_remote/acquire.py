@@ -7,19 +7,23 @@ each use, because it may be damaged.
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import io
 import os
 import tempfile
-from dataclasses import dataclass
+import threading
+from dataclasses import dataclass, replace
 from pathlib import Path
 
+from .background import started
 from .desired.etcd import release as names
 from .desired.inventory.encoding import as_ascii
 from .desired.inventory.model import ReleaseSpec, Version
 from .download import BY_HAND, CHUNK, Download, Say, host_of
 from .errors import Failed, Problem, UsageError
 from .pki import disk
+from .plan.steps.install import Origin
 
 QUICK = 5.0
 """Seconds to wait for the checksums of an archive that is already cached."""
@@ -29,11 +33,12 @@ WRONG_SUM = f"the mirror's file is damaged, or the checksum belongs to another f
 
 @dataclass(frozen=True)
 class Archive:
-    """A verified archive on this computer."""
+    """A verified archive on this computer. With an `origin`, hosts download it, and it may not be here yet."""
 
     path: Path
     sha256: str
     size: int
+    origin: Origin | None = None
 
 
 def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> Archive:
@@ -52,6 +57,40 @@ def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say:
             return found
         say(f"{path} has the wrong checksum; downloading it again")
     return _download(Download(url, release.login, say), path, expected)
+
+
+def for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> Archive:
+    """Like `acquire`. But if hosts download the archive, get only its checksum until one of them cannot."""
+    if not release.fetched_by_hosts:
+        return acquire(release, version, arch, cache, say)
+    if release.archive:
+        path, expected = (found := _local(release, version, arch)).path, found.sha256
+    else:
+        path = _place(release, version, arch, cache)
+        expected = names.pinned(release, version, arch) or _published_sum(release, version, path, say)
+    pinned, once = replace(release, sha256={path.name: expected}), threading.Lock()
+    attempt = functools.cache(lambda: started(acquire, pinned, version, arch, cache, say))
+
+    def fallback() -> Archive:
+        """All hosts share one download, and its failure."""
+        with once:
+            download = attempt()
+        try:
+            return download.result()
+        except UsageError as error:  # the plan has begun
+            raise Failed(error.what, error.hint) from error
+
+    return Archive(
+        path, expected, 0, Origin(names.archive_url(release, version, arch), release.login, fallback)
+    )
+
+
+def planned(release: ReleaseSpec, version: Version, arch: str) -> Archive:
+    """Return a stand-in for a dry run."""
+    origin = Origin(names.archive_url(release, version, arch), None, lambda: None)
+    return Archive(
+        Path(names.archive_name(version, arch)), "", 0, origin if release.fetched_by_hosts else None
+    )
 
 
 def cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Archive | None:
@@ -79,6 +118,8 @@ def look(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Sa
     if path.exists() and _hashed(path).sha256 == expected:
         return f"{path} exists and has the right checksum"
     url = names.archive_url(release, version, arch)
+    if release.fetched_by_hosts:  # this computer may not reach their mirror
+        return f"the checksum is known, and hosts download {url} if they can; that was not tried"
     Download(url, release.login, say).probe()
     return f"{url} can be downloaded"
 

@@ -14,7 +14,7 @@ from urllib.error import HTTPError, URLError
 from urllib.parse import urlsplit
 
 from . import mirror
-from .errors import Failed, Problem, UsageError
+from .errors import Failed, Problem, UsageError, unchanged
 from .quantities import size
 from .secret import Login
 from .untrusted import line
@@ -150,7 +150,8 @@ class Download:
         if isinstance(cause, ssl.SSLCertVerificationError):
             return Failed(seen, TRUST)
         if code in UNKNOWN or (code in ABSENT and isinstance(error, HTTPError)):
-            return UsageError(f"{seen}; nothing was changed", LOGIN_HINT if code in UNKNOWN else published)
+            login = f"check the password in `release.url`, or {LOGIN_HINT}" if self.login else LOGIN_HINT
+            return unchanged(UsageError(seen, login if code in UNKNOWN else published))
         if self._temporary(error):
             return Failed(seen, f"run the task again later, {BY_HAND}")
         if other:

@@ -41,7 +41,7 @@ class StepDone:
 
 @dataclass(frozen=True)
 class Said:
-    """A remark for the operator about a step that has succeeded."""
+    """A remark for the operator about a step."""
 
     host: str
     text: str

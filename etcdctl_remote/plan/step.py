@@ -11,14 +11,21 @@ from ..codes import Coded, code_of
 from ..observed.state import ClusterState
 from ..remote.host import Host
 
-Progress = Callable[[int, int], None]
-"""Called with (bytes done, bytes in all) while a step transfers."""
-
 Gate = Callable[[ClusterState], str | None]
 """A condition on a fresh observation: None if it holds, else the reason why it does not."""
 
 
-def adding_up(progress: Progress, total: int) -> Callable[[int], None]:
+class Progress(Protocol):
+    """Called with the bytes done and the bytes in all while a step transfers. A remark is shown at once."""
+
+    def __call__(self, done: int, total: int, remark: str = "") -> None: ...
+
+
+def silently(done: int, total: int, remark: str = "") -> None:
+    """The progress of a step that runs outside a plan."""
+
+
+def adding_up(progress: Callable[[int, int], None], total: int) -> Callable[[int], None]:
     """Return a callback for the size of each piece of a transfer, which reports their sum so far."""
     done = 0
 

@@ -14,16 +14,20 @@ import tarfile
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
+from urllib.parse import quote
 
-from .. import scripts
+from .. import scripts, untrusted
 from ..desired.host.spec import DirSpec, FileSpec, LinkSpec
-from ..errors import CommandFailed, UsageError
+from ..errors import CommandFailed, Refused, UsageError, bare
+from ..secret import Login
 from .host import Command, Host
 
 NO_SPACE, BAD_SUM = 28, 65
 """Exit codes of the scripts that write: ENOSPC's number, and EX_DATAERR."""
 UPLOAD_TIMEOUT = 3600.0
 """Seconds to upload a release archive over a slow link. A dead link is noticed long before."""
+USUAL_SIZE = 32 << 20
+"""Bytes of a release archive whose size is not known yet."""
 
 
 WRITE_ONLY = Command(scripts.load("files/write"))
@@ -165,6 +169,32 @@ def upload(
             host.run(command, stream, sent=sent)
     except CommandFailed as error:
         raise explained(error) from error
+
+
+def download(host: Host, url: str, login: Login | None, remote: str, sha256: str) -> str:
+    """Have the host fetch a file itself, and keep it like `upload`. Return why it could not; "" if it has the file."""
+    refuse_odd(remote)
+    args = (remote, f"{remote}.part-{secrets.token_hex(6)}", sha256, kib(USUAL_SIZE))
+    command = Command(
+        scripts.load("files/download"),
+        args,
+        about=f"download {url}",
+        timeout=UPLOAD_TIMEOUT,
+        secret=login is not None,
+    )
+    scheme, _, rest = quote(url, safe="%/:@[]?&=+~,;").partition("://")
+    user = f"{quote(login.user, safe='')}:{quote(login.password.reveal, safe='')}@" if login else ""
+    try:
+        host.run(command, f"{scheme}://{user}{rest}\n".encode())
+    except CommandFailed as error:
+        if error.exit_status != BAD_SUM:
+            raise explained(error) from error
+        # A line with a URL may show the login, or the token of a redirect.
+        said = [line for line in error.stderr.splitlines() if line.strip() and "://" not in line]
+        return untrusted.line(said[0]) if said else "no message"
+    except Refused as refused:  # sudo would record the login; any other refusal meets the upload too
+        return bare(host.name, refused)
+    return ""
 
 
 def explained(error: CommandFailed) -> CommandFailed:

@@ -24,11 +24,11 @@ from etcdctl_remote.observed.member_state import Endpoint, Member, Served, Wire
 from etcdctl_remote.observed.state import ClusterState, HostState, clock, quorum
 from etcdctl_remote.plan.step import Plan, Stage, Step
 from etcdctl_remote.plan.steps.data import MoveAside, SetAside
+from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.node import (
     CreateUser,
     ForgetUnit,
-    InstallRelease,
     InstallUnit,
     LoadUnit,
     Remove,

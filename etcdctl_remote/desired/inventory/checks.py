@@ -143,7 +143,7 @@ def _release(data: object) -> Iterator[Finding]:
     plain = isinstance(url, str) and url.startswith("http://") and not release.get("archive")
     pinned = any(version and name.startswith(f"etcd-v{version}-linux-") for name in sums)
     if release.get("from") == "distribution" and (
-        unused := sorted(release.keys() & {"url", "archive", "sha256"})
+        unused := sorted(release.keys() & {"url", "fetch", "archive", "sha256"})
     ):
         yield (
             ("release", unused[0]),
@@ -151,7 +151,10 @@ def _release(data: object) -> Iterator[Finding]:
             f"`{unused[0]}` has no effect with `from: distribution`; keep only one",
         )
     elif plain and not pinned:
-        text = "a download over plain http can be forged; use https, or put the archive's checksum under `release.sha256`"
+        text = (
+            "a download over plain http can be forged; use https, or put the archive's checksum under `release.sha256`"
+            + (f", as etcd-v{version}-linux-ARCH.tar.gz" if version else "")
+        )
         yield ("release", "url"), False, text
 
 

@@ -109,6 +109,8 @@ class ReleaseSpec:
     login: Login | None = None
     distribution: bool = False
     """Whether each host takes etcd from its own package mirror instead."""
+    fetched_by_hosts: bool = False
+    """Whether each host downloads the archive from `url` itself."""
 
     def __post_init__(self) -> None:
         """Separate the login from the URL."""

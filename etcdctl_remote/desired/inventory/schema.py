@@ -84,6 +84,10 @@ class Release(Section):
         ReleaseSpec().url,
         description="URL of the official downloads or of a mirror with the same layout; http needs `sha256`",
     )
+    fetch: Literal["laptop", "hosts"] = Field(
+        "laptop",
+        description="hosts: each host downloads from `url` itself, and gets an upload only if it cannot",
+    )
     archive: Archive | None = Field(
         None,
         description="local release archive to use instead of a download; {version} and {arch} are filled in",

@@ -49,6 +49,7 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
             str(archive) if archive else None,
             model.release.sha256,
             distribution=model.release.source == "distribution",
+            fetched_by_hosts=model.release.fetch == "hosts",
         ),
         service=service.resolve(model.service),
         paths=Layout(**model.paths.model_dump()),

@@ -31,6 +31,7 @@ from ...plan.quorum_gate import Act, judge
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.data import MoveAside
+from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import ForgetUnit, Remove
 from ...preflight.packages import with_package_warnings
 from ..auth import node_users
@@ -165,10 +166,23 @@ def plan(want: DesiredState, now: ClusterState, change: Replacement) -> Plan:
     if stages and not change.resumed:
         note = PendingChange(new.name, Task.REPLACE, change.name, change.going.id if change.going else 0)
         stages.insert(0, pending_change.recording(note, now))
+    if not _joins_first(change, now):
+        stages = _release_first(stages)
     by = "" if change.same_host else f" by {new.name}"
     dangers = tuple(coded("healthy-voter", _dangers(change, now)))
     notes = (*cluster.warnings, *_notes(change, now), *dangers, *unscheduled(now, [new.name]))
     return Plan(f"replace {change.name}{by} in {cluster.name}", tuple(stages), notes, dangers=dangers)
+
+
+def _release_first(stages: list[Stage]) -> list[Stage]:
+    """Get etcd onto the host before a member is removed: a download may fail, and an upload may take long."""
+    release = tuple(
+        step for stage in stages for step in stage.steps if isinstance(step, InstallRelease | UnpackPackage)
+    )
+    rest = [
+        replace(stage, steps=tuple(step for step in stage.steps if step not in release)) for stage in stages
+    ]
+    return [stage for stage in (Stage("Install etcd's binaries", release), *rest) if stage.steps]
 
 
 def _permit_after_join(change: Replacement, now: ClusterState) -> Permit:

@@ -21,7 +21,8 @@ from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.permit import over
 from ...plan.step import Gate, Plan, Stage, Step
-from ...plan.steps.node import CreateUser, InstallRelease, InstallUnit, Remove, UnpackPackage
+from ...plan.steps.install import InstallRelease, UnpackPackage
+from ...plan.steps.node import CreateUser, InstallUnit, Remove
 from ...plan.steps.restore import Places, PrepareData, SwapData
 from ..deploy.start_stop import DEADLINE
 from ..rollout import pending_change

@@ -168,7 +168,7 @@ def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Pl
         for step in trial_starts(change.desired(release), now, change.nodes)
     ]
     stages = [
-        Stage("Upload etcd to all hosts", tuple(_installs(change, now))),
+        Stage("Install etcd on all hosts", tuple(_installs(change, now))),
         Stage(
             "Test the new binaries while the old ones keep running", (*trials, *_v2_checks(change, running))
         ),

@@ -7,9 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
-from pathlib import Path
 
-from ...acquire import Archive, acquire, look
+from ...acquire import Archive, for_hosts, look, planned
 from ...desired.inventory.model import Version
 from ...distribution import Source, packages
 from ...errors import Problem, UsageError, refuse_mistakes
@@ -164,12 +163,12 @@ def archives(session: Session, version: Version, now: ClusterState, dry_run: boo
     lacking = {host.arch for host in now.hosts.values() if str(version) not in host.releases}
     if dry_run:
         refuse_mistakes(filter(None, (_unpublished(session, version, arch) for arch in sorted(lacking))))
-        return {arch: Archive(Path(f"etcd-v{version}-linux-{arch}.tar.gz"), "", 0) for arch in lacking}
+        return {arch: planned(session.cluster.release, version, arch) for arch in lacking}
     found: dict[str, Archive] = {}
     absent: list[UsageError] = []
     for arch in sorted(lacking):
         try:
-            found[arch] = acquire(session.cluster.release, version, arch, cache_dir(), session.ui.tell)
+            found[arch] = for_hosts(session.cluster.release, version, arch, cache_dir(), session.ui.tell)
         except UsageError as error:
             absent.append(error)
     refuse_mistakes(absent)

@@ -14,6 +14,7 @@ from ...desired.layout import Layout
 from ...observed.data_location import directory
 from ...observed.ports import as_running
 from ...observed.state import ClusterState, HostState
+from ...plan.step import silently
 from ...plan.steps.trial_start import PKI, TrialStart
 from ...remote.host import Host
 from ...secret import Secret
@@ -79,7 +80,7 @@ def refuse_unstartable(
 
     def ask(host: Host) -> None:
         for step in asked[host.name]:
-            step.run(host, lambda done, total: None)
+            step.run(host, silently)
 
     session.fleet.each(ask, tuple(asked), doing="checking that etcd accepts its settings")
 

@@ -9,7 +9,8 @@ from ...desired.host.spec import HostSpec
 from ...observed.state import HostState
 from ...plan.reconcile import files
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.node import CreateUser, InstallRelease, RestartEtcd, StartEtcd, UnpackPackage
+from ...plan.steps.install import InstallRelease, UnpackPackage
+from ...plan.steps.node import CreateUser, RestartEtcd, StartEtcd
 from ...quantities import counted
 from .desired_state import DesiredState, stale
 
@@ -28,7 +29,7 @@ def release_steps(want: DesiredState, host: HostState) -> list[Step]:
     if build and (version not in host.releases or build != host.builds.get(version)):
         return [UnpackPackage(host.node, version, build)]
     if version not in host.releases and isinstance(archive := want.archives[host.arch], Archive):
-        return [InstallRelease(host.node, version, archive.path, archive.sha256, archive.size)]
+        return [InstallRelease(host.node, version, archive.path, archive.sha256, archive.origin)]
     return []
 
 

@@ -18,7 +18,7 @@ from ...desired.host.spec import DirSpec, FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...observed.state import ClusterState
-from ...plan.step import Stage
+from ...plan.step import Stage, silently
 from ...plan.steps.node import Remove, WriteFiles
 from ..session import Session
 
@@ -108,4 +108,4 @@ def clear(session: Session, now: ClusterState, names: Collection[str]) -> None:
     This is not a step of the plan: if a run dies before it has verified its result, the note must still be there.
     """
     for host in _hosts(now, names):
-        deleting(host).run(session.fleet.hosts[host], lambda done, total: None)
+        deleting(host).run(session.fleet.hosts[host], silently)

@@ -1,11 +1,10 @@
-"""Steps that install, start, stop and remove etcd on a host. Each is idempotent and takes one or two round trips."""
+"""Steps that configure, start, stop and remove etcd on a host. Each is idempotent and takes one or two round trips."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ... import scripts
@@ -15,7 +14,7 @@ from ...desired.layout import Layout
 from ...errors import CommandFailed
 from ...remote import files, units
 from ...remote.host import Command, Host
-from ..step import Progress, adding_up
+from ..step import Progress
 
 if TYPE_CHECKING:
     from ...pki.authority import Credential
@@ -24,10 +23,6 @@ HEAD_START = 3.0
 """Seconds to wait for a member before the next one starts anyway: a large database takes longer to load.
 
 Members that start at the same moment wait 7 s for each other's hash (`InitialCorruptCheck`)."""
-
-
-BAD_ARCHIVE = 65
-"""Exit code of the script if the archive has no usable etcd (EX_DATAERR)."""
 
 
 @dataclass(frozen=True)
@@ -44,62 +39,6 @@ class CreateUser:
 
     def run(self, host: Host, progress: Progress) -> None:
         host.run(Command(scripts.load("install/create_user"), (self.user, self.home), about=str(self)))
-
-
-@dataclass(frozen=True)
-class InstallRelease:
-    """Send the release archive, verify it on the host, unpack it into its version's directory."""
-
-    host: str
-    version: str
-    archive: Path
-    sha256: str
-    size: int
-    diff: str = ""
-
-    def __str__(self) -> str:
-        return f"install etcd {self.version} into {Layout.release(self.version)}"
-
-    def run(self, host: Host, progress: Progress) -> None:
-        release, archive = Layout.release(self.version), f"{Layout.RELEASES}/{self.archive.name}"
-        files.upload(host, self.archive, archive, self.sha256, sent=adding_up(progress, self.size))
-        about = f"unpack {archive}"
-        try:
-            host.run(Command(scripts.load("install/unpack"), (archive, release), about=about, timeout=300))
-        except CommandFailed as error:
-            raise self._explained(error) from error
-
-    def _explained(self, error: CommandFailed) -> CommandFailed:
-        """Add a hint for a wrong archive or a full disk."""
-        hint = (
-            f"{self.archive} is not a release archive of etcd {self.version} for this host: check `release` in the "
-            "inventory, and that `release.sha256` is the checksum of the right archive"
-            if error.exit_status == BAD_ARCHIVE
-            else files.explained(error).hint
-        )
-        return CommandFailed(error.host, error.about, error.exit_status, error.stderr, hint)
-
-
-@dataclass(frozen=True)
-class UnpackPackage:
-    """Have the host download its distribution's etcd, and unpack the programs into the version's directory."""
-
-    host: str
-    version: str
-    build: str
-    diff: str = ""
-
-    def __str__(self) -> str:
-        return f"unpack the distribution's etcd {self.build} into {Layout.release(self.version)}"
-
-    def run(self, host: Host, progress: Progress) -> None:
-        words = (Layout.release(self.version), self.build)
-        try:
-            host.run(Command(scripts.load("install/package"), words, about=str(self), timeout=900))
-        except CommandFailed as error:
-            hint = f"check that `apt-get download etcd-server={self.build} etcd-client={self.build}` works on that host"
-            error.hint = files.explained(error).hint if error.exit_status == files.NO_SPACE else hint
-            raise
 
 
 @dataclass(frozen=True)

@@ -17,7 +17,7 @@ trap '' PIPE
 sweep "${1%/*}"
 cat >"$2" || { rm -f -- "$2"; require_room "$4" "${1%/*}/"; exit 1; }
 got=$(sha256sum <"$2")
-[ "${got%% *}" = "$3" ] || { echo "the upload arrived with a wrong checksum: sha256 ${got%% *}" >&2; exit 65; }
+[ "${got%% *}" = "$3" ] || { echo "the file arrived with a wrong checksum: sha256 ${got%% *}" >&2; exit 65; }
 chmod -- 0644 "$2"
 mv -fT -- "$2" "$1"
 ! command -v restorecon >/dev/null || restorecon -- "$1"

@@ -18,7 +18,7 @@ from etcdctl_remote.operations.members.readdress_one import readdress_one
 from etcdctl_remote.operations.members.remove import remove_node
 from etcdctl_remote.operations.members.replace import replace_node
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.session import UserInterface
+from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet

@@ -16,6 +16,7 @@ from etcdctl_remote.operations.members.add import plan as growth
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.permit import risks
+from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, PromoteMember, RemoveMember
 from tests.simulation.builders import desired_cluster
@@ -72,6 +73,16 @@ def test_member_is_replaced_by_a_new_member_with_a_new_id(
     assert former not in world.roster
     assert all(world.machines[n].starts == count for n, count in starts.items() if n not in (name, by))
     assert len(world.machines[name].aside) == (0 if lost else 1)
+
+
+def test_etcd_is_on_the_host_before_the_old_member_is_removed(tmp_path: Path) -> None:
+    """A download that fails must not leave the cluster a voter short."""
+    want, world = begun(tmp_path, "", "")
+    lose_data(world, "n2")
+    now = world.observe()
+    now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], releases=frozenset())})
+    kinds = [type(step) for step in plan_replacement(want, now, "n2", "").steps]
+    assert (kinds[0], kinds.count(InstallRelease), kinds.count(RemoveMember)) == (InstallRelease, 1, 1)
 
 
 def test_recently_booted_host_does_not_require_the_cluster_name(tmp_path: Path) -> None:

@@ -12,7 +12,8 @@ from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
 from etcdctl_remote.operations.status.versions import looked_up
-from etcdctl_remote.plan.steps.node import InstallRelease, RestartEtcd
+from etcdctl_remote.plan.steps.install import InstallRelease
+from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.plan.steps.release import EnableDowngrade
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory, restarts_since

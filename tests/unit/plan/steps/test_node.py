@@ -18,11 +18,11 @@ from etcdctl_remote.observed.certificates import wire
 from etcdctl_remote.plan.execute import FRESH
 from etcdctl_remote.plan.steps import node
 from etcdctl_remote.plan.steps.data import MoveAside
+from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.node import (
     CreateUser,
     ForgetUnit,
-    InstallRelease,
     InstallUnit,
     LoadUnit,
     Remove,
@@ -79,7 +79,7 @@ def archive(
             member.size, member.mode, member.uid = len(text), 0o700, 1234
             tar.addfile(member, io.BytesIO(text.encode()))
     data = path.read_bytes()
-    return InstallRelease("n1", "3.6.14", path, hashlib.sha256(data).hexdigest(), len(data))
+    return InstallRelease("n1", "3.6.14", path, hashlib.sha256(data).hexdigest())
 
 
 def test_installs_a_release(tmp_path: Path) -> None:
@@ -92,7 +92,7 @@ def test_installs_a_release(tmp_path: Path) -> None:
     assert (release / "etcd").stat().st_mode & 0o777 == 0o755
     assert (release / "Documentation/README.md").read_text() == "read me"
     assert sorted(path.name for path in release.parent.iterdir()) == ["v3.6.14"]
-    assert progress == [(step.size, step.size)]
+    assert progress == [(step.archive.stat().st_size,) * 2]
     assert str(step) == "install etcd 3.6.14 into /opt/etcd/v3.6.14"
 
 

@@ -1,0 +1,119 @@
+"""Steps that put a release of etcd on a host, into a directory of its own."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from ... import scripts
+from ...desired.layout import Layout
+from ...errors import CommandFailed
+from ...remote import files
+from ...remote.host import Command, Host
+from ...secret import Login
+from ..step import Progress, adding_up
+
+BAD_ARCHIVE = 65
+"""Exit code of the script if the archive has no usable etcd (EX_DATAERR)."""
+LONG = 20.0
+"""Seconds of an upload from which we name the faster way."""
+SETTLED, WINDOW = 3.0, 2 << 20
+"""An upload's speed shows after these seconds, and without the bytes that SSH takes before it has sent any."""
+
+
+@dataclass(frozen=True)
+class Origin:
+    """Where hosts download an archive themselves."""
+
+    url: str
+    login: Login | None
+    acquire: Callable[[], object] = field(compare=False)
+    """Gets the archive onto this computer, for a host that cannot download it."""
+
+
+@dataclass(frozen=True)
+class InstallRelease:
+    """Get the release archive onto the host, verify it there, and unpack it into its version's directory."""
+
+    host: str
+    version: str
+    archive: Path
+    sha256: str
+    origin: Origin | None = None
+    diff: str = ""
+
+    def __str__(self) -> str:
+        source = f", downloaded by the host from {self.origin.url}" if self.origin else ""
+        return f"install etcd {self.version} into {Layout.release(self.version)}{source}"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        release, archive = Layout.release(self.version), f"{Layout.RELEASES}/{self.archive.name}"
+        if self.origin is None:
+            self._upload(host, archive, _naming_fetch(progress))
+        elif why := files.download(host, self.origin.url, self.origin.login, archive, self.sha256):
+            progress(
+                0, 0, f"cannot download {self.origin.url}: {why.rstrip('.')}; sending it from this computer"
+            )
+            self.origin.acquire()
+            self._upload(host, archive, progress)
+        about = f"unpack {archive}"
+        try:
+            host.run(Command(scripts.load("install/unpack"), (archive, release), about=about, timeout=300))
+        except CommandFailed as error:
+            raise self._explained(error) from error
+
+    def _upload(self, host: Host, to: str, progress: Callable[[int, int], None]) -> None:
+        files.upload(
+            host, self.archive, to, self.sha256, sent=adding_up(progress, self.archive.stat().st_size)
+        )
+
+    def _explained(self, error: CommandFailed) -> CommandFailed:
+        """Add a hint for a wrong archive or a full disk."""
+        hint = (
+            f"{self.archive} is not a release archive of etcd {self.version} for this host: check `release` in the "
+            "inventory, and that `release.sha256` is the checksum of the right archive"
+            if error.exit_status == BAD_ARCHIVE
+            else files.explained(error).hint
+        )
+        return CommandFailed(error.host, error.about, error.exit_status, error.stderr, hint)
+
+
+def _naming_fetch(progress: Progress) -> Callable[[int, int], None]:
+    """Pass progress on, and say once that hosts can download if the upload will take long."""
+    began, said = time.monotonic(), False
+
+    def report(done: int, total: int) -> None:
+        nonlocal said
+        took = time.monotonic() - began
+        if said or took < SETTLED or took * (total - WINDOW) <= LONG * (done - WINDOW):
+            progress(done, total)
+            return
+        said = True
+        faster = "with `release: {fetch: hosts}` in the inventory, each host downloads etcd itself"
+        progress(done, total, f"this upload takes more than {LONG:g} s; {faster}")
+
+    return report
+
+
+@dataclass(frozen=True)
+class UnpackPackage:
+    """Have the host download its distribution's etcd, and unpack the programs into the version's directory."""
+
+    host: str
+    version: str
+    build: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"unpack the distribution's etcd {self.build} into {Layout.release(self.version)}"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        words = (Layout.release(self.version), self.build)
+        try:
+            host.run(Command(scripts.load("install/package"), words, about=str(self), timeout=900))
+        except CommandFailed as error:
+            hint = f"check that `apt-get download etcd-server={self.build} etcd-client={self.build}` works on that host"
+            error.hint = files.explained(error).hint if error.exit_status == files.NO_SPACE else hint
+            raise

@@ -1,0 +1,168 @@
+"""Hosts download a release themselves, with real curl and wget, or get it from this computer."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import shutil
+import tarfile
+from collections.abc import Iterator
+from itertools import count
+from pathlib import Path
+from urllib.parse import quote
+
+import pytest
+
+from etcdctl_remote.acquire import for_hosts, look
+from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
+from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.plan.steps import install
+from etcdctl_remote.plan.steps.install import InstallRelease
+from etcdctl_remote.remote import files
+from etcdctl_remote.secret import Login, Secret
+from tests.shells import runs
+from tests.simulation.fake_hosts import CannedHost, LocalHost
+from tests.unit.mirror import Mirror, serve
+
+NAME = "etcd-v3.6.14-linux-amd64.tar.gz"
+PATH = f"/v3.6.14/{NAME}"
+PASSWORD = 'se"cr\\et @:/%41 $x'
+BOTH = pytest.mark.parametrize("program", ["curl", "wget"])
+
+
+def packed() -> bytes:
+    buffer, script = io.BytesIO(), b"#!/bin/sh\n"
+    with tarfile.open(fileobj=buffer, mode="w:gz") as tar:
+        for name in ("etcd", "etcdctl"):
+            member = tarfile.TarInfo(f"etcd-v3.6.14-linux-amd64/{name}")
+            member.size, member.mode = len(script), 0o755
+            tar.addfile(member, io.BytesIO(script))
+    return buffer.getvalue()
+
+
+ARCHIVE = packed()
+
+
+@pytest.fixture
+def mirrors() -> Iterator[list[Mirror]]:
+    found = [Mirror({PATH: ARCHIVE}), Mirror({PATH: ARCHIVE})]
+    with serve(found[0]) as first, serve(found[1]) as second:
+        yield found
+        first.shutdown()
+        second.shutdown()
+
+
+def host_with(folder: Path, *programs: str) -> LocalHost:
+    """This machine with only these of the two programs. `setpriv` notes the command line of what it runs."""
+    tools = folder / "bin"
+    tools.mkdir()
+    needed = "cat chmod date df find gzip head mkdir mv rm sha256sum stat sync tar timeout wc flock"
+    for name in (*needed.split(), *programs):
+        (tools / name).symlink_to(shutil.which(name))
+    (tools / "setpriv").write_text(f'#!/bin/sh\necho "$*" >>{folder}/lines\nshift 4; exec "$@"\n')
+    (tools / "setpriv").chmod(0o755)
+    (folder / "lines").touch()
+    return LocalHost("n1", path=str(tools), rename=lambda arg: f"{folder}{arg}" if arg[:4] == "/opt" else arg)
+
+
+def installed(folder: Path, host: LocalHost, url: str) -> list[str]:
+    """Install, and return the remarks."""
+    release = ReleaseSpec(url, sha256={NAME: hashlib.sha256(ARCHIVE).hexdigest()}, fetched_by_hosts=True)
+    archive = for_hosts(release, Version(3, 6, 14), "amd64", folder / "cache", lambda line: None)
+    remarks: list[str] = []
+    step = InstallRelease("n1", "3.6.14", archive.path, archive.sha256, archive.origin)
+    assert str(step).endswith(f"downloaded by the host from {release.url}{PATH}")
+    step.run(host, lambda done, total, remark="": remarks.append(remark))
+    assert [path.name for path in (folder / "opt/etcd").iterdir()] == ["v3.6.14"]
+    assert (folder / "opt/etcd/v3.6.14/.complete").exists()
+    return list(filter(None, remarks))
+
+
+def with_login(mirror: Mirror) -> str:
+    mirror.login = f"ops:{PASSWORD}"
+    return mirror.url.replace("://", f"://ops:{quote(PASSWORD, safe='')}@")
+
+
+@runs("files/download")
+@BOTH
+def test_a_host_downloads_with_a_login_that_is_in_no_command_line(tmp_path, mirrors, program) -> None:
+    host = host_with(tmp_path, program)
+    assert installed(tmp_path, host, with_login(mirrors[0])) == []
+    assert mirrors[0].asked == [NAME]
+    assert not list((tmp_path / "cache").rglob("*.gz"))
+    assert host.asked[0].secret
+    assert "ops" not in (tmp_path / "lines").read_text() + repr(host.asked[0].args[1:]).replace(
+        str(tmp_path), ""
+    )
+
+
+@runs()
+@BOTH
+def test_the_login_does_not_follow_a_redirect_to_another_host(tmp_path, mirrors, program) -> None:
+    mirrors[0].redirect[PATH] = mirrors[1].url.replace("127.0.0.1", "localhost") + PATH
+    assert installed(tmp_path, host_with(tmp_path, program), with_login(mirrors[0])) == []
+    assert mirrors[1].logins == [None]
+
+
+@runs()
+@pytest.mark.parametrize(
+    ("programs", "fault", "why"),
+    [
+        ((), {}, "it has neither curl nor wget"),
+        (("curl",), {"busy": [403]}, "403"),
+        (("wget",), {"busy": [403]}, "403"),
+        (("curl",), {"cut_at": [20], "measures": False}, "wrong checksum"),
+        (("wget",), {"cut_at": [20], "measures": False}, "wrong checksum"),
+    ],
+)
+def test_a_host_that_cannot_download_gets_an_upload(tmp_path, mirrors, programs, fault, why) -> None:
+    vars(mirrors[0]).update(
+        {key: value[:] if isinstance(value, list) else value for key, value in fault.items()}
+    )
+    (remark,) = installed(tmp_path, host_with(tmp_path, *programs), with_login(mirrors[0]))
+    assert remark.startswith(f"cannot download {mirrors[0].url}{PATH}: ")
+    assert why in remark.partition(NAME)[2]
+    assert "ops" not in remark
+
+
+@runs()
+def test_a_forged_archive_is_unpacked_nowhere(tmp_path, mirrors) -> None:
+    mirrors[0].files[PATH] = ARCHIVE + b"\0"
+    with pytest.raises(Failed, match="wrong checksum"):
+        installed(tmp_path, host_with(tmp_path, "curl"), mirrors[0].url)
+    assert list((tmp_path / "opt/etcd").iterdir()) == []
+
+
+@runs()
+def test_a_release_that_nobody_can_download_fails_without_claiming_that_nothing_changed(
+    tmp_path, mirrors
+) -> None:
+    mirrors[0].files.clear()
+    with pytest.raises(Failed, match=r"the server answered 404 Not Found\n") as caught:
+        installed(tmp_path, host_with(tmp_path, "curl"), mirrors[0].url)
+    assert caught.value.exit_code == 1
+
+
+def test_a_login_is_not_sent_through_a_sudo_that_records_it() -> None:
+    host = CannedHost("n1", {"download": Refused("n1: sudo records its input", "")})
+    why = files.download(host, "https://mirror.example/a", Login("ops", Secret(b"x")), "/opt/a", "0" * 64)
+    assert why == "sudo records its input"
+
+
+def test_a_dry_run_does_not_ask_a_mirror_that_only_hosts_may_reach(tmp_path, mirrors) -> None:
+    release = ReleaseSpec(mirrors[0].url, sha256={NAME: "0" * 64}, fetched_by_hosts=True)
+    assert "was not tried" in look(release, Version(3, 6, 14), "amd64", tmp_path, print)
+    assert mirrors[0].asked == []
+
+
+@pytest.mark.parametrize(("speed", "named_after"), [(0.8e6, [3]), (0.05e6, [3]), (1.3e6, []), (50e6, [])])
+def test_an_upload_of_more_than_20_seconds_names_the_key_once(monkeypatch, speed, named_after) -> None:
+    """23 MB. SSH takes the first 2 MiB at once, however slow the line is."""
+    now, remarks, total = [0], [], 23_000_000
+    monkeypatch.setattr(install.time, "monotonic", lambda: now[0])
+    report = install._naming_fetch(lambda done, total, remark="": remark and remarks.append((now[0], remark)))
+    for now[0] in count():
+        report(done := min(total, int(install.WINDOW + now[0] * speed)), total)
+        if done == total:
+            break
+    assert [at for at, remark in remarks if "`release: {fetch: hosts}`" in remark] == named_after
