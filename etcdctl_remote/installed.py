@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import shlex
 import sys
-from importlib.metadata import PackageNotFoundError, requires
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -25,6 +24,8 @@ def manual() -> Path:
 
 def adding(extra: str) -> str:
     """Return the command that installs an extra's packages into the running environment."""
+    from importlib.metadata import PackageNotFoundError, requires  # slow, and every start loads this module
+
     try:
         stated = requires("etcdctl-remote") or []
     except PackageNotFoundError:  # run from its sources

@@ -8,14 +8,16 @@ or the answer is unusual, there is no result and the caller falls back to `etcdc
 from __future__ import annotations
 
 import ssl
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
 from .. import untrusted
+from ..background import started
+from ..desired.inventory.model import ClusterSpec
 from ..remote.host import Host
 from ..secret import Login
 from . import etcdctl, gateway
@@ -72,6 +74,7 @@ class MemberConnections:
         """
         self._context, self._login = context, login
         self._kept: dict[tuple[str, str, int], MemberApi] = {}
+        self._opening: dict[str, Future[bool]] = {}
         self._tokens: dict[Login, Token] = {}
         self._refused: Denied | None = None
         self.given_up: set[str] = set()
@@ -100,11 +103,28 @@ class MemberConnections:
         with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
             return Grpc(tunnel, self._context(host.name, HTTP2), address, wait, token)
 
+    def open_ahead(self, cluster: ClusterSpec, hosts: Mapping[str, Host]) -> None:
+        """Start connecting to the members whose address is known, for the first observation."""
+        for node in cluster.nodes:
+            if node.address and node.name in hosts and not self.auth_seen:
+                self._opening[node.name] = started(
+                    self._open, hosts[node.name], node.bind, cluster.ports.client
+                )
+
+    def reaches(self, host: Host, address: str, port: int) -> bool:
+        """Whether the member takes a connection. That also shows whether it has auth on: see `auth_seen`."""
+        opening = self._opening.pop(host.name, None)
+        return opening.result() if opening else self._open(host, address, port)
+
+    def _open(self, host: Host, address: str, port: int) -> bool:
+        with suppress(*ERRORS):
+            self._keep((host.name, address, port), self.connect(host, address, port, SECONDS))
+            return True
+        return False
+
     def asking(self, host: Host, address: str, port: int) -> Callable[[], Answers | None]:
         """Start asking the member on a host. The returned function waits briefly for the answers."""
-        beside = ThreadPoolExecutor(1)
-        said = beside.submit(self.ask, host, address, port)
-        beside.shutdown(wait=False)
+        said = started(self.ask, host, address, port)
 
         def answers() -> Answers | None:
             with suppress(TimeoutError):
@@ -124,15 +144,18 @@ class MemberConnections:
         return None
 
     def _asked(self, place: tuple[str, str, int], connection: MemberApi) -> Answers:
-        """A gRPC connection is not kept: a member that stops would wait for it."""
         try:
             found = asked(connection)
         except BaseException:
             connection.close()
             raise
+        self._keep(place, connection)
+        return found
+
+    def _keep(self, place: tuple[str, str, int], connection: MemberApi) -> None:
+        """A gRPC connection is not kept: a member that stops would wait for it."""
         if not isinstance(connection, Gateway) or self._kept.setdefault(place, connection) is not connection:
             connection.close()
-        return found
 
 
 def asked(gateway: MemberApi, *, quorum: bool = True) -> Answers:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -15,6 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from ..background import started
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..errors import (
@@ -34,12 +34,13 @@ from ..observed.observe import Question, observe
 from ..observed.ports import as_running
 from ..observed.state import ClusterState, HostState, clock
 from ..plan.entries import Entry, entries
-from ..plan.events import Event, Listener
+from ..plan.events import Event
 from ..plan.execute import AllLinks, Executor
 from ..plan.journal import Journal, beside, lines
 from ..plan.step import Plan
 from ..remote.host import Host
-from ..secret import Login, Secret
+from ..secret import Login
+from .user_interface import UserInterface
 
 if TYPE_CHECKING:
     from ssl import SSLContext
@@ -51,20 +52,6 @@ if TYPE_CHECKING:
     from ..pki.keyring import Keyring
     from ..pki.store import Store
     from ..remote.fleet import Fleet
-
-
-@dataclass(frozen=True)
-class UserInterface:
-    """How a session talks to the operator; a test or a script replaces what it needs."""
-
-    tell: Callable[[str], None] = lambda line: None
-    """Shows one line of progress outside a plan: "connecting to 3 hosts"."""
-    password: Callable[[str], Secret] | None = None
-    """Asks for a password or a passphrase; None if there is no terminal."""
-    listen: Listener = lambda event: None
-    """Follows a plan's events: a progress display."""
-    canary: bool = False
-    """Whether to measure what applications see while a plan disturbs members."""
 
 
 def _unconfirmed() -> None:
@@ -234,9 +221,8 @@ class Session:
             shown = dials.shown if isinstance(dials, AllLinks) else dials
             dial = look if host.name in shown else links
             running = self.running(host.name)
-            with ThreadPoolExecutor(1) as beside:
-                wire = beside.submit(dial, running, held, host)
-                seen = look_at(host)
+            wire = started(dial, running, held, host)
+            seen = look_at(host)
             moved = self.running(host.name) != running
             return replace(seen, wire=dial(self.running(host.name), held, host) if moved else wire.result())
 

@@ -13,7 +13,7 @@ from datetime import datetime
 from typing import Literal
 
 from ..desired.inventory.model import ClusterSpec
-from ..errors import Refused
+from ..errors import Refused, UsageError
 from .authority import Authority
 from .generation import Authorities, Generation, Rotation, State, new_authorities
 
@@ -157,3 +157,9 @@ def _trusting(held: Generation, *trusted: Authorities) -> Generation:
 
 def _named(ca: Authority) -> str:
     return f"CA {ca.common_name!r}, valid until {ca.not_after:%Y-%m-%d}"
+
+
+def refuse_shared(cluster: ClusterSpec, which: Collection[Which]) -> None:
+    """Refuse `--ca-only` if clients and peers share one CA."""
+    if cluster.pki.peer_ca == "same" and set(which) != BOTH:
+        raise UsageError("--ca-only: clients and peers share one CA (`pki.peer_ca: same`)", "leave it out")

@@ -101,7 +101,7 @@ class Executor:
         for number, (stage, permit) in enumerate(zip(plan.stages, following, strict=False), 1):
             self.still_ours()
             self.tell(StageStarted(number, len(plan.stages), stage.title, stage.hosts, stage.kind))
-            opened = self._check(stage, last)
+            opened = self._check(stage, last if isinstance(stage.gate, Permit) else after)
             self._run(stage, opened)
             disturbed = any(self.disturbs(step) for step in stage.steps)
             after = self._wait(stage.until, stage, whole=permit) if stage.until else None
@@ -111,12 +111,12 @@ class Executor:
     def _check(self, stage: Stage, last: ClusterState | None = None) -> ClusterState | None:
         """Ask the gate until it is open. Return the observation that opened it; None if there is no gate.
 
-        A permit may use the `last` observation, if that is complete and recent and no member was disturbed
-        since. That saves one observation.
+        It may open on the `last` observation, if that is recent. For a permit, no member was disturbed since; for any
+        other gate, no step has run since.
         """
         if stage.gate is None:
             return None
-        if last and isinstance(stage.gate, Permit) and self._just_seen(last) and stage.gate(last) is None:
+        if last and self._just_seen(last, stage.gate) and stage.gate(last) is None:
             return last
         began = self.clock()
         end, latest = began + SETTLE, began + TRANSIENT
@@ -144,9 +144,10 @@ class Executor:
         clock = self.clock()
         self.sleep(max(self.interval, min(LONGEST_PAUSE, max(clock - now.taken_at, (clock - began) / 10))))
 
-    def _just_seen(self, now: ClusterState) -> bool:
-        """Whether the observation is recent, and has the links of every member."""
-        return self.clock() - now.taken_at < JUST_NOW and all(host.wire for host in now.hosts.values())
+    def _just_seen(self, now: ClusterState, gate: Gate) -> bool:
+        """Whether the observation is recent and, for a permit, has the links of every member."""
+        complete = not isinstance(gate, Permit) or all(host.wire for host in now.hosts.values())
+        return complete and self.clock() - now.taken_at < JUST_NOW
 
     def _asked(self, gate: Gate) -> tuple[ClusterState, str | None]:
         """Observe, and say why the gate is closed. A slow observation opens no gate; the next may be quicker."""
@@ -203,8 +204,10 @@ class Executor:
                 self.sleep(AGAIN if isinstance(error, TooSoon) else 0)
                 seen = self._check(stage)
 
-    def _transferred(self, host: str, done: int, total: int) -> None:
+    def _transferred(self, host: str, done: int, total: int, remark: str = "") -> None:
         self.tell(Transferred(host, done, total))
+        if remark:
+            self.tell(Said(host, remark))
 
     def _wait(self, gate: Gate, stage: Stage, *, whole: bool) -> ClusterState:
         """Observe until the gate holds; at the deadline, explain why it does not.

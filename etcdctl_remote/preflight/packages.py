@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from .. import scripts
 from ..desired.inventory.model import ClusterSpec
@@ -87,7 +87,12 @@ def _deleted(cluster: ClusterSpec, does: Iterable[str]) -> Iterator[str]:
 def with_package_warnings(
     todo: Plan, cluster: ClusterSpec, fleet: Fleet, names: Collection[str] | None = None
 ) -> Plan:
-    """Add a note for each package that would act on etcd on these hosts (default: all). Hosts share a note."""
+    """Add the `package_warnings` to a plan."""
+    return todo.with_notes(package_warnings(cluster, fleet, names))
+
+
+def package_warnings(cluster: ClusterSpec, fleet: Fleet, names: Collection[str] | None = None) -> list[str]:
+    """Return a note for each package that would act on etcd on these hosts (default: all). Hosts share a note."""
     about = "look for etcd packages"
     command = Command(scripts.load("preflight/packages"), (cluster.paths.data,), about=about, writes=False)
     asked = {name: host for name, host in fleet.hosts.items() if names is None or name in names}
@@ -96,5 +101,4 @@ def with_package_warnings(
     for name, packages in said.items():
         for package in packages if isinstance(packages, tuple) else ():
             hosts.setdefault(package, []).append(name)
-    notes = (f"{', '.join(on)}: {package}. {package.fix}" for package, on in hosts.items())
-    return replace(todo, notes=(*todo.notes, *notes))
+    return [f"{', '.join(on)}: {package}. {package.fix}" for package, on in hosts.items()]

@@ -14,7 +14,10 @@ from typing import Any
 import paramiko
 
 from ..errors import ConnectionLost, Failed, Unreachable
+from .exchange import Channel
+from .privilege import waiting_line
 from .sftp import Sftp
+from .spare_shells import SpareShells
 from .ssh_config import Server
 from .transport import SharedTransport
 from .wire import CountingSocket, Timeouts
@@ -23,6 +26,8 @@ logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
 SESSION_WAIT = 30.0
 """Seconds to wait while a server is at its limit of open sessions (MaxSessions)."""
+PROHIBITED_WAIT = 2.0
+"""The same if it calls a session prohibited. Old servers say so at their limit, which our spare shells may have filled."""
 NO_REASON = "Unable to open channel."
 """paramiko's message for a refused channel when another thread has taken the real reason: a transport keeps only one
 (`Transport.get_exception`). A retry gets its own reason."""
@@ -45,6 +50,9 @@ class Link:
     forwards: dict[int, Callable[[paramiko.Channel], None]] = field(default_factory=dict)
     _over: threading.Event = field(default_factory=threading.Event)
     _global: threading.Lock = field(default_factory=threading.Lock)
+
+    def __post_init__(self) -> None:
+        self.spares = SpareShells(self._waiting_shell)
 
     @property
     def alive(self) -> bool:
@@ -77,10 +85,10 @@ class Link:
             silent, seen = (0.0 if heard else silent + tick), self.pulse.seen
             if silent >= self.patience.lost_after:
                 self.lost = f"no response for {self.patience.lost_after:g} s"
-                self.transport.close()
+                self.close()
             elif self.unread > UNREAD:
                 self.lost = "the host sent more data than was requested"
-                self.transport.close()
+                self.close()
             elif silent >= self.patience.ask_after and not (asking and asking.is_alive()):
                 asking = threading.Thread(target=self.ask, daemon=True, name=f"ssh-ask-{self.host}")
                 asking.start()
@@ -108,27 +116,42 @@ class Link:
         """Start a command line in the login shell."""
         return self._begin(lambda channel: channel.exec_command(line))
 
+    def shell(self, line: str) -> Channel:
+        """Start a command line like `session`, if possible in a shell that is already waiting."""
+        channel = self.spares.take()
+        if channel is None:
+            return self.session(line)
+        with suppress(OSError, EOFError):  # the exit code will tell
+            channel.sendall(f"{line}\n".encode())
+        return channel
+
+    def _waiting_shell(self) -> paramiko.Channel:
+        channel = self.transport.open_session(timeout=self.patience.connect)
+        channel.exec_command(waiting_line())
+        return channel
+
     def _begin(self, begin: Callable[[paramiko.Channel], None]) -> paramiko.Channel:
         """Open a session and start something in it.
 
         A server allows about ten sessions on a connection, and may still count one that we have
         just closed. So a refusal is retried for a while.
         """
-        end = time.monotonic() + SESSION_WAIT
+        began = time.monotonic()
         while True:
             try:
                 channel = self.transport.open_session(timeout=self.patience.connect)
                 begin(channel)
                 return channel
             except paramiko.ChannelException as error:
-                if time.monotonic() > end or error.code == 1:
+                if time.monotonic() - began > (PROHIBITED_WAIT if error.code == 1 else SESSION_WAIT):
                     raise Unreachable(
                         f"{self.host}: {self.server} refuses to open another session: {error.text}",
                         "check MaxSessions in its sshd_config",
                     ) from error
             except (OSError, EOFError, paramiko.SSHException) as error:
-                if str(error) != NO_REASON or not self.alive or time.monotonic() > end:
+                if str(error) != NO_REASON or not self.alive or time.monotonic() - began > SESSION_WAIT:
                     raise self.broken(str(error)) from error
+            self.spares.give_up()
             pause(0.05)
 
     @contextmanager

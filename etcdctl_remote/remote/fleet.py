@@ -26,11 +26,11 @@ from ..secret import Secret
 from .host import Host
 from .privilege import SudoPassword
 from .ssh_config import KnownKey, route
+from .ssh_host import SshHost
 from .wire import Timeouts, Unanswered
 
 if TYPE_CHECKING:
     from .jump_hosts import Gateways
-    from .ssh_host import SshHost
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -76,18 +76,22 @@ class Fleet:
         password: Callable[[str], Secret] | None = None,
         tell: Callable[[str], None] = lambda line: None,
         patience: Timeouts | None = None,
+        meanwhile: Callable[[], object] = lambda: None,
     ) -> tuple[Fleet, dict[str, Problem]]:
         """Connect to all nodes at once; the fleet, and why the others are not in it.
 
         With `require_all` one unreachable host is an error that names every one of them.
         `password` is called for sudo's password and for passphrases, at most once each, for
-        all hosts; without it there are no prompts. `patience` is for tests.
+        all hosts; without it there are no prompts. `patience` is for tests. `meanwhile` is called while the
+        logins wait for the network.
         """
         tell(f"connecting to {counted(len(cluster.nodes), 'host')}")
         connector = _Connector(cluster, read_only, password, patience, tell)
         fleet = cls({}, [connector.close], reconnect=connector.reconnect)
         try:
-            found = fleet.spread({node.name: node for node in cluster.nodes}, connector.connect, HOSTS)
+            found = fleet.spread(
+                {node.name: node for node in cluster.nodes}, connector.connect, HOSTS, meanwhile
+            )
         except BaseException:
             fleet.close()
             raise
@@ -117,9 +121,16 @@ class Fleet:
         return {name: value for name, value in found.items() if not isinstance(value, Exception)}
 
     def spread(
-        self, items: Mapping[str, U], do: Callable[[U], T], workers: int = WORKERS
+        self,
+        items: Mapping[str, U],
+        do: Callable[[U], T],
+        workers: int = WORKERS,
+        meanwhile: Callable[[], object] = lambda: None,
     ) -> dict[str, T | Exception]:
-        """Call `do` for each item, at most so many at a time; a result or an exception for each."""
+        """Call `do` for each item, at most so many at a time; a result or an exception for each.
+
+        The calling thread runs `meanwhile` before it waits, unless it does the only item itself.
+        """
         if len(items) == 1 and threading.current_thread() is not threading.main_thread():
             return {name: _attempt(do, item) for name, item in items.items()}
         results: dict[str, T | Exception] = {}
@@ -142,6 +153,7 @@ class Fleet:
         with self._interruptible(threads):
             for thread in threads:
                 thread.start()
+            meanwhile()
             for _ in items:
                 while not done.acquire(timeout=WAKE):
                     pass
@@ -165,8 +177,8 @@ class Fleet:
             self.close()
             end = time.monotonic() + ENDING
             for thread in threads:
-                if thread.ident is not None:
-                    thread.join(max(0.0, end - time.monotonic()))
+                while thread.is_alive() and time.monotonic() < end:
+                    thread.join(WAKE)  # a repeated SIGTERM that is noticed late would count as a new one
             restore()
             raise
 
@@ -227,7 +239,9 @@ class _Connector:
         patience: Timeouts | None,
         tell: Callable[[str], None],
     ) -> None:
-        self.tell, self.unchecked = tell, set[str]()
+        from .jump_hosts import open_route  # here, and not in each thread: it loads paramiko
+
+        self._open_route, self.tell, self.unchecked = open_route, tell, set[str]()
         self.read_only, self.ask, self.patience = read_only, ask, patience
         self.timeout = max((node.ssh.timeout for node in cluster.nodes), default=10.0)
         self.sudo = SudoPassword(lambda: ask("sudo password")) if ask else SudoPassword()
@@ -260,20 +274,18 @@ class _Connector:
         host.link = self._connected(node).link
 
     def _connected(self, node: NodeSpec) -> SshHost:
-        """Resolve the route, then connect. fabric is imported here, while other threads already connect."""
+        """Resolve the route, then connect."""
         ssh_route = route(node.ssh, node.host)
         if any(each.unchecked for each in (*ssh_route.hops, ssh_route.target)):
             self.unchecked.add(node.name)
         if self.read_only:
             ssh_route = ssh_route.remembering(self._seen)
-        from .jump_hosts import open_route
-        from .ssh_host import SshHost
-
         patience = self.patience or Timeouts(connect=node.ssh.timeout)
         with self._lock:
             slot = self._slots[ssh_route.target.host, ssh_route.target.port]
         with slot:
-            link = open_route(ssh_route, node.name, self.gateways(), patience)
+            link = self._open_route(ssh_route, node.name, self.gateways(), patience)
+        link.spares.fill()
         host = SshHost(node.name, link, self.sudo, self.read_only, sudo=link.server.user != "root")
         with self._lock:
             self._open.append(link.close)

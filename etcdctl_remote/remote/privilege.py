@@ -61,6 +61,11 @@ def line(mode: Mode, nonce: str, size: int, limit: float | None, *, detects_log:
     return f"exec {ENVIRONMENT}{before}{sudo}{limited} {boot}"
 
 
+def waiting_line() -> str:
+    """The command line of a shell that reads a `line` from standard input, and runs it."""
+    return f"exec {ENVIRONMENT} sh -c {_word(scripts.load('ssh/wait'))}"
+
+
 def _word(text: scripts.Script) -> str:
     """Quote a script of simple commands as one word without a newline."""
     return shlex.quote("; ".join(text.splitlines()))

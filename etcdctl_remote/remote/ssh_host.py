@@ -182,7 +182,7 @@ class SshHost:
         nonce = secrets.token_hex(8)
         deadline = time.monotonic() + command.timeout + GRACE
         shown = line(mode, nonce, len(text), limit, detects_log=command.detects_log)
-        running = RunningCommand(self.name, command, self.link.session(shown), nonce, deadline)
+        running = RunningCommand(self.name, command, self.link.shell(shown), nonce, deadline)
         if mode != "password":
             with suppress(OSError):  # the exit code will tell
                 running.channel.sendall(text)

@@ -16,7 +16,7 @@ from .running import changing_without_question, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.output import Output
-    from ..operations.session import UserInterface
+    from ..operations.user_interface import UserInterface
     from ..pki.keyring import Ask, Passphrase
 
 

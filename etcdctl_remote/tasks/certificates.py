@@ -28,7 +28,7 @@ from .running import (
 if TYPE_CHECKING:
     from ..desired.inventory.model import ClusterSpec
     from ..operations.certificates.issue import Issuance
-    from ..operations.session import UserInterface
+    from ..operations.user_interface import UserInterface
 
 
 # -- look --------------------------------------------------------------------------------------

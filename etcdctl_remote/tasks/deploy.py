@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+from typing import TYPE_CHECKING
 
 from invoke.context import Context
 from invoke.exceptions import Exit
@@ -10,7 +11,20 @@ from invoke.exceptions import Exit
 from ..errors import UsageError
 from .flags import command, helps, inventory_path
 from .printed_commands import naming
-from .running import ChangeFlags, and_clients, change, changing, consent_on, screen, show_plan, user_interface
+from .running import (
+    ChangeFlags,
+    Deferred,
+    and_clients,
+    change,
+    changing,
+    consent_on,
+    screen,
+    show_plan,
+    user_interface,
+)
+
+if TYPE_CHECKING:
+    from .running import Operation
 
 
 @command
@@ -122,12 +136,17 @@ def deploy(context: Context, asked: ChangeFlags) -> None:
 
     Example: `etcdctl-remote deploy`
     """
-    from ..operations.deploy.deploy import deploy as operation
+
+    @Deferred
+    def operation() -> Operation:
+        from ..operations.deploy.deploy import deploy
+
+        return and_clients(deploy, sets_auth=True)
 
     done = (
         "every member is healthy. Next: `health`, `status`; keep a copy of the certs folder in a safe place"
     )
-    change("deploy", and_clients(operation, sets_auth=True), asked, done)
+    change("deploy", operation, asked, done)
 
 
 @command
@@ -191,12 +210,15 @@ def restart(
 
     Example: `etcdctl-remote restart --node n2`
     """
-    from ..desired.inventory.reader import load
-    from ..operations.certificates.rotate import refuse_unknown
-    from ..operations.deploy.restart import restart as operation
+    from ..desired.inventory.reader import load, refuse_unknown
+
+    @Deferred
+    def run() -> Operation:
+        from ..operations.deploy.restart import restart
+
+        return functools.partial(restart, nodes=node)
 
     refuse_unknown(node, load(inventory_path(asked.inventory)))
-    run = functools.partial(operation, nodes=node)
     done = "every restarted member is healthy"
     change("restart", run, asked, done, partial=True, noted={"node": node, "again": again})
 
@@ -226,8 +248,7 @@ def reboot(
     Example: `etcdctl-remote reboot --run 'apt-get -y upgrade' --if-needed`
     """
     from ..desired.inventory.durations import parse_duration
-    from ..desired.inventory.reader import load
-    from ..operations.certificates.rotate import refuse_unknown
+    from ..desired.inventory.reader import load, refuse_unknown
     from ..operations.upkeep.reboot import RebootRequest
     from ..operations.upkeep.reboot import reboot as operation
 

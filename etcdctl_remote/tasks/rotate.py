@@ -10,11 +10,12 @@ from invoke.context import Context
 
 from ..errors import UsageError, collecting, refuse_mistakes
 from .flags import helps, inventory_path
-from .running import ChangeFlags, and_clients, change, changing
+from .running import ChangeFlags, Deferred, and_clients, change, changing
 
 if TYPE_CHECKING:
     from ..operations.certificates.replace_ca import CaRequest
     from ..pki.generation import Due
+    from .running import Operation
 
 
 @changing
@@ -62,12 +63,6 @@ def rotate_certs(
 
     Example: `etcdctl-remote rotate-certs --within 30d`
     """
-    from ..operations.certificates.replace_ca import replace_ca
-    from ..operations.certificates.roll_back import roll_back
-    from ..operations.certificates.rotate import rotate
-    from ..operations.clients.with_clients import new_passwords
-    from ..pki.profiles import Kind
-
     replaces = ca or bool(ca_only)
     for_leaves = {"--only": only, "--node": node, "--within": within is not None, "--force": force}
     for_leaves |= {"--if-needed": if_needed, "--back": back}
@@ -80,20 +75,31 @@ def rotate_certs(
         )
     refuse_mistakes([*wrong, *_unknown_values(asked.inventory, node, ca_only)])
     if passwords:
+        from ..operations.clients.with_clients import new_passwords
+
         run = and_clients(new_passwords, sets_auth=True, new_passwords=True)
         change("rotate-certs", run, asked, "done", partial=True, noted={"passwords": True})
         return
     if replaces:
+        from ..operations.certificates.replace_ca import replace_ca
+
         task = _replacement(ca_only, leaves=pause_before_leaves, drop=pause_before_drop)
         run = and_clients(functools.partial(replace_ca, task=task))
         change("rotate-certs", run, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause})
         return
     due = _due(only, node, within, force=force)
-    for_clients = {} if node or Kind.CLIENT not in due.kinds else {"due": due}
-    renew = and_clients(functools.partial(rotate, due=due), **for_clients)
     noted = {"only": only, "node": node, "within": within, "force": force, "back": back}
-    operation = and_clients(roll_back) if back else renew
+    operation = Deferred(lambda: _renewal(due, back=back))
     change("rotate-certs", operation, asked, "done", partial=True, noted=noted, quiet=if_needed)
+
+
+def _renewal(due: Due, *, back: bool) -> Operation:
+    from ..operations.certificates.roll_back import roll_back
+    from ..operations.certificates.rotate import rotate
+    from ..pki.profiles import Kind
+
+    for_clients = {} if due.only or Kind.CLIENT not in due.kinds else {"due": due}
+    return and_clients(roll_back) if back else and_clients(functools.partial(rotate, due=due), **for_clients)
 
 
 def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due:
@@ -143,10 +149,8 @@ def _wrong_values(only: str, within: str | None, ca_only: str) -> list[UsageErro
 
 def _unknown_values(inventory: str, nodes: list[str], ca_only: str) -> list[UsageError]:
     """Check the flags against the inventory, before any host is contacted."""
-    from ..desired.inventory.reader import load
-    from ..operations.certificates.replace_ca import refuse_shared
-    from ..operations.certificates.rotate import refuse_unknown
-    from ..pki.rotation import BOTH
+    from ..desired.inventory.reader import load, refuse_unknown
+    from ..pki.rotation import BOTH, refuse_shared
 
     wrong: list[UsageError] = []
     with collecting(wrong):

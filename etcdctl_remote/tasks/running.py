@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from functools import wraps
+from functools import cache, wraps
 from inspect import Parameter, Signature, signature
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
 
 from invoke.context import Context
 from invoke.exceptions import Exit
@@ -19,10 +19,11 @@ from .flags import ShortFlagTask, command, inventory_path
 from .printed_commands import commands
 
 if TYPE_CHECKING:
+    from ..checked_session import Mode
     from ..console.output import Output
-    from ..open_session import Mode
     from ..operations.consent import Consent
-    from ..operations.session import Session, UserInterface
+    from ..operations.session import Session
+    from ..operations.user_interface import UserInterface
     from ..plan.canary import CanaryReport
     from ..plan.events import Event, Listener
     from ..plan.journal import Journal
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
 
     Operation = Callable[[Session, Consent], Plan]
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 
@@ -97,6 +99,20 @@ def changing_without_question(body: Callable[..., None]) -> ShortFlagTask:
     return command(run)
 
 
+class Deferred(Generic[P, T]):
+    """An operation whose modules are loaded while the logins wait for the network. Decorates what returns it."""
+
+    def __init__(self, load: Callable[[], Callable[P, T]]) -> None:
+        self.load = cache(load)
+
+    def __call__(self, *args: P.args, **options: P.kwargs) -> T:
+        return self.load()(*args, **options)
+
+
+def _loading(operation: object) -> Callable[[], object]:
+    return operation.load if isinstance(operation, Deferred) else lambda: None
+
+
 def screen(output: str) -> Output:
     """Return the output for the chosen format."""
     from ..console.output import Output
@@ -109,7 +125,9 @@ def look(task: str, operation: Callable[[Session], T], inventory: str, output: s
     from ..open_session import session
 
     ui = user_interface(screen(output))
-    with session(inventory_path(inventory), task, partial=True, ui=ui) as opened:
+    with session(
+        inventory_path(inventory), task, partial=True, ui=ui, meanwhile=_loading(operation)
+    ) as opened:
         return operation(opened)
 
 
@@ -131,8 +149,6 @@ def change(
     """
     from ..console.progress import progress
     from ..open_session import session
-    from ..operations.auth import node_users
-    from ..operations.rollout.restore_state import refuse_task
     from ..plan.events import broadcast
 
     out = screen(asked.output)
@@ -144,8 +160,18 @@ def change(
         mode: Mode = "read" if asked.dry_run else "change"
         arguments = {**asked.noted, **(noted or {})}
         with session(
-            path, task, mode, partial=partial, adopting=adopting, ui=ui, arguments=arguments
+            path,
+            task,
+            mode,
+            partial=partial,
+            adopting=adopting,
+            ui=ui,
+            arguments=arguments,
+            meanwhile=_loading(operation),
         ) as opened:
+            from ..operations.auth import node_users
+            from ..operations.rollout.restore_state import refuse_task
+
             refuse_task(opened, task)
             consent = replace(
                 consent_on(
@@ -237,7 +263,7 @@ def tell_notes(out: Output, notes: Iterable[str]) -> None:
 def user_interface(out: Output, listen: Listener | None = None) -> UserInterface:
     """Connect an operation to the screen. It can ask for a password only if there is a terminal."""
     from ..console.ask import TerminalAsker
-    from ..operations.session import UserInterface
+    from ..operations.user_interface import UserInterface
 
     asker = TerminalAsker(out)
     password = asker.password if asker.present else None

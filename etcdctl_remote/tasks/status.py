@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..errors import UsageError
 from .flags import command, helps, inventory_path
-from .running import look, screen, user_interface
+from .running import Deferred, look, screen, user_interface
+
+if TYPE_CHECKING:
+    from ..observed.report import HealthReport, Status
+    from ..operations.session import Session
 
 
 @command
@@ -22,10 +28,16 @@ def health(context: Context, inventory: str = "", output: str = "text") -> None:
 
     Example: `etcdctl-remote health`
     """
-    from ..console.reports import health_document, health_table
-    from ..operations.status.health import health as operation
+
+    @Deferred
+    def operation() -> Callable[[Session], HealthReport]:
+        from ..operations.status.health import health
+
+        return health
 
     found = look("health", operation, inventory, output)
+    from ..console.reports import health_document, health_table
+
     screen(output).result(health_table(found), health_document(found))
     if not found.healthy:
         raise Exit(code=1)
@@ -42,12 +54,18 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
 
     Example: `etcdctl-remote status`
     """
-    from ..console.reports import status_document, status_table
-    from ..operations.status.status import status as operation
+
+    @Deferred
+    def operation() -> Callable[[Session], Status]:
+        from ..operations.status.status import status
+
+        return status
 
     if watch:
         return _watch(inventory, output)
     found = look("status", operation, inventory, output)
+    from ..console.reports import status_document, status_table
+
     out = screen(output)
     return out.result(status_table(found, terminal=bool(out.width)), status_document(found))
 

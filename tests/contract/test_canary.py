@@ -16,7 +16,8 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, PortsSpec, Versi
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.operations.rollout import canary as operation
 from etcdctl_remote.operations.rollout.canary import PREFIX, Canary, with_canary
-from etcdctl_remote.operations.session import Session, UserInterface
+from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.plan.canary import CanaryReport
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage

@@ -99,10 +99,26 @@ def test_with_auth_on_the_certificate_names_the_user(programs: Release, tmp_path
         asked, port = lines(etcd), etcd.cluster.ports.client
         for words in ("user add root:x", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
+        ahead, here = lines(etcd), LoopbackHost()
+        ahead.open_ahead(etcd.cluster, {here.name: here})
+        ahead.reaches(here, ADDRESS, port)
+        assert ahead.auth_seen
         assert (asked.ask(LoopbackHost(), ADDRESS, port), asked.auth_seen) == (None, True)  # type: ignore[arg-type]
         for words in ("add etcdctl-n1 --no-password", "grant-role etcdctl-n1 root"):
             assert etcd.etcdctl("--user=root:x", "user", *words.split())
         until(lambda: asked.ask(LoopbackHost(), ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
+
+
+@pytest.mark.usefixtures("long_timeouts")
+def test_a_connection_that_was_opened_ahead_serves_the_first_observation(
+    programs: Release, tmp_path: Path
+) -> None:
+    with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0]) as etcd:
+        here, asked, port = Counting(), lines(etcd), etcd.cluster.ports.client
+        asked.open_ahead(etcd.cluster, {here.name: here})
+        assert (asked.reaches(here, ADDRESS, port), asked.auth_seen) == (True, False)
+        assert asked.ask(here, ADDRESS, port) == answers_of(etcd)
+        assert here.dialled == 1
 
 
 def test_missing_certificates_give_no_status() -> None:

@@ -17,7 +17,8 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.rollout.data_checks import refuse_hash_mismatch
-from etcdctl_remote.operations.session import Session, UserInterface
+from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.plan.steps.release import CheckV2Store
 from etcdctl_remote.remote.fleet import Fleet
 from tests.lab.fixture_types import Release

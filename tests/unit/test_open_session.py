@@ -14,12 +14,13 @@ from typing import Any
 import pytest
 
 from etcdctl_remote import scripts
+from etcdctl_remote.checked_session import Mode
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Failed, LoginFailed, Problem, Refused, Unreachable, UsageError
-from etcdctl_remote.open_session import Mode, recorded, session
+from etcdctl_remote.open_session import recorded, session
 from etcdctl_remote.operations.connect import interface_addresses
 from etcdctl_remote.operations.connect.interface_addresses import candidates
-from etcdctl_remote.operations.session import UserInterface
+from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.plan.journal import beside
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command

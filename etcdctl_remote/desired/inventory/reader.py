@@ -7,7 +7,7 @@ names, addresses), and the checks across keys. Every mistake keeps its line and 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -38,6 +38,16 @@ HINT = f"fix the inventory; {page('docs/inventory.md')} describes every key"
 def load(path: Path) -> ClusterSpec:
     """Read an inventory file; UsageError lists everything wrong with it."""
     return parse(_text(path), path)
+
+
+def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
+    """Refuse names of nodes that the inventory does not have."""
+    known = [node.name for node in cluster.nodes]
+    if unknown := sorted(set(nodes) - set(known)):
+        raise errors.UsageError(
+            f"--node {', '.join(unknown)}: no such node in the inventory",
+            f"choose from: {', '.join(known)}; repeat --node NAME for several nodes",
+        )
 
 
 def mistakes_at(path: Path, releases: Iterable[Version]) -> list[str]:

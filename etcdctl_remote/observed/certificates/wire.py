@@ -16,6 +16,7 @@ from contextlib import suppress
 from typing import Any
 from urllib.parse import urlsplit
 
+from ...background import started
 from ...desired.inventory.model import ClusterSpec
 from ...pki.authority import Credential
 from ...pki.generation import Generation, Slot
@@ -45,12 +46,13 @@ def look(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wir
     """
     node = cluster.node(host.name)
     mine = {kind: own(generation, (node.name, kind)) for kind in (Kind.CLIENT, Kind.PEER)}
+    of_peers = started(
+        shown, host, node.bind, cluster.ports.peer, mine[Kind.PEER], "/version", plain=cluster.tls.plain_peers
+    )
     client, text = shown(
         host, node.bind, cluster.ports.client, mine[Kind.CLIENT], "/metrics", plain=cluster.tls.plain_clients
     )
-    peer, version = shown(
-        host, node.bind, cluster.ports.peer, mine[Kind.PEER], "/version", plain=cluster.tls.plain_peers
-    )
+    peer, version = of_peers.result()
     return Wire(client, peer, active_peers(text), agreed(version))
 
 

@@ -19,7 +19,7 @@ from ...observed.state import ClusterState
 from ...pki.keyring import Passphrase
 from ...remote.fleet import Fleet
 from ..deploy.init import anchored, refuse_existing, write_new
-from ..session import UserInterface
+from ..user_interface import UserInterface
 from .describe import Data, merged, own_entry
 from .notes import findings
 from .survey import Found, refuse_unfit_certificates, refuse_unhealthy, refusing, survey

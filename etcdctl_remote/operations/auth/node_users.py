@@ -94,7 +94,7 @@ def _auth_seen(session: Session) -> bool:
     for node in cluster.nodes:
         host = session.fleet.hosts.get(node.name)
         if connections.auth_seen or (
-            host and node.address and connections.ask(host, node.bind, cluster.ports.client)
+            host and node.address and connections.reaches(host, node.bind, cluster.ports.client)
         ):
             break
     return connections.auth_seen

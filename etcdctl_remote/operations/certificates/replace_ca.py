@@ -106,7 +106,7 @@ def _enter(session: Session, state: Generation, agreed: Plan) -> Generation:
 
 def _refuse_which(cluster: ClusterSpec, held: Generation, which: Collection[Which]) -> None:
     """Refuse `--ca-only` if there is only one CA, or if a replacement of other CAs is unfinished."""
-    refuse_shared(cluster, which)
+    rotation.refuse_shared(cluster, which)
     begun = rotation.under_way(held)
     if begun and set(which) not in (rotation.BOTH, begun):
         raise Refused(
@@ -115,12 +115,6 @@ def _refuse_which(cluster: ClusterSpec, held: Generation, which: Collection[Whic
             "nothing was changed",
             "finish it first with `rotate-certs --ca`",
         )
-
-
-def refuse_shared(cluster: ClusterSpec, which: Collection[Which]) -> None:
-    """Refuse `--ca-only` if clients and peers share one CA."""
-    if cluster.pki.peer_ca == "same" and set(which) != rotation.BOTH:
-        raise UsageError("--ca-only: clients and peers share one CA (`pki.peer_ca: same`)", "leave it out")
 
 
 def _refuse(session: Session, want: DesiredState, now: ClusterState) -> None:

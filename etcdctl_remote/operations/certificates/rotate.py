@@ -18,8 +18,8 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...desired.inventory.model import ClusterSpec
-from ...errors import Failed, Refused, UsageError
+from ...desired.inventory.reader import refuse_unknown
+from ...errors import Failed, Refused
 from ...observed.state import ClusterState, Data, HostState
 from ...pki import rotation
 from ...pki.generation import Due, Generation
@@ -79,16 +79,6 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
             [Fact(f"{said}, and is due in the last third of its life. --force renews them now")]
         )
     return todo
-
-
-def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
-    """Refuse names of nodes that the inventory does not have."""
-    known = [node.name for node in cluster.nodes]
-    if unknown := sorted(set(nodes) - set(known)):
-        raise UsageError(
-            f"--node {', '.join(unknown)}: no such node in the inventory",
-            f"choose from: {', '.join(known)}; repeat --node NAME for several nodes",
-        )
 
 
 def plan(want: DesiredState, now: ClusterState, clock: datetime) -> Plan:

@@ -12,11 +12,13 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 
+from ...background import started
 from ...observed.state import ClusterState
 from ...plan.step import Plan
-from ...preflight.packages import with_package_warnings
+from ...preflight.packages import package_warnings
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply, planner
@@ -33,12 +35,13 @@ def deploy(session: Session, consent: Consent) -> Plan:
     want = DesiredState(
         resolved(session.cluster), session.prepare(), defer_replacements=True, enables_tls=True
     )
+    packages = started(package_warnings, want.cluster, session.fleet)
     now = apply.observe(session, want)
 
     apply.refuse(enable_tls.first_state(want, now), now)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
-    todo = _plan(session, want, now)
+    todo = _plan(session, want, now, packages.result())
     if consent.dry_run:
         return todo
     if not todo:
@@ -69,11 +72,11 @@ def _former_cluster(session: Session, want: DesiredState, now: ClusterState) -> 
     return destroyed or backups_note(want.cluster)
 
 
-def _plan(session: Session, want: DesiredState, now: ClusterState) -> Plan:
+def _plan(session: Session, want: DesiredState, now: ClusterState, packages: Iterable[str]) -> Plan:
     """Plan, with notes on distribution packages, unsigned certificates, backups of a former cluster, and http."""
     first = enable_tls.first_state(want, now)
     todo = enable_tls.with_second_restart(planner.plan(first, now), first, want, now)
-    todo = with_unsigned(with_package_warnings(todo, want.cluster, session.fleet), want)
+    todo = with_unsigned(todo.with_notes(packages), want)
     todo = todo.with_notes(open_metrics(want, now))
     if todo and not now.formed and (former := _former_cluster(session, want, now)):
         return todo.with_notes([former])

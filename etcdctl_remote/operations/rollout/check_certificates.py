@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 
+from ...background import started
 from ...errors import Refused
 from ...observed.certificates.wire import shown
 from ...observed.ports import as_running
@@ -110,9 +111,14 @@ def _tried(want: DesiredState, held: Generation | None, now: ClusterState, host:
     A member that its own host cannot connect to is a failure: we could not verify the switch afterwards.
     """
     wrong = []
-    for address, port, kind, who in _connections(want, now, host.name):
-        new = want.generation.credential(host.name, kind)
-        served, _ = shown(host, address, port, new, "/version")
+    tries = {
+        (address, port, kind, who): started(
+            shown, host, address, port, want.generation.credential(host.name, kind), "/version"
+        )
+        for address, port, kind, who in _connections(want, now, host.name)
+    }
+    for (address, port, kind, who), tried in tries.items():
+        new, (served, _) = want.generation.credential(host.name, kind), tried.result()
         if served.accepted:
             continue
         if not served.refused:

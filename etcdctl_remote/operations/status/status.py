@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...background import started
 from ...codes import Coded, coded
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
@@ -48,9 +48,9 @@ def status(session: Session) -> Status:
     paths = {node.name: (cluster.paths.restore_note, Layout.PENDING_CHANGE) for node in cluster.nodes}
     held = session.readable()
     dials = tuple(session.fleet.hosts) if held else ()
-    slow = _slow_members(session)
+    slow, on_disk = started(_slow_members, session), started(session.certificates)
     now = session.examined(settled(lambda: session.observe(paths, dials), len(cluster.nodes), SHORT_SETTLE))
-    certificates = session.certificates()
+    certificates = on_disk.result()
     now = with_unusable(now, held, certificates)
     days = {name: days_left(seen) for name, seen in certificates.items()}
     pending = pending_change.advice(cluster, now)
@@ -77,19 +77,10 @@ def status(session: Session) -> Status:
     return replace(found, advice=(*first, *network, *advice, *waiting, *_without_tls(session.cluster)))
 
 
-def _slow_members(session: Session) -> Future[list[str]]:
-    """Start reading the last minute of each log, beside the observation."""
-
-    def read() -> list[str]:
-        logs = session.fleet.spread(session.fleet.hosts, lambda host: log_events.read(host, 60))
-        return [
-            name for name, log in logs.items() if isinstance(log, Log) and len(log.of(*SLOW)) >= SLOW_EVENTS
-        ]
-
-    beside = ThreadPoolExecutor(1)
-    found = beside.submit(read)
-    beside.shutdown(wait=False)
-    return found
+def _slow_members(session: Session) -> list[str]:
+    """Name the members that logged slow work in the last minute."""
+    logs = session.fleet.spread(session.fleet.hosts, lambda host: log_events.read(host, 60))
+    return [name for name, log in logs.items() if isinstance(log, Log) and len(log.of(*SLOW)) >= SLOW_EVENTS]
 
 
 def _without_tls(cluster: ClusterSpec) -> Iterator[Coded]:

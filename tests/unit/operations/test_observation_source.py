@@ -13,7 +13,8 @@ from etcdctl_remote.observed.observe import Question
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.observed.unit_state import UnitConfig
 from etcdctl_remote.operations import session as sessions
-from etcdctl_remote.operations.session import Session, UserInterface
+from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Host
 from tests.simulation.builders import deployed_world, desired_cluster

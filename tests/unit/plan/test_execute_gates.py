@@ -128,7 +128,16 @@ def test_links_of_all_members_are_probed_before_a_safety_check() -> None:
     assert harness.dialled == [("n1", "n2", "n3")]
     harness.dialled.clear()
     harness.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=OPEN))
-    assert harness.dialled == [("n1",), ()]
+    assert harness.dialled == [("n1",)]
+
+
+@pytest.mark.parametrize(("takes", "until", "looks"), [(0.4, OPEN, 2), (1.1, OPEN, 3), (0.4, None, 2)])
+def test_any_gate_reuses_only_a_recent_observation_from_after_the_last_step(takes, until, looks) -> None:
+    """Not the one that opened the stage before: the gate may be about what that stage did."""
+    harness = ExecutorHarness(takes=takes)
+    first = Stage("first", (FunctionStep("n1", "a"),), gate=OPEN, until=until)
+    harness.run(first, Stage("second", (FunctionStep("n2", "b"),), gate=OPEN))
+    assert harness.observations == looks
 
 
 @pytest.mark.parametrize(("disturbing", "looks"), [(False, 1), (True, 2)])

@@ -90,7 +90,8 @@ def test_an_interrupt_waits_less_than_a_second_for_all_threads(monkeypatch: pyte
     now = [100.0]
 
     class Stuck:
-        ident = 1
+        def is_alive(self) -> bool:
+            return True
 
         def join(self, seconds: float) -> None:
             now[0] += seconds

@@ -72,8 +72,14 @@ def test_every_command_is_a_file_of_the_folder() -> None:
     assert {where for where, name in found.items() if name not in PROGRAMS} == set()
 
 
-def test_only_the_lock_changes_the_script_of_a_command() -> None:
-    """It puts another script of the folder before it."""
+def test_the_script_of_a_command_changes_only_by_another_before_it() -> None:
+    """That one is a file of the folder too."""
+    assert {loaded(call.args[0]) for _, call in calls("after") if call.args and loaded(call.args[0])} == {
+        "lock/under",
+        "lock/beside",
+        "lock/due",
+        "transfer/slow_line",
+    }
     changed = [
         (file, word.value)
         for file, call in calls("replace")
@@ -81,16 +87,22 @@ def test_only_the_lock_changes_the_script_of_a_command() -> None:
         if word.arg == "script"
     ]
     assert [(file, ast.unparse(value)) for file, value in changed] == [
-        ("remote/fence.py", "scripts.joined(guard, command.script)")
+        ("remote/host.py", "joined(first, self.script)")
     ]
     assert {file for file, _ in calls("Script")} == {"scripts/__init__.py"}
 
 
 def test_there_are_two_ways_to_start_a_program_over_ssh() -> None:
     """A command, and the checksum on a server that stores backups."""
-    assert [file for file, _ in calls("exec_command")] == ["remote/connection.py"]
+    assert [file for file, _ in calls("exec_command")] == [
+        "remote/connection.py"
+    ] * 2  # one waits for a command
     assert not calls("invoke_shell")
-    opened = [call for _, call in calls("session") if ast.unparse(call.func).endswith("link.session")]
+    opened = [
+        call
+        for _, call in (*calls("session"), *calls("shell"))
+        if ast.unparse(call.func).endswith(("link.session", "link.shell"))
+    ]
     assert sorted(ast.unparse(call.args[0]) for call in opened) == [
         "f'sha256sum -- {shlex.quote(path)}'",
         "shown",
@@ -98,8 +110,8 @@ def test_there_are_two_ways_to_start_a_program_over_ssh() -> None:
 
 
 def test_no_argument_is_a_program_for_a_shell() -> None:
-    """Only the script that reads a command evaluates text, and only two modules spell `-c`: with a script after it."""
-    assert [name for name in TEXTS if re.search(r"\beval\b", code(name))] == ["ssh/boot"]
+    """Only the scripts that read a command evaluate text, and only two modules spell `-c`: with a script after it."""
+    assert [name for name in TEXTS if re.search(r"\beval\b", code(name))] == ["ssh/boot", "ssh/wait"]
     after = {
         file: node.elts[at + 2]
         for file, tree in sources().items()

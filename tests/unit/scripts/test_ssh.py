@@ -22,6 +22,13 @@ def test_boot_reads_the_script_and_leaves_it_the_rest(host: Programs) -> None:
     assert found == (7, "READY\n/\n0022\ndata", "READY\n")
 
 
+@runs("ssh/wait")
+def test_a_waiting_shell_runs_one_line_and_leaves_it_the_rest(host: Programs) -> None:
+    """A line that was cut off is not run."""
+    assert host.run("ssh/wait", given=b"exec cat\nscript and data") == (0, "script and data", "")
+    assert host.run("ssh/wait", given=b"echo half") == (1, "", "")
+
+
 @runs("ssh/before_sudo")
 def test_before_sudo_appends_stdin_stdout_and_user(host: Programs) -> None:
     """Input, output and user, behind the command's own arguments."""

@@ -114,7 +114,6 @@ def offline(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("inventory.yaml").write_text(f"{INVENTORY}backup: {{encrypt: [{RECIPIENT}]}}\n")
     for module, name in (
-        (open_session, "_connected"),
         (open_session, "_run"),
         (Fleet, "connect"),
         (fetch, "located"),

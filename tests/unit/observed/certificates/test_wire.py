@@ -239,7 +239,7 @@ def test_member_is_probed_on_both_ports() -> None:
     assert seen.client.fingerprint == OURS.leaf("n1", Kind.SERVER).fingerprint
     assert seen.peer.fingerprint == OURS.leaf("n1", Kind.PEER).fingerprint
     assert seen.links == frozenset((0x91BC3C398FB3C146,))
-    assert host.dialled == [("10.226.82.11", 2379), ("10.226.82.11", 2380)]
+    assert sorted(host.dialled) == [("10.226.82.11", 2379), ("10.226.82.11", 2380)]
 
 
 def test_a_member_that_is_down_raises_nothing() -> None:

@@ -27,7 +27,8 @@ from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups import save as operation
 from etcdctl_remote.operations.backups.save import Saved, backup, choose_member, refuse_locked_out, sealed_pki
 from etcdctl_remote.operations.progress import StageReporter
-from etcdctl_remote.operations.session import Session, UserInterface
+from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.pki.store import Store as PkiStore
 from etcdctl_remote.plan.journal import Journal, beside

@@ -8,7 +8,8 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.observed.findings import Grade
 from etcdctl_remote.operations.deploy.check import check
-from etcdctl_remote.operations.session import Session, UserInterface
+from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 
 

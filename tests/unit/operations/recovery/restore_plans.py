@@ -20,7 +20,8 @@ from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import ended_by, is_back, moved_aside, read_note
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
 from etcdctl_remote.operations.rollout.verify import paths
-from etcdctl_remote.operations.session import Session, UserInterface
+from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import blank_world, deployed_world

@@ -32,7 +32,8 @@ from etcdctl_remote.operations.recovery.surviving_logs import Survivor, choose, 
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import MovedAside, RestoreNote, moved_aside
-from etcdctl_remote.operations.session import Session, UserInterface
+from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable

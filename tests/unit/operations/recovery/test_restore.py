@@ -33,7 +33,8 @@ from etcdctl_remote.operations.rollout.restore_state import (
     unfinished,
 )
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
-from etcdctl_remote.operations.session import Session, UserInterface
+from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import Remove
 from tests.simulation.builders import desired_cluster

@@ -1,0 +1,64 @@
+"""Shells that are started ahead and wait for a command, so that a command costs one round trip instead of three.
+
+A server must confirm a new session, and then its command, before it takes any input.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections import deque
+from collections.abc import Callable
+from concurrent.futures import Future
+from contextlib import suppress
+
+from ..background import started
+from .exchange import Channel, hang_up
+
+SPARES = 2
+"""One for each round trip that a new shell takes."""
+
+
+class SpareShells:
+    """The waiting shells of one connection. Safe to use from several threads."""
+
+    def __init__(self, start: Callable[[], Channel]) -> None:
+        self._start, self._wanted = start, SPARES
+        self._spares: deque[Future[Channel | None]] = deque()
+        self._lock = threading.Lock()
+
+    def fill(self) -> None:
+        """Start the shells that are missing."""
+        with self._lock:
+            while len(self._spares) < self._wanted:
+                self._spares.append(started(self._new))
+
+    def take(self) -> Channel | None:
+        """Return a waiting shell, and start the next. None: the caller opens a session of its own."""
+        with self._lock:
+            spare = self._spares.popleft() if self._spares else None
+        self.fill()
+        shell = spare.result() if spare else None
+        if shell and (shell.closed or shell.exit_status_ready()):  # a server may end idle sessions
+            hang_up(shell)
+            return None
+        return shell
+
+    def give_up(self) -> None:
+        """End the waiting shells and start no more: the server has no sessions to spare."""
+        with self._lock:
+            spares, self._spares, self._wanted = self._spares, deque(), 0
+        for spare in spares:
+            spare.add_done_callback(_end)
+
+    def _new(self) -> Channel | None:
+        try:
+            return self._start()
+        except Exception:  # a command meets the same trouble in a session of its own, and reports it
+            self.give_up()
+            return None
+
+
+def _end(spare: Future[Channel | None]) -> None:
+    if shell := spare.result():
+        with suppress(OSError, EOFError):
+            hang_up(shell)

@@ -1,0 +1,67 @@
+"""Shells that wait for commands on a real sshd: they are used, never in the way, and leave nothing behind."""
+
+from __future__ import annotations
+
+import signal
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.remote.host import Command
+from etcdctl_remote.remote.spare_shells import SPARES
+from etcdctl_remote.remote.ssh_host import SshHost
+from tests.contract.connections import Connect, Start
+from tests.contract.sshd import Sshd, parent, pids, signal_all
+from tests.waiting import until
+
+ECHO = Command('echo "$1"; cat', ("word",), root=False)
+
+
+def waiting(server: Sshd) -> list[int]:
+    """Wait until all spare shells have started, and return their processes."""
+
+    def below(above: list[int]) -> list[int]:
+        found = [pid for pid in pids() if parent(pid) in above]
+        return found + below(found) if found else []
+
+    def shells() -> list[int]:
+        return [pid for pid in below(server.sessions()) if command_line(pid).startswith(b"sh\0-c\0IFS= read")]
+
+    until(lambda: len(shells()) == SPARES, lambda: f"waiting shells: {shells()}")
+    return shells()
+
+
+def command_line(pid: int) -> bytes:
+    try:
+        return Path(f"/proc/{pid}/cmdline").read_bytes()
+    except OSError:
+        return b""
+
+
+def test_commands_open_no_session_of_their_own(host: SshHost, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(host.link, "session", lambda line: pytest.fail("a session was opened"))
+    assert [host.run(ECHO, b"%d" % n).text for n in range(5)] == [f"word\n{n}" for n in range(5)]
+
+
+@pytest.mark.parametrize("most", [1, 2, 3])
+def test_commands_get_every_session_that_a_server_allows(start: Start, connect: Connect, most: int) -> None:
+    host = connect(start("few", f"MaxSessions {most}")).hosts["n1"]
+    held = [host.hold(Command("echo held; cat", root=False)) for _ in range(most - 1)]
+    assert [host.run(ECHO).text for _ in range(3)] == ["word\n"] * 3
+    assert [each.ended() for each in held] == [""] * (most - 1)
+
+
+def test_a_shell_that_was_killed_is_not_used(server: Sshd, host: SshHost) -> None:
+    host.run(ECHO)
+    for pid in waiting(server):
+        signal_all(pid, signal.SIGKILL)
+    shells = [spare.result() for spare in host.link.spares._spares]
+    until(lambda: all(shell.closed for shell in shells), lambda: "a session is still open")
+    assert [host.run(ECHO).text for _ in range(SPARES + 1)] == ["word\n"] * (SPARES + 1)
+
+
+def test_waiting_shells_end_with_the_connection(server: Sshd, host: SshHost) -> None:
+    host.run(ECHO)
+    shells = waiting(server)
+    host.close()
+    until(lambda: not any(map(command_line, shells)), lambda: "a shell is still there")
