@@ -1,4 +1,4 @@
-"""Measure: `python -m bench [--rounds N] [--first-deploy] [--json FILE] [--padded MIB] [--program 'COMMAND']`."""
+"""Measure: `python -m bench [--rounds N] [--part PART] [--json FILE] [--padded MIB] [--program 'COMMAND']`."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def arguments(argv: list[str] | None = None) -> argparse.Namespace:
     """Read the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
     parser.add_argument("--rounds", type=int, default=5, help="how often everything is measured")
-    parser.add_argument("--first-deploy", action="store_true", help="measure only that, and its floor")
+    parser.add_argument("--part", choices=("first-deploy", "near", "far"), help="measure only that")
     parser.add_argument("--json", type=Path, help="write all samples to this file")
     parser.add_argument("--padded", type=int, default=300, help="MiB of the big archive; 0: without it")
     parser.add_argument("--program", default="", help="measure this command instead of this checkout's")
@@ -35,7 +35,7 @@ def arguments(argv: list[str] | None = None) -> argparse.Namespace:
     return parser.parse_args(argv)
 
 
-def measure(wanted: argparse.Namespace, folder: Path) -> table.Samples:
+def measure(wanted: argparse.Namespace, folder: Path) -> dict[str, table.Samples]:
     """Start the lab, measure, take the lab down."""
 
     def say(line: str) -> None:
@@ -51,15 +51,17 @@ def measure(wanted: argparse.Namespace, folder: Path) -> table.Samples:
         bench = Bench(watch, program, floor_of(watch, archive), say)
         for number in range(1, wanted.rounds + 1):
             say(f"round {number} of {wanted.rounds}")
-            if wanted.first_deploy:
+            if wanted.part == "first-deploy":
                 bench.first_deploy()
-            else:
+            if wanted.part in (None, "near"):
                 bench.round()
-        if wanted.padded and not wanted.first_deploy:
+            if wanted.part in (None, "far"):
+                bench.far_round()
+        if wanted.padded and wanted.part in (None, "near"):
             bench.big_archive(folder, wanted.padded << 20)
     finally:
         labs.down(NAME, say, state=folder)
-    return bench.samples.by_name
+    return {"near": bench.samples.by_name, "far": bench.far.by_name}
 
 
 def main() -> int:
@@ -71,10 +73,9 @@ def main() -> int:
     except Problem as problem:
         print(problem, file=sys.stderr)
         return problem.exit_code
-    found = table.rows(samples)
-    print(table.text(found, samples))
+    print(table.text(samples))
     if wanted.json:
-        wanted.json.write_text(json.dumps(table.document(found, samples), indent=1) + "\n", "utf-8")
+        wanted.json.write_text(json.dumps(table.document(samples), indent=1) + "\n", "utf-8")
     return 0
 
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 import io
 import shlex
 import tarfile
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from etcdctl_remote.desired.host.spec import HostSpec
@@ -30,32 +30,23 @@ class Floor:
     cluster: ClusterSpec
     archive: Path
     small: Path
-    """The folder with NODE.tar: certificates, unit, environment, links."""
+    """The folder with NODE.tar.gz: all that a deploy writes."""
+    ports: Mapping[str, int] = field(default_factory=dict)
+    """Where each node is reached on loopback, over the slow line."""
 
     def true(self) -> Script:
-        """Log in to every node."""
-        return self._parallel(lambda node: self._ssh(node, "true"))
+        """Log in to every node, and become root."""
+        return self._parallel(lambda node: self._ssh(node, "sudo true"))
 
-    def health(self) -> Script:
-        """Ask every member for its health on its own node."""
-        return self._parallel(lambda node: self._ssh(node, f"sudo {self._health(node)}"))
+    def deploy(self) -> Script:
+        """Log in once to each node: unpack one tar, start etcd, and check its health."""
+        return self._parallel(self._deployed)
 
-    def install(self) -> Script:
-        """Send and unpack the release, then the small files."""
-        return self._parallel(self._bytes)
-
-    def start(self) -> Script:
-        """Start etcd on nodes where the bytes are, and poll until all are healthy."""
-        return self._parallel(self._start)
-
-    def install_and_start(self) -> Script:
-        """Do both in one script."""
-        return self._parallel(lambda node: f"{self._bytes(node)} && {self._start(node)}")
-
-    def rotate(self) -> Script:
-        """Send the certificates to one node after the other, and ask all for their health in between."""
-        check = self.health()[-1]
-        lines = [f"({self._certificates(node)}) && ({check})" for node in self.lab.nodes]
+    def upload(self, file: Path) -> Script:
+        """Copy a file to one node after the other, as a loop of scp does."""
+        lines = [
+            f"{self._ssh(node, 'cat >/var/tmp/copy')} <{shlex.quote(str(file))}" for node in self.lab.nodes
+        ]
         return ("bash", "-c", " && ".join(lines))
 
     def login(self) -> Script:
@@ -77,34 +68,24 @@ class Floor:
     def _restarted(self, node: LabNode) -> str:
         return f"systemctl restart etcd && until {self._health(node)} 2>/dev/null; do sleep 0.1; done"
 
-    def _certificates(self, node: LabNode) -> str:
-        script = f"tar -x -C / && chgrp -R {self.cluster.user} {self.cluster.paths.config}/pki"
-        unpack = self._ssh(node, f"sudo sh -c {shlex.quote(script)}")
-        return f"{unpack} <{shlex.quote(str(self.small / f'{node.name}.pki.tar'))}"
-
-    def _bytes(self, node: LabNode) -> str:
-        release = f"/opt/etcd/v{self.cluster.version}"
-        unpack = f"sudo mkdir -p {release} && sudo tar -xz -C {release} --strip-components=1 --no-same-owner"
-        return (
-            f"{self._ssh(node, unpack)} <{shlex.quote(str(self.archive))} && "
-            f"{self._ssh(node, 'sudo tar -x -C /')} <{shlex.quote(str(self.small / f'{node.name}.tar'))}"
-        )
-
-    def _start(self, node: LabNode) -> str:
+    def _deployed(self, node: LabNode) -> str:
         user, data = self.cluster.user, self.cluster.paths.data
         script = (
-            f"useradd --system {user} && chown -R {user}: {data} && chgrp -R {user} {self.cluster.paths.config} && "
-            "systemctl daemon-reload && systemctl start --no-block etcd && "
-            f"until {self._health(node)} 2>/dev/null; do sleep 0.1; done"
+            f"tar -xz -C / --no-same-owner && useradd --system {user} && chown -R {user}: {data} && "
+            f"chgrp -R {user} {self.cluster.paths.config} && systemctl enable --now etcd && {self._health(node)}"
         )
-        return self._ssh(node, f"sudo sh -c {shlex.quote(script)}")
+        tar = shlex.quote(str(self.small / f"{node.name}.tar.gz"))
+        return self._ssh(node, f"sudo sh -c {shlex.quote(script)}") + f" <{tar}"
 
     def _health(self, node: LabNode) -> str:
         return shlex.join((*etcdctl.argv(self.cluster, self.cluster.node(node.name)), "endpoint", "health"))
 
     def _ssh(self, node: LabNode, command: str) -> str:
         options = ("-F", "none", "-o", "BatchMode=yes", "-o", f"UserKnownHostsFile={self.lab.known_hosts}")
-        argv = ("ssh", *options, "-i", str(self.lab.key), f"ops@{node.address}", command)
+        where = (
+            ("-p", str(self.ports[node.name]), "ops@127.0.0.1") if self.ports else (f"ops@{node.address}",)
+        )
+        argv = ("ssh", *options, "-i", str(self.lab.key), *where, command)
         return shlex.join(argv)
 
     def _parallel(self, do: Callable[[LabNode], str]) -> Script:
@@ -112,9 +93,10 @@ class Floor:
         return ("bash", "-c", f"pids=\n{starts}for pid in $pids; do wait $pid || exit 1; done")
 
 
-def pack(spec: HostSpec, path: Path) -> None:
-    """Pack everything but the release that a deploy writes on one node."""
-    with tarfile.open(path, "w") as tar:
+def pack(spec: HostSpec, path: Path, archive: Path, release: str) -> None:
+    """Pack all that a deploy writes on one node, with the archive's files in the directory `release`."""
+    with tarfile.open(path, "w:gz", compresslevel=6) as tar:
+        _repack(archive, release, tar)
         for directory in spec.dirs:
             tar.addfile(_entry(directory.path, tarfile.DIRTYPE, directory.mode))
         for file in spec.files:
@@ -125,6 +107,14 @@ def pack(spec: HostSpec, path: Path) -> None:
             entry = _entry(link.path, tarfile.SYMTYPE, 0o777)
             entry.linkname = link.target
             tar.addfile(entry)
+
+
+def _repack(archive: Path, release: str, tar: tarfile.TarFile) -> None:
+    with tarfile.open(archive) as source:
+        for member in source:
+            content = source.extractfile(member)
+            member.name = f"{release.lstrip('/')}/{member.name.partition('/')[2]}"
+            tar.addfile(member, content)
 
 
 def _entry(path: str, kind: bytes, mode: int) -> tarfile.TarInfo:

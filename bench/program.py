@@ -10,15 +10,14 @@ import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from itertools import pairwise
 from pathlib import Path
 
 from etcdctl_remote.backups.listing import look
+from etcdctl_remote.backups.manifest import Manifest
 from etcdctl_remote.backups.open import opened
 from etcdctl_remote.desired.inventory import reader as inventory
 from etcdctl_remote.plan.journal import beside
 
-START_STAGE = "Start all members together"
 CHECKOUT = (sys.executable, "-c", "from etcdctl_remote.program import main; main()")
 """What the console script does, from this checkout, whether it is installed or not."""
 
@@ -35,6 +34,9 @@ class Program:
 
     def health(self) -> tuple[str, ...]:
         return (*self.argv, "health", "-i", str(self.inventory))
+
+    def status(self) -> tuple[str, ...]:
+        return (*self.argv, "status", "-i", str(self.inventory))
 
     def rotate(self) -> tuple[str, ...]:
         return (*self.argv, "rotate-certs", "--force", "--yes", "-i", str(self.inventory))
@@ -54,10 +56,17 @@ class Program:
 
     def streamed(self) -> tuple[float, int]:
         """Seconds in which the last backup brought its snapshot, and the bytes that came."""
+        newest = self._newest()[1]
+        return newest.seconds, newest.size
+
+    def newest_backup(self) -> Path:
+        folder, newest = self._newest()
+        return folder / newest.name
+
+    def _newest(self) -> tuple[Path, Manifest]:
         cluster = inventory.load(self.inventory)
         (folder,) = opened(cluster)
-        newest = look(folder, cluster.name).manifests[0]
-        return newest.seconds, newest.size
+        return Path(folder.url), look(folder, cluster.name).manifests[0]
 
     def knows(self, task: str) -> bool:
         """Whether it has a task."""
@@ -85,11 +94,3 @@ class Program:
         """The journal of the last run."""
         entries = [json.loads(line) for line in beside(self.inventory).read_text("utf-8").splitlines()]
         return [entry for entry in entries if entry["run"] == entries[-1]["run"]]
-
-    def waited(self) -> float:
-        """Seconds the last deploy spent in etcd's own first start: ask systemd, then wait for all."""
-        stages = [(e["at"], e.get("title")) for e in self._noted() if e["event"] in ("stage", "end")]
-        for (began, title), (ended, _) in pairwise(stages):
-            if title == START_STAGE:
-                return (datetime.fromisoformat(ended) - datetime.fromisoformat(began)).total_seconds()
-        raise LookupError(f"no stage {START_STAGE!r} in the journal")

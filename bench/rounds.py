@@ -8,29 +8,32 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from contextlib import closing
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab import access, releases
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.operations.rollout import switch_certificates
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.quorum_view import JUST_BOOTED
+from tests.cluster import drive
+from tests.cluster.database_load import GatewayClient, fill_with_text, trusted
+from tests.cluster.slow_line import slow_line
 from tests.lab import faults, writer
+from tests.lab.downloads import lend, mirror_of
 
 from .floor import Floor, pack
 from .padded import padded
 from .program import Program
 from .timing import Sample, Stopwatch
 
-SHORT = 3
-"""How often the quick ones are measured in a round: they vary the most."""
 NEWER, OLDER = releases.FOR_TESTS[:2]
 READY = 'date -d "$(systemctl show -P ActiveEnterTimestamp --timestamp=us+utc etcd)" +%s.%N'
 """When a node's etcd was ready the last time, in seconds since 1970."""
@@ -40,6 +43,10 @@ FILL = """for n in $(seq 75); do
   head -c 1000000 /dev/urandom | base64 -w0 | etcdctl.sh put "big/$n" >/dev/null || exit 1; done"""
 LINK = 50.0
 """Megabytes a second that a node can send while the stream of a snapshot is measured: 400 Mbit/s."""
+HOME_LINE = (0.1, 100e6, 20e6)
+"""Seconds of a round trip, and bits a second down and up."""
+TEXT = 41_000_000
+"""Bytes of the database of text."""
 SPARED = 1.0
 """Seconds a node that an upgrade may take longer than a restart."""
 
@@ -63,44 +70,69 @@ class Bench:
     floor: Floor
     say: Callable[[str], None]
     samples: Samples = field(default_factory=Samples)
+    far: Samples = field(default_factory=Samples)
+    """Those over the slow line."""
 
     def round(self) -> None:
-        """Measure everything once, the quick ones three times."""
-        self._from_nothing()
+        """Measure everything once."""
+        self.first_deploy()
         self._short()
+        self._gap()
         self._rolling()
         self._saving()
-        self._floor()
-        for _ in range(SHORT):
-            self._measure("ssh certificates", self.floor.rotate())
 
     def first_deploy(self) -> None:
-        """Measure the first deploy and its floor once."""
-        self._from_nothing()
-        self._floor()
-
-    def _from_nothing(self) -> None:
+        """Measure the floor of the first deploy, and then the first deploy."""
         self._fresh()
+        self._measure("ssh deploy", self.floor.deploy())
+        self._from_nothing("deploy")
+
+    def far_round(self) -> None:
+        """Measure once over the slow line."""
+        lab, version = self.watch.lab, str(self.floor.cluster.version)
+        with slow_line(lab, *HOME_LINE) as line, mirror_of(lab, version) as mirror:
+            watch, floor = replace(self.watch, line=line), replace(self.floor, ports=line.ports)
+            far = replace(self, watch=watch, floor=floor, samples=self.far)
+            far._from_nothing("deploy")
+            drive.edit(lab, release=f'{{archive: "{releases.pattern()}", url: "{mirror.url}", fetch: hosts}}')
+            far._from_nothing("deploy, hosts download", "curl")
+            far._short()
+            far._restarts()
+            far._text()
+
+    def _from_nothing(self, name: str, program: str = "") -> None:
+        self._fresh()
+        if program:
+            each(self.watch.lab.nodes, lambda node: lend(node, program))
         self.program.forget()
-        sample = self._measure("deploy", self.program.deploy())
-        waited = self.program.waited()
-        self.samples.add("deploy without start", replace(sample, seconds=sample.seconds - waited))
+        self._measure(name, self.program.deploy())
 
     def _short(self) -> None:
-        for _ in range(SHORT):
-            self._measure("ssh true", self.floor.true())
-            self._measure("deploy, nothing to do", self.program.deploy())
-            self._measure("ssh health", self.floor.health())
-            self._measure("health", self.program.health())
-            self._measure("rotate-certs", self.program.rotate())
-            self._measure("--help", self.program.help())
-        self._gap()
+        self._measure("ssh true", self.floor.true())
+        self._measure("health", self.program.health())
+        self._measure("status", self.program.status())
+        self._measure("deploy, nothing to do", self.program.deploy())
+        self._measure("rotate-certs", self.program.rotate())
+        self._measure("--help", self.program.help())
+
+    def _restarts(self) -> None:
+        self._measure("ssh restarts", self.floor.restart())
+        self._measure("restart", self.program.restart())
+
+    def _text(self) -> None:
+        """Save and restore a database of text. Its plain copy to each node, which only the line limits, is timed once."""
+        lab = self.watch.lab
+        with closing(GatewayClient(lab.nodes[0], trusted(lab.nodes[0], self.watch.folder))) as client:
+            fill_with_text(client, TEXT)
+        self._measure("backup of text", self.program.backup())
+        self._measure("restore of text", self.program.restore())
+        if self.watch.line and "ssh copies of text" not in self.samples.by_name:
+            self._measure("ssh copies of text", self.floor.upload(self.program.newest_backup()))
 
     def _rolling(self) -> None:
         """Restart one member after the other; upgrade them, if the program can."""
-        for _ in range(SHORT):
-            self._measure("ssh restarts", self.floor.restart())
-            self._measure("restart", self.program.restart())
+        self._restarts()
+        self._text()
         if not self.program.knows("upgrade"):
             return
         lab, path = self.watch.lab, self.watch.lab.state / "older.yaml"
@@ -120,21 +152,18 @@ class Bench:
         )
 
     def _saving(self) -> None:
-        """Save 100 MB and restore them.
+        """Save 100 MB that do not shrink much.
 
         What streams them is held against a plain copy of as many bytes, over a link that is the narrowest part: etcd
         takes 1.5 s of CPU to hand out 100 MB, and here all nodes and the laptop share two cores.
         """
         execute(self.watch.lab.nodes[0], FILL)
         with faults.slowed(self.watch.lab.nodes, LINK):
-            for _ in range(SHORT):
-                sample = self._measure("backup, not drilled", self.program.backup("--no-drill"))
-                seconds, size = self.program.streamed()
-                self.samples.add("snapshot streamed", replace(sample, seconds=seconds))
-                login, copied = self.watch.run(self.floor.login()), self.watch.run(self.floor.cat(size))
-                self.samples.add("ssh cat", replace(copied, seconds=copied.seconds - login.seconds))
-        self._measure("backup", self.program.backup())
-        self._measure("restore", self.program.restore())
+            sample = self._measure("backup, not drilled", self.program.backup("--no-drill"))
+            seconds, size = self.program.streamed()
+            self.samples.add("snapshot streamed", replace(sample, seconds=seconds))
+            login, copied = self.watch.run(self.floor.login()), self.watch.run(self.floor.cat(size))
+            self.samples.add("ssh cat", replace(copied, seconds=copied.seconds - login.seconds))
 
     def _gap(self) -> None:
         """Renew all leaves once more while applications write, for their longest wait alone."""
@@ -146,15 +175,6 @@ class Bench:
             if seen.failed:
                 raise Failed(f"rotate-certs: a write failed: {seen.failed[0]}")
             self.samples.add(f"longest gap, {mode}", Sample(seen.longest_gap, 0.0, 0.0, 0))
-
-    def _floor(self) -> None:
-        """The bytes, then the start: two scripts, so that each can be told from the other."""
-        self._fresh()
-        bytes_only = self._measure("floor", self.floor.install())
-        start = self._measure("floor's start", self.floor.start())
-        both = [one + other for one, other in zip(_numbers(bytes_only), _numbers(start), strict=True)]
-        peak = max(bytes_only.peak, start.peak)
-        self.samples.add("floor and start", Sample(both[0], both[1], both[2], peak))
 
     def big_archive(self, folder: Path, size: int) -> None:
         """Deploy an archive of `size` bytes once, for its memory alone."""
@@ -173,12 +193,8 @@ class Bench:
     def _measure(self, name: str, argv: tuple[str, ...]) -> Sample:
         sample = self.watch.run(argv)
         self.samples.add(name, sample)
-        self.say(f"{name}: {sample.seconds:.2f} s")
+        self.say(f"{name}{', far' * bool(self.watch.line)}: {sample.seconds:.2f} s")
         return sample
-
-
-def _numbers(sample: Sample) -> tuple[float, float, float]:
-    return sample.seconds, sample.cpu, sample.nodes
 
 
 def floor_of(watch: Stopwatch, archive: Path) -> Floor:
@@ -188,6 +204,5 @@ def floor_of(watch: Stopwatch, archive: Path) -> Floor:
     want = DesiredState(cluster, generation, {})
     for node in cluster.nodes:
         spec = want.spec(node, HostState(node.name), formed=False)
-        pack(spec, watch.folder / f"{node.name}.tar")
-        pack(switch_certificates.split_off_pki(want, spec)[0], watch.folder / f"{node.name}.pki.tar")
+        pack(spec, watch.folder / f"{node.name}.tar.gz", archive, Layout.release(cluster.version))
     return Floor(watch.lab, cluster, archive, watch.folder)

@@ -6,11 +6,12 @@ import json
 import subprocess
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.model import Lab, LabNode, each
+from tests.cluster.slow_line import Line
 
 LAUNCH = Path(__file__).with_name("launch.py")
 
@@ -26,6 +27,10 @@ class Sample:
     """CPU time of all nodes together, whatever ran on them."""
     peak: int
     """Largest resident memory of one process."""
+    up: int = 0
+    down: int = 0
+    round_trips: int = 0
+    """These three are counted only on the slow line."""
 
 
 @dataclass(frozen=True)
@@ -34,11 +39,14 @@ class Stopwatch:
 
     lab: Lab
     folder: Path
+    line: Line | None = None
 
     def run(self, argv: Sequence[str]) -> Sample:
         """Run a program to its end; Failed with the end of what it said unless it exits with 0."""
         result, said = self.folder / "result.json", self.folder / "said.txt"
         before = self._burnt()
+        if self.line:
+            self.line.clear()
         with said.open("wb") as output:
             subprocess.run(
                 [sys.executable, "-IS", str(LAUNCH), str(result), *argv],
@@ -51,7 +59,11 @@ class Stopwatch:
         if found["exit"]:
             tail = "\n".join(said.read_text("utf-8", "replace").splitlines()[-20:])
             raise Failed(f"{' '.join(argv)[:200]}: exit {found['exit']}\n{tail}")
-        return Sample(found["seconds"], found["cpu"], self._burnt() - before, found["peak"])
+        sample = Sample(found["seconds"], found["cpu"], self._burnt() - before, found["peak"])
+        if self.line is None:
+            return sample
+        up, down = self.line.up.counted.total(), self.line.down.counted.total()
+        return replace(sample, up=up, down=down, round_trips=self.line.round_trips)
 
     def _burnt(self) -> float:
         """CPU seconds all nodes have used since they were made."""

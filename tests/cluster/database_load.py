@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import http.client
+import itertools
 import json
 import os
 import ssl
@@ -71,6 +72,27 @@ def fill(ask: GatewayClient, megabytes: int, prefix: str = "fill") -> None:
             for part in range(EACH)
         ]
         ask("/v3/kv/txn", {"success": puts})
+
+
+def fill_with_text(ask: GatewayClient, size: int) -> None:
+    """Put JSON documents until the database has this many bytes. `gzip -1` leaves about 30 % of them."""
+    for number in itertools.count():
+        if int(ask("/v3/maintenance/status", {})["dbSize"]) >= size:
+            return
+        puts = [
+            {"requestPut": {"key": text(b"text/%05d/%03d" % (number, part)), "value": text(document())}}
+            for part in range(EACH)
+        ]
+        ask("/v3/kv/txn", {"success": puts})
+
+
+def document() -> bytes:
+    """Some kilobytes of JSON with random names."""
+    items = [
+        {"name": f"pod-{os.urandom(4).hex()}", "uid": os.urandom(6).hex(), "phase": "Running"}
+        for _ in range(55)
+    ]
+    return json.dumps(items).encode()
 
 
 def delete(ask: GatewayClient, prefix: str, until: str = "") -> None:

@@ -1,4 +1,4 @@
-"""A phone's line between this computer and all nodes: relays on loopback that delay and share one bandwidth."""
+"""A slow line between this computer and all nodes: relays on loopback that delay and share one bandwidth."""
 
 from __future__ import annotations
 
@@ -16,18 +16,49 @@ from etcdctl_remote.lab.model import Lab, LabNode
 from . import drive
 
 PACKET = 1400
+BURST = 0.004
+"""Seconds of the line that are relayed in one piece. With single packets, the relay would slow a fast line down."""
+
+
+@dataclass
+class Direction:
+    """One direction of the line, for all hosts together."""
+
+    bits: float
+    counted: Counter[str] = field(default_factory=Counter)
+    """Bytes of each node, SSH's own included."""
+    _free: float = 0.0
+    _lock: threading.Lock = field(default_factory=threading.Lock)
+
+    @property
+    def piece(self) -> int:
+        return max(PACKET, int(self.bits / 8 * BURST))
+
+    def sent(self, node: str, size: int) -> float:
+        """Return when the last of these bytes is on the line."""
+        with self._lock:
+            self.counted[node] += size
+            self._free = max(self._free, time.monotonic()) + 8 * size / self.bits
+            return self._free
 
 
 @dataclass
 class Line:
-    """Seconds of a round trip, and bits a second towards this computer, for all hosts together."""
+    """Seconds of a round trip, and both directions."""
 
     round_trip: float
-    bits: float
-    received: Counter[str] = field(default_factory=Counter)
-    """Bytes that came from each node, SSH's own included."""
-    _free: float = 0.0
-    _lock: threading.Lock = field(default_factory=threading.Lock)
+    up: Direction
+    down: Direction
+    ports: dict[str, int] = field(default_factory=dict)
+    """Where each node's sshd is reached on loopback."""
+    round_trips: int = 0
+    """The longest chain of requests that were each sent after the answer to the one before had arrived."""
+
+    def clear(self) -> None:
+        """Count from zero."""
+        self.up.counted.clear()
+        self.down.counted.clear()
+        self.round_trips = 0
 
     def serve(self, listener: socket.socket, node: LabNode) -> None:
         """Carry each connection to the node's sshd, until the listener is shut down."""
@@ -37,37 +68,39 @@ class Line:
                 _background(self._carry, near, node)
 
     def _carry(self, near: socket.socket, node: LabNode) -> None:
+        asked = 0
+
+        def at_node(number: int) -> None:
+            nonlocal asked
+            asked = number
+
+        def here(number: int) -> None:
+            self.round_trips = max(self.round_trips, number)
+
         with near, socket.create_connection((node.address, 22)) as far:
             for end in (near, far):
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            up = _background(self._one_way, near, far, "")
-            self._one_way(far, near, node.name)
+            up = _background(self._one_way, near, far, self.up, node, lambda: self.round_trips + 1, at_node)
+            self._one_way(far, near, self.down, node, lambda: asked, here)
             up.join()
 
-    def _one_way(self, source: socket.socket, sink: socket.socket, sender: str) -> None:
-        under_way: queue.Queue[tuple[float, bytes]] = queue.Queue()
-        delivering = _background(_deliver, under_way, sink)
+    def _one_way(self, source, sink, direction: Direction, node: LabNode, numbered, arrived) -> None:
+        """Each piece carries the number of its round trip."""
+        under_way: queue.Queue[tuple[float, bytes, int]] = queue.Queue()
+        delivering = _background(_deliver, under_way, sink, arrived)
         with suppress(OSError):
-            while data := source.recv(PACKET):
-                under_way.put((self._sent(sender, len(data)) + self.round_trip / 2, data))
-        under_way.put((0.0, b""))
+            while data := source.recv(direction.piece):
+                under_way.put((direction.sent(node.name, len(data)) + self.round_trip / 2, data, numbered()))
+        under_way.put((0.0, b"", 0))
         delivering.join()
 
-    def _sent(self, sender: str, size: int) -> float:
-        """Return when the last of these bytes is on the line. Only those from a node have to queue."""
-        if not sender:
-            return time.monotonic()
-        with self._lock:
-            self.received[sender] += size
-            self._free = max(self._free, time.monotonic()) + 8 * size / self.bits
-            return self._free
 
-
-def _deliver(under_way: queue.Queue[tuple[float, bytes]], sink: socket.socket) -> None:
+def _deliver(under_way: queue.Queue[tuple[float, bytes, int]], sink: socket.socket, arrived) -> None:
     with suppress(OSError):
-        while (packet := under_way.get())[1]:
-            time.sleep(max(0.0, packet[0] - time.monotonic()))
-            sink.sendall(packet[1])
+        while (piece := under_way.get())[1]:
+            time.sleep(max(0.0, piece[0] - time.monotonic()))
+            arrived(piece[2])
+            sink.sendall(piece[1])
         sink.shutdown(socket.SHUT_WR)
 
 
@@ -78,9 +111,9 @@ def _background(work, *arguments) -> threading.Thread:
 
 
 @contextmanager
-def slow_line(lab: Lab, round_trip: float = 0.15, bits: float = 2e6) -> Iterator[Line]:
-    """Have the inventory reach every node over one slow line."""
-    line = Line(round_trip, bits)
+def slow_line(lab: Lab, round_trip: float = 0.15, down: float = 2e6, up: float = 1e9) -> Iterator[Line]:
+    """Have the inventory reach every node over one slow line, of so many bits a second."""
+    line = Line(round_trip, Direction(up), Direction(down))
     with ExitStack() as stack:
         for path in (lab.inventory, lab.known_hosts):
             stack.callback(path.write_bytes, path.read_bytes())
@@ -88,7 +121,7 @@ def slow_line(lab: Lab, round_trip: float = 0.15, bits: float = 2e6) -> Iterator
         for node in lab.nodes:
             listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
             stack.callback(listener.shutdown, socket.SHUT_RDWR)
-            port = listener.getsockname()[1]
+            port = line.ports[node.name] = listener.getsockname()[1]
             _background(line.serve, listener, node)
             drive.edit_node(
                 lab, node.name, f"{{address: {node.address}, host: 127.0.0.1, ssh: {{port: {port}}}}}"

@@ -73,8 +73,10 @@ class Mirror:
         request.close_connection = True
 
 
-def serve(mirror: Mirror, context: ssl.SSLContext | None = None) -> ThreadingHTTPServer:
-    """Serve a mirror on a free port of the loopback."""
+def serve(
+    mirror: Mirror, context: ssl.SSLContext | None = None, address: str = "127.0.0.1"
+) -> ThreadingHTTPServer:
+    """Serve a mirror on a free port of the loopback, or of this computer's address in a lab's network."""
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
@@ -86,9 +88,9 @@ def serve(mirror: Mirror, context: ssl.SSLContext | None = None) -> ThreadingHTT
         def log_message(self, format: str, *args: object) -> None:
             pass
 
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    server = ThreadingHTTPServer((address, 0), Handler)
     if context:
         server.socket = context.wrap_socket(server.socket, server_side=True)
-    mirror.url = f"{'https' if context else 'http'}://127.0.0.1:{server.server_port}"
+    mirror.url = f"{'https' if context else 'http'}://{address}:{server.server_port}"
     threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True).start()
     return server

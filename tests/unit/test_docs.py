@@ -150,7 +150,8 @@ def test_the_manual_stays_short():
     assert sizes.pop("clients.md") <= 8_000
     assert sizes.pop("monitoring.md") <= 6_000
     assert sizes.pop("upkeep.md") <= 5_000
-    assert sum(sizes.values()) <= 114_000
+    assert sizes.pop("performance.md") <= 4_000
+    assert sum(sizes.values()) <= 112_000
     symptoms = manual("troubleshooting.md").split("\n## ")[1:]
     assert [each.splitlines()[0] for each in symptoms if len(each.strip().splitlines()) > 30] == []
 

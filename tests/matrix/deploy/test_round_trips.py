@@ -1,4 +1,4 @@
-"""What a first deploy asks of a host, counted: `python -m bench --first-deploy` measures what that takes."""
+"""What a first deploy asks of a host, counted: `python -m bench --part first-deploy` measures what that takes."""
 
 from __future__ import annotations
 

@@ -1,25 +1,33 @@
-"""From a phone's line, 150 ms and 2 Mbit/s for all hosts together, the safety check still keeps its time limits."""
+"""Over a slow line the safety check keeps its time limits, and large files cross it compressed or not at all."""
 
 from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
 
 import pytest
 
 from etcdctl_remote.lab import releases
+from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.open_session import session
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.verify import paths
 from etcdctl_remote.plan.execute import AllLinks
+from etcdctl_remote.plan.steps import snapshot
 from tests.cluster import drive, saved_cluster
+from tests.cluster.database_load import GatewayClient, fill_with_text, trusted
 from tests.cluster.slow_line import slow_line
+from tests.lab.downloads import lend, mirror_of
 from tests.lab.fixture_types import LabFactory
 
-pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+pytestmark = pytest.mark.cluster
 
 MOST = 30_000
 """Bytes from one host for one observation."""
 
 
+@pytest.mark.preinstalled
 @pytest.mark.parametrize("metrics", ["basic", "extensive"])
 @pytest.mark.parametrize("version", releases.FOR_TESTS)
 def test_an_observation_takes_at_most_30_kb_from_a_host(
@@ -30,7 +38,7 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
     drive.edit(lab, settings=f"{{metrics: {metrics}}}")
     drive.deploy(lab)
     drive.must(lab, "backup.schedule", "--every", "6h", "-y")
-    with slow_line(lab, round_trip=0, bits=1e9) as line, session(lab.inventory, "test") as opened:
+    with slow_line(lab, round_trip=0, down=1e9) as line, session(lab.inventory, "test") as opened:
         hosts = opened.fleet.hosts
         opened.observe()
         planned = paths(DesiredState(opened.cluster, opened.prepare()))
@@ -39,20 +47,59 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
             ({}, AllLinks(hosts)),
             ({}, AllLinks(hosts, shown=hosts)),
         ):
-            line.received.clear()
+            line.clear()
             now = opened.observe(asked, dials)
-            print(line.received)
+            print(line.down.counted)
             assert [len(host.wire.links) for host in now.hosts.values()] == [2, 2, 2]
-            assert line.received.keys() == hosts.keys()
-            assert max(line.received.values()) <= MOST, line.received
+            assert line.down.counted.keys() == hosts.keys()
+            assert max(line.down.counted.values()) <= MOST, line.down.counted
     drive.must(lab, "backup.schedule", "--remove", "-y")
 
 
 @pytest.mark.alone
+@pytest.mark.preinstalled
 def test_a_member_restarts_over_a_slow_line(lab3: Lab) -> None:
-    """Only that one, behind the same safety check."""
+    """From a phone's line, 150 ms and 2 Mbit/s for all hosts together. Only that one, behind the same safety check."""
     saved_cluster.restore(lab3)
     before = drive.pids(lab3)
     with slow_line(lab3):
         drive.must(lab3, "restart", "--node", "n2", "--confirm", lab3.name)
     assert [name for name, pid in drive.pids(lab3).items() if pid != before[name]] == ["n2"]
+
+
+def test_hosts_download_the_release_or_get_an_upload(lab3: Lab) -> None:
+    """One has curl, one wget, one neither. Only the last one's line carries the archive."""
+    version = releases.FOR_TESTS[0]
+    lend(lab3.nodes[0], "curl")
+    lend(lab3.nodes[1], "wget")
+    with mirror_of(lab3, version) as mirror, slow_line(lab3, round_trip=0, down=1e9) as line:
+        mirror.login = "ops:open-sesame"
+        url = mirror.url.replace("://", f"://{mirror.login}@")
+        drive.edit(lab3, release=f'{{archive: "{releases.pattern()}", url: "{url}", fetch: hosts}}')
+        done = drive.deploy(lab3)
+    assert len(mirror.asked) == 2
+    assert [line.up.counted[node.name] < 500_000 for node in lab3.nodes] == [True, True, False], (
+        line.up.counted
+    )
+    assert "n3 | cannot download" in done.err
+    assert "open-sesame" not in done.out + done.err + execute(lab3.nodes[0], "journalctl -q --no-pager")
+    drive.assert_converged(lab3)
+
+
+@pytest.mark.alone
+@pytest.mark.preinstalled
+def test_snapshots_travel_compressed_and_are_stored_plain(lab3: Lab, tmp_path: Path) -> None:
+    saved_cluster.restore(lab3)
+    size, first = 12_000_000, lab3.nodes[0]
+    with closing(GatewayClient(first, trusted(first, tmp_path))) as client:
+        fill_with_text(client, size)
+    before = drive.get(first, "text/00003/007")
+    with slow_line(lab3, round_trip=0.02, down=20e6, up=40e6) as line:
+        drive.must(lab3, "backup")
+        assert line.down.counted.total() < size / 2
+        drive.put(first, "text/00003/007", "later")
+        line.clear()
+        drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
+        assert line.up.counted.total() < 3 * size / 2
+    assert drive.get(first, "text/00003/007") == before
+    assert min(snapshot.read(path).size for path in lab3.state.rglob("*.db")) >= size

@@ -1,0 +1,47 @@
+"""Let a lab's nodes download: a mirror of one release in their network, and this computer's curl or wget."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import socket
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from etcdctl_remote.lab import releases
+from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.lab.model import Lab, LabNode
+from tests.unit.mirror import Mirror, serve
+
+LENT = "/usr/local/lib/lent"
+
+
+def lend(node: LabNode, program: str) -> None:
+    """Copy a program with its libraries to where a reset removes it. Nodes reach no package mirror."""
+    path = shutil.which(program)
+    assert path, f"{program} is not installed"
+    listed = subprocess.run(["ldd", path], capture_output=True, text=True, check=True).stdout
+    libraries = [Path(each) for each in re.findall(r"(/\S+) \(0x", listed)]
+    execute(node, 'mkdir -p "$1"', LENT)
+    for file in (Path(path), *libraries):
+        write(node, f"{LENT}/{file.name}", file.read_bytes(), 0o755)
+    loader = next(each.name for each in libraries if each.name.startswith("ld-"))
+    script = f'#!/bin/sh\nexec {LENT}/{loader} --library-path {LENT} {LENT}/{program} "$@"\n'
+    write(node, f"/usr/local/bin/{program}", script.encode(), 0o755)
+
+
+@contextmanager
+def mirror_of(lab: Lab, version: str) -> Iterator[Mirror]:
+    """Serve a release on this computer's address in the lab's network."""
+    archive = releases.ensure(version)
+    with socket.socket(type=socket.SOCK_DGRAM) as route:
+        route.connect((lab.nodes[0].address, 22))
+        address = route.getsockname()[0]
+    mirror = Mirror({f"/v{version}/{archive.name}": archive.read_bytes()})
+    with serve(mirror, address=address) as server:
+        try:
+            yield mirror
+        finally:
+            server.shutdown()
