@@ -32,6 +32,8 @@ def message(values: Mapping[int, int | bytes]) -> bytes:
 
 def _read_varint(data: bytes, at: int) -> tuple[int, int]:
     """Return a number and the offset behind it. It has ten bytes at most."""
+    if at < len(data) and data[at] < 0x80:
+        return data[at], at + 1
     value = 0
     for count, byte in enumerate(data[at : at + 10]):
         value |= (byte & 0x7F) << 7 * count

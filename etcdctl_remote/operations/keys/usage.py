@@ -12,6 +12,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from itertools import groupby
 from pathlib import Path
+from typing import NamedTuple
 
 from ...backups.revisions import Revisions
 from ...errors import Failed
@@ -30,9 +31,8 @@ FROM revisions GROUP BY key ORDER BY key
 _SELECT = "SELECT key, alive, live, whole - live, writes, number FROM keys"
 
 
-@dataclass(frozen=True, slots=True)
-class Share:
-    """What one key takes, or all keys with a prefix. Sizes are bytes of the file."""
+class Share(NamedTuple):
+    """What one key takes, or all keys with a prefix. Sizes are bytes of the file. A tuple: millions are made."""
 
     name: bytes
     keys: int
@@ -81,6 +81,7 @@ def usage(path: Path, prefix: bytes = b"", depth: int = 2) -> Usage:
 
 def _measured(table: sqlite3.Connection, path: Path, prefix: bytes, depth: int) -> Usage:
     revisions = Revisions(path)
+    table.executescript("PRAGMA journal_mode = OFF; PRAGMA cache_size = -32768")
     table.execute("CREATE TABLE revisions (key BLOB, deleted, size, number)")
     table.executemany("INSERT INTO revisions VALUES (?, ?, ?, ?)", (each[:4] for each in revisions))
     table.execute(_BY_KEY)
@@ -106,19 +107,15 @@ def tree(prefix: bytes, keys: Iterable[Share], depth: int) -> Share:
     """Add up sorted keys that have this prefix, and keep the largest prefixes below it."""
     count = live = history = writes = 0
     largest: list[tuple[int, bytes, Share]] = []
-    for name, same in groupby(keys, lambda key: _next_level(prefix, key.name) if depth else None):
-        for part in _summed(name, same, depth):
+    for name, same in groupby(keys, lambda key: _next_level(prefix, key.name)) if depth else [(None, keys)]:
+        for part in same if name is None else [tree(name, same, depth - 1)]:
             count, live = count + part.keys, live + part.live
             history, writes = history + part.history, writes + part.writes
             if name is not None:
                 keep = heapq.heappush if len(largest) < BRANCHES else heapq.heappushpop
                 keep(largest, (part.size, name, part))
-    below = tuple(share for _, _, share in sorted(largest, reverse=True))
-    return Share(prefix, count, live, history, writes, below=below)
-
-
-def _summed(prefix: bytes | None, keys: Iterable[Share], depth: int) -> Iterable[Share]:
-    return keys if prefix is None else [tree(prefix, keys, depth - 1)]
+    below = tuple(share for _, _, share in sorted(largest, reverse=True)) if largest else ()
+    return Share(prefix, count, live, history, writes, 0, below)
 
 
 def _next_level(prefix: bytes, key: bytes) -> bytes | None:
