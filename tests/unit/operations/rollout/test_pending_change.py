@@ -205,7 +205,7 @@ def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
     world = membership_world(desired_cluster(tmp_path), [wider])
     lose_data(world, "n3")
     todo = plan_replacement(wider, world.observe(), "n3", "n4")
-    run(replace(todo, stages=todo.stages[:2]), world)
+    run(replace(todo, stages=todo.stages[:3]), world)  # the binaries, the note, the removal
     advice = pending_change.advice(wider.cluster, world.observe())
     assert list(advice) == ["n3", "n4"]
     assert all(line.startswith("`replace-node --name n3 --with n4`") for line in advice.values())
