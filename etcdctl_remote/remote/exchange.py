@@ -132,7 +132,8 @@ def hang_up(channel: Closable) -> None:
     if pipe := getattr(channel, "_pipe", None):
         with channel.in_buffer._lock, channel.in_stderr_buffer._lock:  # type: ignore[attr-defined]
             pipe._closed = True
-    channel.close()
+    with suppress(OSError, EOFError):  # the connection has ended, and paramiko has not noticed yet
+        channel.close()
 
 
 def drain(channel: Channel, output: Captured, most: float = math.inf) -> bool:

@@ -9,7 +9,6 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
-from contextlib import suppress
 
 from ..background import started
 from .exchange import Channel, hang_up
@@ -60,5 +59,4 @@ class SpareShells:
 
 def _end(spare: Future[Channel | None]) -> None:
     if shell := spare.result():
-        with suppress(OSError, EOFError):
-            hang_up(shell)
+        hang_up(shell)

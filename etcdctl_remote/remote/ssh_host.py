@@ -72,7 +72,7 @@ class SshHost:
         """Yield lines as they come; see `Host.lines`."""
         running = self._begin(command, streaming(command), None)
         try:
-            with suppress(OSError):  # the exit code will tell
+            with suppress(OSError, EOFError):  # the exit code will tell
                 running.channel.sendall(NO_MORE)
             running.deadline = time.monotonic() + FOREVER
             ended = False
@@ -114,7 +114,7 @@ class SshHost:
         """Start a command and keep it; see `Host.hold`."""
         running = self._begin(command, script(command), None)
         try:
-            with suppress(OSError):
+            with suppress(OSError, EOFError):
                 running.channel.sendall(stdin)
             if running.until(lambda: running.ready and b"\n" in running.output.stdout):
                 first, _, _ = bytes(running.output.stdout).partition(b"\n")
@@ -184,7 +184,7 @@ class SshHost:
         shown = line(mode, nonce, len(text), limit, detects_log=command.detects_log)
         running = RunningCommand(self.name, command, self.link.shell(shown), nonce, deadline)
         if mode != "password":
-            with suppress(OSError):  # the exit code will tell
+            with suppress(OSError, EOFError):  # the exit code will tell
                 running.channel.sendall(text)
         return running
 
@@ -219,7 +219,7 @@ class SshHost:
             hang_up(running.channel)
             raise
         self._mode = "password"
-        with suppress(OSError):
+        with suppress(OSError, EOFError):
             running.channel.sendall(text)
         return running
 
@@ -237,7 +237,7 @@ class SshHost:
         except LoginFailed as problem:
             raise SudoFailed(f"{self.name}: {problem.message}", problem.hint) from problem
         running.deadline = time.monotonic() + running.command.timeout + GRACE
-        with suppress(OSError):
+        with suppress(OSError, EOFError):
             running.channel.sendall(secret.reveal + b"\n")
         self._until(running, lambda: running.ready or running.asked > 1)
         if running.ready:

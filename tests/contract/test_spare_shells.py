@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import signal
+import threading
 from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.errors import ConnectionLost
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.spare_shells import SPARES
 from etcdctl_remote.remote.ssh_host import SshHost
@@ -58,6 +60,19 @@ def test_a_shell_that_was_killed_is_not_used(server: Sshd, host: SshHost) -> Non
     shells = [spare.result() for spare in host.link.spares._spares]
     until(lambda: all(shell.closed for shell in shells), lambda: "a session is still open")
     assert [host.run(ECHO).text for _ in range(SPARES + 1)] == ["word\n"] * (SPARES + 1)
+
+
+def test_a_write_that_finds_the_connection_dead_is_reported_as_lost(host: SshHost, monkeypatch) -> None:
+    """A waiting shell is written to at once, perhaps before the reading thread has seen the end."""
+    assert all(spare.result() for spare in host.link.spares._spares)
+
+    def write(data: bytes) -> None:
+        threading.Timer(0.2, host.link.close).start()
+        raise EOFError
+
+    monkeypatch.setattr(host.link.transport.packetizer, "write_all", write)
+    with pytest.raises(ConnectionLost):
+        host.run(ECHO)
 
 
 def test_waiting_shells_end_with_the_connection(server: Sshd, host: SshHost) -> None:
