@@ -7,14 +7,10 @@ the task (pyinvoke/invoke#982). For the same reason, a value that looks like a f
 from __future__ import annotations
 
 import functools
-import signal
 import sys
-import threading
-import time
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from types import FrameType
 from typing import Any
 
 from invoke.context import Context
@@ -27,6 +23,7 @@ from ..secret import redacted
 from ..std_streams import ensure_streams
 from .inventory_choice import ENVIRONMENT, inventory_path
 from .printed_commands import commands, naming
+from .signals import terminable
 
 __all__ = ["ENVIRONMENT", "HELP", "SHORT", "ShortFlagTask", "command", "helps", "inventory_path"]
 
@@ -45,9 +42,6 @@ HELP = {
 
 SPANS = ("within", "fail_within", "older_than", "since")
 """Flags that take a duration. A value like `-5d` is reported as a negative duration, not as a flag."""
-
-SAME_SIGNAL = 0.5
-"""A second SIGTERM within this many seconds counts as the same signal."""
 
 
 class NoNumber(str):
@@ -119,34 +113,6 @@ def _problem(ended: BaseException, changes: bool) -> Problem:
         f"this is a bug in etcdctl-remote: {seen}",
         "report it with the traceback above; `audit` shows what was done before the error",
     )
-
-
-@contextmanager
-def terminable() -> Iterator[None]:
-    """Make SIGTERM act like Ctrl-C: report it, record it in the journal, and release the locks.
-
-    As with Ctrl-C, a second signal stops the program at once. But `timeout` sends SIGTERM to both the
-    process and its group, so two signals in quick succession count as one.
-    """
-    main = threading.current_thread() is threading.main_thread()
-    if not main or signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL:
-        yield
-        return
-    first: list[float] = []
-
-    def end(number: int, frame: FrameType | None) -> None:
-        now = time.monotonic()
-        if first and now - first[0] < SAME_SIGNAL:
-            return
-        first.append(now)
-        pressed = signal.getsignal(signal.SIGINT)
-        (pressed if callable(pressed) else signal.default_int_handler)(number, frame)
-
-    signal.signal(signal.SIGTERM, end)
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
 def refuse_flags(arguments: dict[str, object]) -> None:

@@ -7,12 +7,14 @@ import shutil
 import signal
 import socket
 import threading
+import time
+import weakref
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.tasks.flags import SAME_SIGNAL, terminable
+from etcdctl_remote.tasks.signals import SAME_SIGNAL, terminable
 from tests.unit.program import finish, start
 from tests.waiting import PATIENCE
 
@@ -91,6 +93,16 @@ def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPa
         assert signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
     finally:
         signal.signal(signal.SIGINT, before)
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+def test_signal_that_arrives_in_a_finalizer_is_not_lost(number):
+    def work():
+        weakref.finalize(threading.Event(), signal.raise_signal, number)
+        time.sleep(PATIENCE)
+
+    with pytest.raises(KeyboardInterrupt), terminable():
+        work()
 
 
 def test_sigterm_interrupts_even_when_sigint_is_ignored() -> None:

@@ -1,0 +1,64 @@
+"""Ctrl-C and SIGTERM: both end a task in the same way, wherever they arrive."""
+
+from __future__ import annotations
+
+import signal
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from types import FrameType
+
+SAME_SIGNAL = 0.5
+"""A second SIGTERM within this many seconds counts as the same signal."""
+AGAIN = 0.02
+"""Seconds after which a dropped interrupt is sent again."""
+
+
+@contextmanager
+def terminable() -> Iterator[None]:
+    """Make SIGTERM act like Ctrl-C: report it, record it in the journal, and release the locks.
+
+    As with Ctrl-C, a second signal stops the program at once. But `timeout` sends SIGTERM to both the
+    process and its group, so two signals in quick succession count as one.
+
+    Python drops an interrupt that arrives in a finalizer, and every import runs one. It is sent again.
+    """
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    main, report = threading.get_ident(), sys.unraisablehook
+    ours = signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
+    first: list[float] = []
+
+    def end(number: int, frame: FrameType | None) -> None:
+        now = time.monotonic()
+        if first and now - first[0] < SAME_SIGNAL:
+            return
+        first.append(now)
+        pressed = signal.getsignal(signal.SIGINT)
+        (pressed if callable(pressed) else signal.default_int_handler)(number, frame)
+
+    def again() -> None:
+        first.clear()
+        signal.pthread_kill(main, signal.SIGTERM if ours else signal.SIGINT)
+
+    def dropped(lost: sys.UnraisableHookArgs) -> None:
+        if lost.exc_type is not KeyboardInterrupt:
+            report(lost)
+            return
+        later = threading.Timer(AGAIN, again)  # sent from here, it would be dropped too
+        stack.callback(later.cancel)
+        later.start()
+
+    if ours:
+        signal.signal(signal.SIGTERM, end)
+    sys.unraisablehook = dropped
+    try:
+        with ExitStack() as stack:
+            yield
+    finally:
+        sys.unraisablehook = report
+        if ours:
+            signal.signal(signal.SIGTERM, signal.SIG_DFL)
