@@ -37,7 +37,8 @@ class Archive:
 
     path: Path
     sha256: str
-    size: int
+    size: int | None
+    """None while the archive is not here."""
     origin: Origin | None = None
 
 
@@ -81,7 +82,7 @@ def for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: Path, sa
             raise Failed(error.what, error.hint) from error
 
     return Archive(
-        path, expected, 0, Origin(names.archive_url(release, version, arch), release.login, fallback)
+        path, expected, None, Origin(names.archive_url(release, version, arch), release.login, fallback)
     )
 
 
@@ -89,7 +90,7 @@ def planned(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     """Return a stand-in for a dry run."""
     origin = Origin(names.archive_url(release, version, arch), None, lambda: None)
     return Archive(
-        Path(names.archive_name(version, arch)), "", 0, origin if release.fetched_by_hosts else None
+        Path(names.archive_name(version, arch)), "", None, origin if release.fetched_by_hosts else None
     )
 
 

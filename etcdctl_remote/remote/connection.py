@@ -125,10 +125,13 @@ class Link:
             channel.sendall(f"{line}\n".encode())
         return channel
 
-    def _waiting_shell(self) -> paramiko.Channel:
-        channel = self.transport.open_session(timeout=self.patience.connect)
-        channel.exec_command(waiting_line())
-        return channel
+    def _waiting_shell(self) -> paramiko.Channel | None:
+        """None if that fails: a command meets the same trouble in a session of its own, and reports it."""
+        with suppress(OSError, EOFError, paramiko.SSHException):
+            channel = self.transport.open_session(timeout=self.patience.connect)
+            channel.exec_command(waiting_line())
+            return channel
+        return None
 
     def _begin(self, begin: Callable[[paramiko.Channel], None]) -> paramiko.Channel:
         """Open a session and start something in it.

@@ -20,7 +20,7 @@ SPARES = 2
 class SpareShells:
     """The waiting shells of one connection. Safe to use from several threads."""
 
-    def __init__(self, start: Callable[[], Channel]) -> None:
+    def __init__(self, start: Callable[[], Channel | None]) -> None:
         self._start, self._wanted = start, SPARES
         self._spares: deque[Future[Channel | None]] = deque()
         self._lock = threading.Lock()
@@ -50,11 +50,10 @@ class SpareShells:
             spare.add_done_callback(_end)
 
     def _new(self) -> Channel | None:
-        try:
-            return self._start()
-        except Exception:  # a command meets the same trouble in a session of its own, and reports it
+        shell = self._start()
+        if shell is None:
             self.give_up()
-            return None
+        return shell
 
 
 def _end(spare: Future[Channel | None]) -> None:

@@ -17,6 +17,9 @@ if TYPE_CHECKING:
     from ..pki.generation import Due
     from .running import Operation
 
+ONE_CA = ("client", "peer")
+"""The values of --ca-only. Checking them needs no X.509 code, which loads later, during the logins."""
+
 
 @changing
 @helps(
@@ -87,9 +90,8 @@ def rotate_certs(
         run = and_clients(functools.partial(replace_ca, task=task))
         change("rotate-certs", run, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause})
         return
-    due = _due(only, node, within, force=force)
     noted = {"only": only, "node": node, "within": within, "force": force, "back": back}
-    operation = Deferred(lambda: _renewal(due, back=back))
+    operation = Deferred(lambda: _renewal(_due(only, node, within, force=force), back=back))
     change("rotate-certs", operation, asked, "done", partial=True, noted=noted, quiet=if_needed)
 
 
@@ -131,7 +133,6 @@ def _words(only: str) -> list[str]:
 def _wrong_values(only: str, within: str | None, ca_only: str) -> list[UsageError]:
     from ..desired.inventory.durations import parse_duration
     from ..pki.profiles import Kind
-    from ..pki.rotation import BOTH
 
     wrong: list[UsageError] = []
     if within is not None:
@@ -142,7 +143,7 @@ def _wrong_values(only: str, within: str | None, ca_only: str) -> list[UsageErro
         wrong.append(
             UsageError(f"--only {', '.join(unknown)}: unknown kind", f"choose from {', '.join(known)}")
         )
-    if ca_only and ca_only not in BOTH:
+    if ca_only and ca_only not in ONE_CA:
         wrong.append(UsageError(f"--ca-only {ca_only}: unknown CA", "use client or peer"))
     return wrong
 
@@ -150,14 +151,16 @@ def _wrong_values(only: str, within: str | None, ca_only: str) -> list[UsageErro
 def _unknown_values(inventory: str, nodes: list[str], ca_only: str) -> list[UsageError]:
     """Check the flags against the inventory, before any host is contacted."""
     from ..desired.inventory.reader import load, refuse_unknown
-    from ..pki.rotation import BOTH, refuse_shared
 
     wrong: list[UsageError] = []
     with collecting(wrong):
         cluster = load(inventory_path(inventory))
         with collecting(wrong):
             refuse_unknown(nodes, cluster)
-        refuse_shared(cluster, [which for which in BOTH if ca_only == which] or BOTH)
+        if ca_only in ONE_CA:
+            from ..pki.rotation import BOTH, refuse_shared
+
+            refuse_shared(cluster, [which for which in BOTH if ca_only == which])
     return wrong
 
 

@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import cache, wraps
+from importlib import import_module
 from inspect import Parameter, Signature, signature
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
 
@@ -109,8 +110,11 @@ class Deferred(Generic[P, T]):
         return self.load()(*args, **options)
 
 
-def _loading(operation: object) -> Callable[[], object]:
-    return operation.load if isinstance(operation, Deferred) else lambda: None
+def _load(operation: object, *modules: str) -> None:
+    if isinstance(operation, Deferred):
+        operation.load()
+    for module in modules:
+        import_module(module, __package__)
 
 
 def screen(output: str) -> Output:
@@ -126,7 +130,7 @@ def look(task: str, operation: Callable[[Session], T], inventory: str, output: s
 
     ui = user_interface(screen(output))
     with session(
-        inventory_path(inventory), task, partial=True, ui=ui, meanwhile=_loading(operation)
+        inventory_path(inventory), task, partial=True, ui=ui, meanwhile=lambda: _load(operation)
     ) as opened:
         return operation(opened)
 
@@ -167,7 +171,7 @@ def change(
             adopting=adopting,
             ui=ui,
             arguments=arguments,
-            meanwhile=_loading(operation),
+            meanwhile=lambda: _load(operation, "..operations.auth.node_users", "jinja2"),
         ) as opened:
             from ..operations.auth import node_users
             from ..operations.rollout.restore_state import refuse_task
