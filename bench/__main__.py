@@ -7,6 +7,8 @@ import json
 import shlex
 import sys
 import tempfile
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from etcdctl_remote.errors import Problem
@@ -16,7 +18,7 @@ from tests.lab import owners
 
 from . import table
 from .program import CHECKOUT, Program
-from .rounds import Bench, floor_of
+from .rounds import Bench, Samples, floor_of
 from .timing import Stopwatch
 
 NAME = "bench"
@@ -35,41 +37,46 @@ def arguments(argv: list[str] | None = None) -> argparse.Namespace:
     return parser.parse_args(argv)
 
 
-def measure(wanted: argparse.Namespace, folder: Path) -> dict[str, table.Samples]:
-    """Start the lab, measure, take the lab down."""
+def measure(wanted: argparse.Namespace) -> dict[str, table.Samples]:
+    """Measure each round on new nodes: on those that have been reset many times, etcd starts more and more slowly."""
 
     def say(line: str) -> None:
         if not wanted.quiet:
             print(f"· {line}", file=sys.stderr, flush=True)
 
-    archive = releases.ensure(VERSION, say=say)
+    archive, near, far = releases.ensure(VERSION, say=say), Samples(), Samples()
     owners.sweep(say)
-    try:
-        lab = labs.up(NAME, labs.Shape(owner=owners.me()), folder, VERSION, say)
-        watch = Stopwatch(lab, folder)
-        program = Program(tuple(shlex.split(wanted.program)) or CHECKOUT, lab.inventory)
-        bench = Bench(watch, program, floor_of(watch, archive), say)
-        for number in range(1, wanted.rounds + 1):
-            say(f"round {number} of {wanted.rounds}")
+    for number in range(1, wanted.rounds + 1):
+        say(f"round {number} of {wanted.rounds}")
+        with _new_lab(say) as watch:
+            program = Program(tuple(shlex.split(wanted.program)) or CHECKOUT, watch.lab.inventory)
+            bench = Bench(watch, program, floor_of(watch, archive), say, near, far)
             if wanted.part == "first-deploy":
                 bench.first_deploy()
             if wanted.part in (None, "near"):
                 bench.round()
             if wanted.part in (None, "far"):
                 bench.far_round()
-        if wanted.padded and wanted.part in (None, "near"):
-            bench.big_archive(folder, wanted.padded << 20)
-    finally:
-        labs.down(NAME, say, state=folder)
-    return {"near": bench.samples.by_name, "far": bench.far.by_name}
+            if wanted.padded and wanted.part in (None, "near") and number == wanted.rounds:
+                bench.big_archive(watch.folder, wanted.padded << 20)
+    return {"near": near.by_name, "far": far.by_name}
+
+
+@contextmanager
+def _new_lab(say: Callable[[str], None]) -> Iterator[Stopwatch]:
+    with tempfile.TemporaryDirectory(prefix="etcdctl-remote-bench-") as name:
+        folder = Path(name)
+        try:
+            yield Stopwatch(labs.up(NAME, labs.Shape(owner=owners.me()), folder, VERSION, say), folder)
+        finally:
+            labs.down(NAME, say, state=folder)
 
 
 def main() -> int:
     """Print the table. Exits 0 whatever it says: a slow machine is not a failed test."""
     wanted = arguments()
     try:
-        with tempfile.TemporaryDirectory(prefix="etcdctl-remote-bench-") as folder:
-            samples = measure(wanted, Path(folder))
+        samples = measure(wanted)
     except Problem as problem:
         print(problem, file=sys.stderr)
         return problem.exit_code

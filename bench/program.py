@@ -20,6 +20,11 @@ from etcdctl_remote.plan.journal import beside
 
 CHECKOUT = (sys.executable, "-c", "from etcdctl_remote.program import main; main()")
 """What the console script does, from this checkout, whether it is installed or not."""
+UNCOMPRESSED = (
+    *CHECKOUT[:2],
+    f"from etcdctl_remote.remote import compression; compression.SMALL = 1 << 60; {CHECKOUT[2]}",
+)
+"""The same, but it neither times the line nor compresses."""
 
 
 @dataclass(frozen=True)

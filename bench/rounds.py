@@ -24,14 +24,14 @@ from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.quorum_view import JUST_BOOTED
 from tests.cluster import drive
-from tests.cluster.database_load import GatewayClient, fill_with_text, trusted
+from tests.cluster.database_load import GatewayClient, fill, fill_with_text, trusted
 from tests.cluster.slow_line import slow_line
 from tests.lab import faults, writer
 from tests.lab.downloads import lend, mirror_of
 
 from .floor import Floor, pack
 from .padded import padded
-from .program import Program
+from .program import UNCOMPRESSED, Program
 from .timing import Sample, Stopwatch
 
 NEWER, OLDER = releases.FOR_TESTS[:2]
@@ -46,7 +46,7 @@ LINK = 50.0
 HOME_LINE = (0.1, 100e6, 20e6)
 """Seconds of a round trip, and bits a second down and up."""
 TEXT = 41_000_000
-"""Bytes of the database of text."""
+"""Bytes of the database of text, and of that of random values."""
 SPARED = 1.0
 """Seconds a node that an upgrade may take longer than a restart."""
 
@@ -94,6 +94,7 @@ class Bench:
             watch, floor = replace(self.watch, line=line), replace(self.floor, ports=line.ports)
             far = replace(self, watch=watch, floor=floor, samples=self.far)
             far._from_nothing("deploy")
+            far._random()
             drive.edit(lab, release=f'{{archive: "{releases.pattern()}", url: "{mirror.url}", fetch: hosts}}')
             far._from_nothing("deploy, hosts download", "curl")
             far._short()
@@ -121,13 +122,32 @@ class Bench:
 
     def _text(self) -> None:
         """Save and restore a database of text. Its plain copy to each node, which only the line limits, is timed once."""
-        lab = self.watch.lab
-        with closing(GatewayClient(lab.nodes[0], trusted(lab.nodes[0], self.watch.folder))) as client:
+        with self._client() as client:
             fill_with_text(client, TEXT)
+        if self.watch.line is None:
+            self._also_uncompressed("backup of text", Program.backup)
+            self._also_uncompressed("restore of text", Program.restore)
+            return
         self._measure("backup of text", self.program.backup())
         self._measure("restore of text", self.program.restore())
-        if self.watch.line and "ssh copies of text" not in self.samples.by_name:
+        if "ssh copies of text" not in self.samples.by_name:
             self._measure("ssh copies of text", self.floor.upload(self.program.newest_backup()))
+
+    def _random(self) -> None:
+        """Save a database that does not shrink."""
+        with self._client() as client:
+            fill(client, TEXT // 1_000_000)
+        self._also_uncompressed("backup of random", Program.backup)
+
+    def _also_uncompressed(self, name: str, task: Callable[[Program], tuple[str, ...]]) -> None:
+        """Measure what the choice costs where compression does not help. The two runs take turns at going first."""
+        runs = [(name, self.program), (f"{name}, no gzip", replace(self.program, argv=UNCOMPRESSED))]
+        for each_name, program in runs[:: -1 if len(self.samples.by_name.get(name, ())) % 2 else 1]:
+            self._measure(each_name, task(program))
+
+    def _client(self) -> closing[GatewayClient]:
+        node = self.watch.lab.nodes[0]
+        return closing(GatewayClient(node, trusted(node, self.watch.folder)))
 
     def _rolling(self) -> None:
         """Restart one member after the other; upgrade them, if the program can."""
