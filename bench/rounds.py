@@ -124,13 +124,12 @@ class Bench:
         """Save and restore a database of text. Its plain copy to each node, which only the line limits, is timed once."""
         with self._client() as client:
             fill_with_text(client, TEXT)
-        if self.watch.line is None:
-            self._also_uncompressed("backup of text", Program.backup)
-            self._also_uncompressed("restore of text", Program.restore)
-            return
         self._measure("backup of text", self.program.backup())
         self._measure("restore of text", self.program.restore())
-        if "ssh copies of text" not in self.samples.by_name:
+        if self.watch.line is None:  # not the first runs: a first restore takes longer than the next
+            self._also_uncompressed("backup again", Program.backup)
+            self._also_uncompressed("restore again", Program.restore)
+        elif "ssh copies of text" not in self.samples.by_name:
             self._measure("ssh copies of text", self.floor.upload(self.program.newest_backup()))
 
     def _random(self) -> None:
