@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 
@@ -20,11 +20,6 @@ from etcdctl_remote.plan.journal import beside
 
 CHECKOUT = (sys.executable, "-c", "from etcdctl_remote.program import main; main()")
 """What the console script does, from this checkout, whether it is installed or not."""
-UNCOMPRESSED = (
-    *CHECKOUT[:2],
-    f"from etcdctl_remote.remote import compression; compression.SMALL = 1 << 60; {CHECKOUT[2]}",
-)
-"""The same, but it neither times the line nor compresses."""
 
 
 @dataclass(frozen=True)
@@ -33,6 +28,11 @@ class Program:
 
     argv: Sequence[str]
     inventory: Path
+
+    def compressing_from(self, size: str) -> Program:
+        """Return this checkout's program, which sends snapshots below `size` as they are, without timing the line."""
+        code = f"from etcdctl_remote.remote import compression as c; c.SMALL = {size}; {CHECKOUT[2]}"
+        return replace(self, argv=(*CHECKOUT[:2], code))
 
     def deploy(self) -> tuple[str, ...]:
         return (*self.argv, "deploy", "--yes", "-i", str(self.inventory))

@@ -31,7 +31,7 @@ from tests.lab.downloads import lend, mirror_of
 
 from .floor import Floor, pack
 from .padded import padded
-from .program import UNCOMPRESSED, Program
+from .program import CHECKOUT, Program
 from .timing import Sample, Stopwatch
 
 NEWER, OLDER = releases.FOR_TESTS[:2]
@@ -136,13 +136,16 @@ class Bench:
         """Save a database that does not shrink."""
         with self._client() as client:
             fill(client, TEXT // 1_000_000)
+        self.watch.run(self.program.backup())  # the first one also makes the key that signs
         self._also_uncompressed("backup of random", Program.backup)
 
     def _also_uncompressed(self, name: str, task: Callable[[Program], tuple[str, ...]]) -> None:
-        """Measure what the choice costs where compression does not help. The two runs take turns at going first."""
-        runs = [(name, self.program), (f"{name}, no gzip", replace(self.program, argv=UNCOMPRESSED))]
-        for each_name, program in runs[:: -1 if len(self.samples.by_name.get(name, ())) % 2 else 1]:
-            self._measure(each_name, task(program))
+        """Measure what the choice costs where compression does not help, twice each, in the order A B B A."""
+        if self.program.argv != CHECKOUT:
+            return
+        runs = [(name, "c.SMALL"), (f"{name}, no gzip", "1 << 60")]
+        for row, size in (*runs, *reversed(runs)):
+            self._measure(row, task(self.program.compressing_from(size)))
 
     def _client(self) -> closing[GatewayClient]:
         node = self.watch.lab.nodes[0]
