@@ -124,6 +124,12 @@ class Interrupted(Problem):
     code = "interrupted"
 
 
+def unwrapped(error: BaseException) -> BaseException:
+    """Return the error, or the interrupt behind it: Python 3.11 wraps one that arrives while a class is made."""
+    cause = error.__cause__
+    return cause if isinstance(error, RuntimeError) and isinstance(cause, KeyboardInterrupt) else error
+
+
 class LeftAtQuestion(KeyboardInterrupt):
     """Ctrl-C instead of an answer: nothing was changed."""
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from .desired.inventory import reader
 from .desired.inventory.model import ClusterSpec
-from .errors import Interrupted, Problem
+from .errors import Interrupted, Problem, unwrapped
 from .operations.user_interface import UserInterface
 from .pki.keyring import Keyring
 
@@ -88,11 +88,11 @@ def _run(
     except Problem as problem:
         journal.end(problem.exit_code, str(problem), problem.code)
         raise
-    except KeyboardInterrupt:
-        journal.end(130, "interrupted", Interrupted.code)
-        raise
     except BaseException as error:
-        journal.end(1, f"{type(error).__name__}: {error}", "bug")
+        if isinstance(unwrapped(error), KeyboardInterrupt):
+            journal.end(130, "interrupted", Interrupted.code)
+        else:
+            journal.end(1, f"{type(error).__name__}: {error}", "bug")
         raise
     journal.end(journal.exit)
 

@@ -312,11 +312,13 @@ class Session:
             self.fleet.spread(self.fleet.hosts, partial(read, self.cluster)), "read certificates"
         )[0]
 
-    def with_unusable(self, now: ClusterState) -> ClusterState:
+    def with_unusable(
+        self, now: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
+    ) -> ClusterState:
         """Add the certificates that etcd could not load. For tasks that stop members without writing their files."""
         from ..observed.certificates.unusable import with_unusable
 
-        return with_unusable(now, self.readable(), self.certificates())
+        return with_unusable(now, self.readable(), self.certificates() if on_disk is None else on_disk)
 
     def explain(self, now: ClusterState, reason: str) -> Problem:
         """Say why the members that are unhealthy did not become healthy."""

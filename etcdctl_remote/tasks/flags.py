@@ -18,7 +18,7 @@ from invoke.exceptions import Exit
 from invoke.parser.argument import Argument
 from invoke.tasks import Task
 
-from ..errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError
+from ..errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError, unwrapped
 from ..secret import redacted
 from ..std_streams import ensure_streams
 from .inventory_choice import ENVIRONMENT, inventory_path
@@ -92,7 +92,7 @@ def reported(output: str, *, changes: bool = False) -> Iterator[None]:
         from ..console.failures import show
         from ..console.output import Output
 
-        problem = _problem(ended, changes)
+        problem = _problem(unwrapped(ended), changes)
         keys = ("backup",) if isinstance(problem, BadInventory) else ()  # a section, and also a task
         show(Output("json" if output == "json" else "text", commands=commands(but=keys)), problem)
         raise Exit(code=problem.exit_code) from ended

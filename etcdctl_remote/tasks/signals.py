@@ -6,9 +6,10 @@ import signal
 import sys
 import threading
 import time
+import traceback
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from types import FrameType
+from types import CodeType, FrameType
 
 SAME_SIGNAL = 0.5
 """A second SIGTERM within this many seconds counts as the same signal."""
@@ -41,6 +42,8 @@ def terminable() -> Iterator[None]:
         (pressed if callable(pressed) else signal.default_int_handler)(number, frame)
 
     def again() -> None:
+        while _is_in(main, dropped.__code__):  # it would be dropped there too
+            time.sleep(AGAIN)
         first.clear()
         signal.pthread_kill(main, signal.SIGTERM if ours else signal.SIGINT)
 
@@ -48,9 +51,10 @@ def terminable() -> Iterator[None]:
         if lost.exc_type is not KeyboardInterrupt:
             report(lost)
             return
-        later = threading.Timer(AGAIN, again)  # sent from here, it would be dropped too
-        stack.callback(later.cancel)
+        later = threading.Timer(AGAIN, again)
         later.start()
+        stack.callback(later.join)
+        stack.callback(later.cancel)
 
     if ours:
         signal.signal(signal.SIGTERM, end)
@@ -62,3 +66,7 @@ def terminable() -> Iterator[None]:
         sys.unraisablehook = report
         if ours:
             signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
+def _is_in(thread: int, code: CodeType) -> bool:
+    return any(frame.f_code is code for frame, _ in traceback.walk_stack(sys._current_frames()[thread]))

@@ -246,6 +246,9 @@ def test_account_without_a_shell_is_a_login_failure(start: Start, connect: Conne
 def test_channel_refused_without_a_reason_is_retried(host: SshHost, monkeypatch: pytest.MonkeyPatch) -> None:
     """Two channels are refused at once, and paramiko tells one thread only why."""
     transport = host.link.transport
+    for spare in host.link.spares._spares:
+        spare.result()
+    host.link.spares.give_up()  # else a new spare would take the refusal
     for name in ("open_session", "open_channel"):
         really, refused = getattr(transport, name), [paramiko.SSHException("Unable to open channel.")]
 

@@ -13,8 +13,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from invoke.exceptions import Exit
 
-from etcdctl_remote.tasks.signals import SAME_SIGNAL, terminable
+from etcdctl_remote.open_session import recorded
+from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.tasks.flags import reported
+from etcdctl_remote.tasks.signals import AGAIN, SAME_SIGNAL, terminable
 from tests.unit.program import finish, start
 from tests.waiting import PATIENCE
 
@@ -95,14 +99,35 @@ def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPa
         signal.signal(signal.SIGINT, before)
 
 
+@pytest.mark.parametrize("stall", [0, 5 * AGAIN])
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_signal_that_arrives_in_a_finalizer_is_not_lost(number):
+def test_signal_that_arrives_in_a_finalizer_is_not_lost(number, stall, monkeypatch):
+    """Also if a busy machine holds up the hook that sends it again."""
+    monkeypatch.setattr(
+        threading.Timer, "start", lambda timer: (threading.Thread.start(timer), time.sleep(stall))
+    )
+
     def work():
         weakref.finalize(threading.Event(), signal.raise_signal, number)
         time.sleep(PATIENCE)
 
     with pytest.raises(KeyboardInterrupt), terminable():
         work()
+
+
+def test_interrupt_while_a_class_is_made_is_not_called_a_bug(folder, capsys):
+    class Field:
+        def __set_name__(self, owner, name):
+            raise KeyboardInterrupt
+
+    with (
+        pytest.raises(Exit) as ended,
+        reported("text"),
+        recorded(folder / "inventory.yaml", "check", {}, UserInterface()),
+    ):
+        type("Loading", (), {"field": Field()})
+    assert (ended.value.code, notes(folder)[-1]["exit"]) == (130, 130)
+    assert "Traceback" not in capsys.readouterr().err
 
 
 def test_sigterm_interrupts_even_when_sigint_is_ignored() -> None:

@@ -15,7 +15,6 @@ from collections.abc import Collection, Iterable, Sequence
 
 from ...background import started
 from ...errors import Failed, Refused
-from ...observed.certificates.unusable import with_unusable
 from ...observed.diagnosis.data_loss import describe_missing
 from ...observed.diagnosis.obstacles import missing_files
 from ...observed.state import ClusterState, Data, HostState, quorum
@@ -37,7 +36,7 @@ def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     """Restart all members, or those named; return the plan that was carried out."""
     want = DesiredState(resolved(session.cluster), require_certificates(session))
     on_disk = started(session.certificates)
-    now = with_unusable(apply.observe(session, want, links=True), session.readable(), on_disk.result())
+    now = session.with_unusable(apply.observe(session, want, links=True), on_disk.result())
     todo = plan(want, now, nodes).with_notes(tokens.restart_notes(session))
 
     def run(session: Session) -> None:
