@@ -10,6 +10,9 @@ PYTEST := $(BIN)/pytest -n $(WORKERS)
 MUTANTS := $(shell sha256sum --check --status tests/matrix/gate/noticed.sha256 2>/dev/null || echo tests/matrix/gate)
 # Those of lib/ are checked where they are included.
 SCRIPTS := $(filter-out etcdctl_remote/scripts/lib/%,$(wildcard etcdctl_remote/scripts/*/*.sh etcdctl_remote/lab/scripts/*.sh tests/lab/scripts/*.sh))
+# The longest go first, so that the workers end together.
+LONGEST := $(patsubst %,tests/journeys/test_%.py,members certificates upgrade outage backups adopt)
+JOURNEYS := $(LONGEST) $(filter-out $(LONGEST),$(sort $(wildcard tests/journeys/test_*.py)))
 PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)
 ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
@@ -37,7 +40,7 @@ demo:
 test:
 	@scripts/setup tools
 	@$(MAKE) --no-print-directory --jobs 3 lint unit contract-beside-unit
-	$(PYTEST) --durations=10 tests/journeys $(MUTANTS)
+	$(PYTEST) --durations=10 $(JOURNEYS) $(MUTANTS)
 
 ready:
 	@scripts/setup test
@@ -63,7 +66,7 @@ contract:
 	$(BIN)/pytest -n $$((2 * $(WORKERS))) tests/contract
 
 journeys: ready
-	$(PYTEST) tests/journeys
+	$(PYTEST) $(JOURNEYS)
 
 # One group after the other, also past one that failed.
 matrix:
