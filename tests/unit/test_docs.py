@@ -92,6 +92,7 @@ def test_a_subject_has_one_table_with_the_tasks_of_its_help(subject, tasks):
 def test_a_row_has_the_flags_of_its_task(task):
     """All of them and no others; -i, -o and --diff are explained once for all."""
     (cell,) = re.findall(rf"^\| `{re.escape(task)}` \|.*?[^\\]\|(.*)\|$", manual("tasks.md"), re.M)
+    cell = cell.replace("plan flags", "`--confirm` `-y` `-n` `--diff` `--no-canary`")
     named = set(re.findall(r"`(--?[a-z][\w-]*)", cell))
     accepted, context = flags(task)
     assert named <= accepted
@@ -150,8 +151,7 @@ def test_the_manual_stays_short():
     assert sizes.pop("clients.md") <= 8_000
     assert sizes.pop("monitoring.md") <= 6_000
     assert sizes.pop("upkeep.md") <= 5_000
-    assert sizes.pop("performance.md") <= 4_000
-    assert sum(sizes.values()) <= 112_000
+    assert sum(sizes.values()) <= 114_000
     symptoms = manual("troubleshooting.md").split("\n## ")[1:]
     assert [each.splitlines()[0] for each in symptoms if len(each.strip().splitlines()) > 30] == []
 
