@@ -66,12 +66,11 @@ def as_address(text: str) -> Address | None:
         return None
 
 
-def grep(ports: Iterable[int], state: str = "") -> str:
-    """Build the extended regular expression for sockets of ours whose local or remote port is given."""
+def grep(ports: Iterable[int], state: str = ESTABLISHED) -> str:
+    """Build the extended regular expression for sockets in this state whose local or remote port is given."""
     wanted = "|".join(f"{port:04X}" for port in sorted(set(ports)))
-    if state == LISTEN:
-        return f": [0-9A-F]+:({wanted}) [0-9A-F]+:0000 {LISTEN} "
-    return f":({wanted}) .*{state or ESTABLISHED} |:({wanted}) {state or ESTABLISHED} "
+    ours, other = f"[0-9A-F]+:({wanted})", "[0-9A-F]+:[0-9A-F]+"
+    return f": ({ours} {other}|{other} {ours}) {state} "
 
 
 @dataclass(frozen=True)

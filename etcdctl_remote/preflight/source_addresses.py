@@ -14,7 +14,7 @@ from . import sockets
 from .connections import Connection
 from .facts import Facts
 from .latency import Trips, round_trips
-from .sockets import End, Socket, Source, as_address
+from .sockets import Socket, Source, as_address
 
 Sources = Mapping[tuple[str, str], Source]
 """Under which address a node (first) is seen by another (second) on its peer port."""
@@ -76,7 +76,8 @@ def sources(
         }
         for conn in opened
     }
-    explained: set[End] = {end for ends in dialled.values() for end in ends}
+    # Running members have connections of their own, also on ways that were not opened.
+    explained = {entry.local for table in tables.values() for entry in table if entry.remote.port == port}
     found: dict[tuple[str, str], Source] = {}
     for conn in opened:
         accepted = {entry.remote for entry in tables.get(conn.target, ()) if entry.local.port == port}

@@ -120,6 +120,13 @@ def test_source_address_is_derived_from_both_socket_tables() -> None:
     assert behind_nat["n3", "n2"] == plain["n3", "n2"]
 
 
+def test_connection_of_a_running_member_is_not_taken_for_another_nodes() -> None:
+    """Only n1's way was opened; n3's etcd is connected to n2 as well."""
+    misrouted = tables("10.226.82.11")
+    misrouted["n2"] = misrouted["n2"][1:]
+    assert sources(2380, [way("n1", "n2", "peer")], misrouted, addresses) == {}
+
+
 def test_working_network_gives_one_passing_finding_per_node() -> None:
     """The line names whom it reaches and as whom it is seen."""
     seen = {("n1", "n2"): Source(frozenset({ip_address("10.226.82.11")}))}

@@ -48,6 +48,18 @@ def test_the_pattern_finds_either_end_of_a_port() -> None:
     assert not re.search(grep([2379, 2380], "0A"), TCP)
 
 
+@pytest.mark.parametrize(
+    "line",
+    [
+        "   2: 0DA1D10A:094C 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 228301 1 0000 100",
+        "   3: 0DA1D10A:094C 0CA1D10A:AFB8 06 00000000:00000000 03:00001701 00000000     0        0 0 3 0000",
+    ],
+    ids=["listening, inode ends in 01", "closed, timer ends in 01"],
+)
+def test_only_the_state_column_makes_a_socket_established(line: str) -> None:
+    assert not re.search(grep([2380]), line)
+
+
 def test_endpoint_in_both_tables_is_the_certain_source() -> None:
     """Own end and far end agree: that is the source, for certain."""
     mine = end("10.0.0.1", 5000)
