@@ -138,3 +138,17 @@ def test_an_interrupt_at_a_password_leaves_the_terminal_as_it_was() -> None:
     os.close(terminal)
     assert b"echo is True" in said
     assert b"KeyboardInterrupt" in said
+
+
+def test_caller_works_while_the_items_are_under_way() -> None:
+    begun, worked = threading.Event(), threading.Event()
+
+    def item(_: int) -> bool:
+        begun.set()
+        return worked.wait(PATIENCE)
+
+    def meanwhile() -> None:
+        assert begun.wait(PATIENCE)
+        worked.set()
+
+    assert fleet().spread({"a": 1}, item, meanwhile=meanwhile) == {"a": True}

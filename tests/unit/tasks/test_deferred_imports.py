@@ -1,0 +1,46 @@
+"""The daily tasks load their modules while the logins wait for the network."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+
+INVENTORY = """
+cluster: demo
+version: "3.6.18"
+nodes:
+  n1: {address: 10.0.0.1, host: 127.0.0.1}
+"""
+UNTIL_THE_LOGINS = """
+import json, os, sys
+from etcdctl_remote.program import main
+from etcdctl_remote.remote.fleet import Fleet
+
+def connect(cluster, *, meanwhile, **options):
+    before = list(sys.modules)
+    meanwhile()
+    print(json.dumps([before, list(sys.modules)]), flush=True)
+    os._exit(0)
+
+Fleet.connect = connect
+main()
+"""
+
+
+@pytest.mark.parametrize(
+    ("task", "operation"),
+    [
+        ("health", "status.health"),
+        ("status", "status.status"),
+        ("deploy", "deploy.deploy"),
+        ("restart", "deploy.restart"),
+        ("rotate-certs", "certificates.rotate"),
+    ],
+)
+def test_operation_is_loaded_during_the_logins_and_not_before(task, operation, tmp_path):
+    (tmp_path / "inventory.yaml").write_text(INVENTORY)
+    command = [sys.executable, "-c", UNTIL_THE_LOGINS, task]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    before, after = map(set, json.loads(done.stdout))
+    assert {f"etcdctl_remote.operations.{operation}", "etcdctl_remote.operations.session"} <= after - before
