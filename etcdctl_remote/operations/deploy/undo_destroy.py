@@ -146,6 +146,6 @@ def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
     want = DesiredState(cluster, held if consent.dry_run else session.signed(held))
     now = apply.observe(session, want)
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
-    todo = planner.plan(want, now)
+    todo = planner.plan(want, now, start_stopped=True)
     carry_out(session, consent, todo, now, lambda ready: execute(ready, want, now, todo), canary=False)
     return todo

@@ -33,21 +33,22 @@ from .rolling import rolling
 from .safety_checks import refuse_unsafe
 
 
-def plan(want: DesiredState, now: ClusterState) -> Plan:
+def plan(want: DesiredState, now: ClusterState, *, start_stopped: bool = False) -> Plan:
     """Compute the steps of a deploy, or refuse and say what was seen.
 
     A downgrade in progress only adds a note. Members restart with the version they run, and no other task
-    fixes a member that is down because of its unit.
+    fixes a member that is down because of its unit. A stopped cluster whose files are in order is left to `start`,
+    unless `start_stopped`.
     """
     refuse_unsafe(want, now)
     if not now.formed:
         return bootstrap(want, now)
-    todo = rolling(want, now) if now.has_quorum else repair_without_quorum(want, now)
+    todo = rolling(want, now) if now.has_quorum else repair_without_quorum(want, now, start_stopped)
     todo = without(todo, deferred(want, now))
     return replace(todo, notes=(*todo.notes, *downgrade_notes(now)))
 
 
-def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
+def repair_without_quorum(want: DesiredState, now: ClusterState, start_stopped: bool) -> Plan:
     """Repair members that cannot serve because of what deploy itself writes.
 
     Without a quorum there is no service to protect. Data directories stay untouched. If no file
@@ -62,7 +63,8 @@ def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
     start = [step for name, spec in specs.items() for step in start_or_restart(spec, now.hosts[name])]
     outdated = any(isinstance(step, RestartEtcd) for step in start)
     gone = any(host.data is not Data.MEMBER for host in now.hosts.values())
-    if gone or not (install or outdated or stopping) or (outdated and seen.uncertain):
+    helps = install or outdated or stopping or (start_stopped and start)
+    if gone or not helps or (outdated and seen.uncertain):
         raise lost_quorum(want, seen)
     if stopping and seen.uncertain:
         raise stop_by_hand(want, seen, stopping)

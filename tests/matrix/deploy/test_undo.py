@@ -6,6 +6,7 @@ import re
 
 import pytest
 
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.lab.hosts import execute
 from tests import released
 from tests.cluster import compatibility, drive, invariants, saved_cluster
@@ -39,7 +40,7 @@ def test_status_names_the_undo_and_a_killed_undo_is_finished(lab3):
     assert "restore" not in " ".join(advice["advice"])
     with drive.untouched(lab3):
         drive.must(lab3, "destroy", "--undo", "-n")
-    for host, step in (("n1", "0"), ("n2", "1"), ("n3", "0"), ("any", "2")):
+    for host, step in (("n1", "0"), ("n2", "1"), ("any", "0"), ("all", f"write {Layout.UNIT}")):
         assert drive.run(lab3, host, step, "after", *UNDO, program=CUT).code == KILLED
     assert "the hosts changed" not in (done := drive.must(lab3, *UNDO)).err, str(done)
     assert_back(lab3, id)
