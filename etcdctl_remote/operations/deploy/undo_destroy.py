@@ -6,6 +6,7 @@ Dangers, and what is done about them:
 - Another cluster may have been deployed since. Any data in place that is not this cluster's is refused.
 - A member without its data must never start. It is left out, and replaced afterwards.
 - The run may be killed. All markers are written before any data moves back, so the next run knows what is in place.
+  Once all files are written, the cluster looks like one that was stopped on purpose: it is left to `start`.
 """
 
 from __future__ import annotations
@@ -146,6 +147,6 @@ def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
     want = DesiredState(cluster, held if consent.dry_run else session.signed(held))
     now = apply.observe(session, want)
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
-    todo = planner.plan(want, now, start_stopped=True)
+    todo = planner.plan(want, now)
     carry_out(session, consent, todo, now, lambda ready: execute(ready, want, now, todo), canary=False)
     return todo

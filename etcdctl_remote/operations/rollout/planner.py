@@ -33,22 +33,21 @@ from .rolling import rolling
 from .safety_checks import refuse_unsafe
 
 
-def plan(want: DesiredState, now: ClusterState, *, start_stopped: bool = False) -> Plan:
+def plan(want: DesiredState, now: ClusterState) -> Plan:
     """Compute the steps of a deploy, or refuse and say what was seen.
 
     A downgrade in progress only adds a note. Members restart with the version they run, and no other task
-    fixes a member that is down because of its unit. A stopped cluster whose files are in order is left to `start`,
-    unless `start_stopped`.
+    fixes a member that is down because of its unit.
     """
     refuse_unsafe(want, now)
     if not now.formed:
         return bootstrap(want, now)
-    todo = rolling(want, now) if now.has_quorum else repair_without_quorum(want, now, start_stopped)
+    todo = rolling(want, now) if now.has_quorum else repair_without_quorum(want, now)
     todo = without(todo, deferred(want, now))
     return replace(todo, notes=(*todo.notes, *downgrade_notes(now)))
 
 
-def repair_without_quorum(want: DesiredState, now: ClusterState, start_stopped: bool) -> Plan:
+def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
     """Repair members that cannot serve because of what deploy itself writes.
 
     Without a quorum there is no service to protect. Data directories stay untouched. If no file
@@ -63,8 +62,7 @@ def repair_without_quorum(want: DesiredState, now: ClusterState, start_stopped: 
     start = [step for name, spec in specs.items() for step in start_or_restart(spec, now.hosts[name])]
     outdated = any(isinstance(step, RestartEtcd) for step in start)
     gone = any(host.data is not Data.MEMBER for host in now.hosts.values())
-    helps = install or outdated or stopping or (start_stopped and start)
-    if gone or not helps or (outdated and seen.uncertain):
+    if gone or not (install or outdated or stopping) or (outdated and seen.uncertain):
         raise lost_quorum(want, seen)
     if stopping and seen.uncertain:
         raise stop_by_hand(want, seen, stopping)

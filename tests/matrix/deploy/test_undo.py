@@ -40,11 +40,23 @@ def test_status_names_the_undo_and_a_killed_undo_is_finished(lab3):
     assert "restore" not in " ".join(advice["advice"])
     with drive.untouched(lab3):
         drive.must(lab3, "destroy", "--undo", "-n")
-    for host, step in (("n1", "0"), ("n2", "1"), ("any", "0"), ("all", f"write {Layout.UNIT}")):
+    for host, step in (("n1", "0"), ("n2", "1"), ("any", "0")):
         assert drive.run(lab3, host, step, "after", *UNDO, program=CUT).code == KILLED
     assert "the hosts changed" not in (done := drive.must(lab3, *UNDO)).err, str(done)
     assert_back(lab3, id)
     assert drive.run(lab3, *UNDO).code == 4
+
+
+def test_an_undo_killed_just_before_the_start_is_finished_by_start(lab3):
+    """The hosts then look like those of a cluster that was stopped on purpose, so the undo starts nothing."""
+    saved_cluster.restore(lab3)
+    id = destroyed(lab3)
+    assert drive.run(lab3, "all", f"write {Layout.UNIT}", "after", *UNDO, program=CUT).code == KILLED
+    refused = drive.run(lab3, *UNDO)
+    assert refused.code == 4, refused
+    drive.assert_line(refused, "run `start`")
+    drive.must(lab3, "start", "-y")
+    assert_back(lab3, id)
 
 
 def test_a_member_without_data_is_left_out_and_replaced(lab3):

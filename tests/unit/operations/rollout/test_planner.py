@@ -502,20 +502,6 @@ def test_members_using_a_wrong_data_path_are_stopped_before_any_start(tmp_path: 
     assert last.steps == tuple(StartEtcd(name, wait=True) for name in ("n1", "n2", "n3"))
 
 
-def test_a_stopped_cluster_is_started_only_when_asked_and_never_without_its_data(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = deployed_world(want)
-    world.stop_all()
-    now = world.observe()
-    with pytest.raises(Refused, match="has lost its quorum"):
-        plan(want, now)
-    wiped = replace(now, hosts={**now.hosts, "n3": replace(now.hosts["n3"], data=Data.EMPTY)})
-    with pytest.raises(Refused):
-        plan(want, wiped, start_stopped=True)
-    run(plan(want, now, start_stopped=True), world)
-    assert world.has_quorum()
-
-
 def test_operator_must_stop_a_retrying_member_if_another_is_silent(tmp_path: Path) -> None:
     """Done as told, the deploy goes ahead."""
     want = desired_cluster(tmp_path)
