@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from ..errors import Refused
 from ..remote.fleet import Fleet
-from ..remote.sudo_log import HARMLESS
 from .step import Plan
 from .steps.node import WriteFiles
 
@@ -19,7 +18,9 @@ def refuse_recorded(fleet: Fleet, plan: Plan) -> None:
     if sent:
         try:
             fleet.each(
-                lambda host: host.run(HARMLESS), tuple(sent), doing="checking whether keys can be sent safely"
+                lambda host: host.refuse_recorded(),
+                tuple(sent),
+                doing="checking whether keys can be sent safely",
             )
         except Refused as refused:
             raise Refused(

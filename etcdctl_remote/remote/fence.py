@@ -142,6 +142,9 @@ class Fenced:
         with self._explained(under is not command):
             return self.host.hold(under, stdin)
 
+    def refuse_recorded(self) -> None:
+        self.host.refuse_recorded()
+
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
         return self.host.dial(address, port, timeout)
 

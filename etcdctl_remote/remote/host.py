@@ -131,6 +131,10 @@ class Host(Protocol):
         """Start a command, wait for its first line, and keep it until closed."""
         ...
 
+    def refuse_recorded(self) -> None:
+        """Raise Refused if sudo would record a secret, as `run` does before it sends one. Asks the host once."""
+        ...
+
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
         """Open a TCP connection *from* this host; OSError if it is refused or times out."""
         ...

@@ -130,6 +130,15 @@ class SshHost:
             hang_up(running.channel)
             raise
 
+    def refuse_recorded(self) -> None:
+        """Refuse to send a secret through a sudo that records it; see `Host.refuse_recorded`."""
+        if self._unrecorded or not self.sudo:
+            return
+        kept = recording(self.run(LOOK).text.splitlines())
+        if kept and kept.given:
+            raise Refused(f"{self.name}: {kept}", kept.fix)
+        self._unrecorded = True
+
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
         """Open a TCP connection from this host; see `Host.dial`."""
         return SshTunnel(self.link.dial(address, port, timeout))
@@ -163,20 +172,11 @@ class SshHost:
         if not command.root or not self.sudo:
             return self._start(command, text, "plain", limit)
         if command.secret:
-            self._refuse_recorded()
+            self.refuse_recorded()
         if self._mode == "free":
             return self._start(command, text, "free", limit)
         running = None if self._mode == "password" else self._try_free(command, text, limit)
         return running or self._with_password(command, text, limit)
-
-    def _refuse_recorded(self) -> None:
-        """Refuse to send a secret through a sudo that records it. Checked once, before the first secret."""
-        if self._unrecorded:
-            return
-        kept = recording(self.run(LOOK).text.splitlines())
-        if kept and kept.given:
-            raise Refused(f"{self.name}: {kept}", kept.fix)
-        self._unrecorded = True
 
     def _start(self, command: Command, text: bytes, mode: Mode, limit: float | None) -> RunningCommand:
         nonce = secrets.token_hex(8)

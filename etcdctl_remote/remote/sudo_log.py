@@ -20,10 +20,6 @@ LOOK = Command(
     writes=False,
     detects_log=True,
 )
-HARMLESS = Command(
-    scripts.load("ssh/nothing"), about="check whether keys can be sent safely", writes=False, secret=True
-)
-"""Does nothing, but is refused wherever sending keys would be."""
 
 
 @dataclass(frozen=True)

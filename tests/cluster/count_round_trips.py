@@ -42,7 +42,7 @@ def count(node: str) -> None:
         if host.name == node and sent.about != "observe":
             commands.append(sent.about)
 
-    execute.FRESH = math.inf
+    execute.FRESH = execute.JUST_NOW = math.inf
     listen(SshHost, "run", command)
     listen(SshHost, "hold", command)
     listen(Session, "observe", lambda *_: calls.update(observed=1))

@@ -42,6 +42,9 @@ class NamedHost:
 
     name: str
 
+    def refuse_recorded(self) -> None:
+        """Its sudo records nothing."""
+
 
 @dataclass(frozen=True)
 class FileDeletingHost(NamedHost):

@@ -18,6 +18,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...background import started
 from ...desired.inventory.reader import refuse_unknown
 from ...errors import Failed, Refused
 from ...observed.state import ClusterState, Data, HostState
@@ -25,6 +26,7 @@ from ...pki import rotation
 from ...pki.generation import Due, Generation
 from ...pki.reasons import Reversal
 from ...plan import conditions
+from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.node import WriteFiles
 from ..carry_out import carry_out
@@ -59,7 +61,9 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
 
     todo = with_unsigned(plan(want, now, clock), want)
     if not (consent.dry_run or want.generation.pending):
+        unrecorded = started(refuse_recorded, session.fleet, todo)
         refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
+        unrecorded.result()
 
     def run(session: Session) -> None:
         nonlocal want, todo

@@ -1,4 +1,4 @@
-"""What a first deploy asks of a host, counted: `python -m bench --part first-deploy` measures what that takes."""
+"""What tasks ask of a host, counted: `make bench` measures what that takes."""
 
 from __future__ import annotations
 
@@ -10,15 +10,22 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from tests.cluster import drive
+from tests.cluster import drive, saved_cluster
 
 pytestmark = pytest.mark.cluster
 
 COUNTED = (sys.executable, "-m", "tests.cluster.count_round_trips")
-COMMANDS = 16
-"""Lock 1, note of a restore 1, preflight 4, whether keys may be sent 3, user 1, release 2, files 1, unit 1, start 2."""
+COMMANDS = 14
+"""Lock 1, note of a restore 1, preflight 4, whether keys may be sent 1, user 1, release 2, files 1, unit 1, start 2."""
 OBSERVATIONS = 4
 """For the plan, for the gate of the start, until all serve, and to verify."""
+DAILY = {
+    "health": (1, 0),
+    "status": (2, 1),  # log, certificates
+    "deploy -y": (3, 1),  # lock, note of a restore, packages
+    "rotate-certs --force -y": (4, 6),  # lock, note, sudo, files; plan, first gate, 3 members, end
+}
+"""Commands on one host, and observations after the one that shows whose the hosts are."""
 
 
 def test_a_first_deploy_does_nothing_twice(lab3: Lab, tmp_path: Path) -> None:
@@ -33,3 +40,13 @@ def test_a_first_deploy_does_nothing_twice(lab3: Lab, tmp_path: Path) -> None:
     said = execute(first, 'journalctl -q -o cat --no-pager _PID=1 --since "$1"', since).splitlines()
     assert said.count("Reloading.") == 1, said
     drive.assert_converged(lab3)
+
+
+@pytest.mark.preinstalled
+def test_the_daily_tasks_ask_nothing_twice(lab3: Lab, tmp_path: Path) -> None:
+    saved_cluster.restore(lab3)
+    result = tmp_path / "counted.json"
+    for task, expected in DAILY.items():
+        drive.must(lab3, str(result), "n1", *task.split(), program=COUNTED)
+        found = json.loads(result.read_text("utf-8"))
+        assert (len(found["commands"]), found["observations"]) == expected, (task, found)

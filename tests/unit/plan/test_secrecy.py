@@ -114,6 +114,9 @@ class Refusing:
             return Result(0, b"", b"")
         raise CommandFailed("n1", command.about, 1, "tar: cannot write")
 
+    def refuse_recorded(self) -> None:
+        """Its sudo records nothing."""
+
 
 @pytest.fixture(scope="module")
 def place(tmp_path_factory: pytest.TempPathFactory) -> Path:

@@ -46,12 +46,10 @@ def test_pipes_inserted_by_sudo_logging_are_detected(host: Programs) -> None:
     assert done.stdout == b"input free ops\noutput free ops\n"
 
 
-@runs("ssh/has_sudo", "ssh/nothing")
+@runs("ssh/has_sudo")
 def test_sudo_is_found_and_not_run(host: Programs) -> None:
-    """Nor does the script that only tests whether keys may be sent run anything."""
     sudo = host.add("sudo")
     assert host.run("ssh/has_sudo") == (0, f"{sudo}\n", "")
-    assert host.run("ssh/nothing") == (0, "", "")
     assert host.calls == []
 
 
