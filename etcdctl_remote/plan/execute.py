@@ -14,8 +14,8 @@ from functools import partial
 
 from ..codes import Coded, quoting
 from ..errors import Overdue, Problem, Refused, TimedOut, TooSoon, Unreachable, in_full
-from ..observed.state import ClusterState, clock
-from ..observed.unit_state import UnitState
+from ..observed.disk import full
+from ..observed.state import ClusterState, HostState, clock
 from ..remote.fence import Fenced, StartBy
 from ..remote.fleet import Fleet
 from ..remote.host import Host
@@ -214,8 +214,8 @@ class Executor:
 
         With `whole`, every node is asked for its links, because the next stage has a permit that needs them.
 
-        The wait ends early if a process stays gone or keeps crashing, or if a host is unreachable:
-        a run never reconnects.
+        The wait ends early if a process stays gone, keeps crashing or is silent on a full disk, or if a host is
+        unreachable: a run never reconnects.
         """
         began = self.clock()
         end = began + stage.deadline
@@ -228,7 +228,7 @@ class Executor:
                 return now
             asked = {*stage.hosts, *stage.dials}
             lost = {node: why for node, why in now.unreachable.items() if node in asked}
-            down = {node for node in stage.hosts if (host := now.hosts.get(node)) and _is_down(host.unit)}
+            down = {node for node in stage.hosts if (host := now.hosts.get(node)) and _is_down(host)}
             gone = {node: gone.get(node, now.taken_at) for node in (*down, *lost)}
             crashed = any(now.taken_at - since > PATIENCE for since in gone.values())
             if crashed and lost:
@@ -247,9 +247,11 @@ class Executor:
             self._pause(reason, began, now)
 
 
-def _is_down(unit: UnitState) -> bool:
-    """Whether etcd is not running, and is not about to start by itself."""
-    return not (unit.running or unit.preparing)
+def _is_down(host: HostState) -> bool:
+    """Whether etcd will not get ready by itself. A learner that has no room for its snapshot never exits."""
+    if host.unit.running:
+        return host.endpoint is None and full(host)
+    return not host.unit.preparing
 
 
 def due(host: Host, seen: ClusterState | None) -> Host:

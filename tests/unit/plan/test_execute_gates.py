@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdctl_remote.errors import Overdue, Refused, TimedOut, TooSoon, Unreachable
+from etcdctl_remote.observed.file_state import Disk
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.plan.events import (
@@ -409,6 +410,20 @@ def test_crash_looping_process_is_not_waited_for() -> None:
         harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=300))
     assert "etcd keeps crashing on n1" in str(caught.value)
     assert 1 < harness.time.now - 1000 < 60
+
+
+@pytest.mark.parametrize(
+    ("free", "responds", "waited"), [(0, False, False), (0, True, True), (1 << 30, False, True)]
+)
+def test_a_running_member_is_waited_for_unless_it_is_silent_on_a_full_disk(free, responds, waited) -> None:
+    now = observed([Voter()] * 3)
+    first = replace(now.hosts["n1"], disk=Disk("/var/lib/etcd", 2 << 30, free))
+    assert first.endpoint
+    first = first if responds else replace(first, endpoint=None)
+    harness = ExecutorHarness(state=lambda number: replace(now, hosts={**now.hosts, "n1": first}))
+    with pytest.raises(TimedOut, match="explained"):
+        harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
+    assert (harness.time.now >= 1060) is waited
 
 
 def test_slow_exec_start_pre_is_waited_for() -> None:
