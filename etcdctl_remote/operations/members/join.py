@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 
-from ...desired.host.spec import HostSpec
+from ...desired.host.identity import Identity
+from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version
 from ...observed.health import LAG
 from ...observed.matching import at
@@ -18,8 +19,9 @@ from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Gate, Stage
 from ...plan.steps.membership import JoinAsLearner
-from ...plan.steps.node import StartEtcd
+from ...plan.steps.node import StartEtcd, WriteFiles
 from ...quantities import size
+from ..ownership import with_learner_markers
 from ..rollout import membership
 from ..rollout.check_settings import installed
 from ..rollout.desired_state import DesiredState, as_paths
@@ -90,6 +92,8 @@ def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
     if not joiner.started:
         yield from _set_aside(joiner, now)
         yield from _install_and_add(joiner, now)
+    elif joiner.host.marker and not joiner.host.marker.cluster:
+        yield from _record_ids(joiner, now)
     yield Stage(
         f"Start {name}, and let it catch up",
         (StartEtcd(name),),
@@ -99,6 +103,15 @@ def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
     )
     if member is None or member.learner:
         yield from promoting(now, name, joiner.url)
+
+
+def _record_ids(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
+    """Write the identity of a learner that a reboot started before it was written."""
+    cluster, name = joiner.want.cluster, joiner.node.name
+    if (found := with_learner_markers(cluster, now).hosts[name].marker) and found.cluster:
+        identity = Identity(found.cluster, f"{found.cluster_id:x}", f"{found.member_id:x}", name)
+        file = FileSpec(cluster.paths.identity, identity.encode())
+        yield Stage(f"Record the ids of {name}", (WriteFiles(name, f"write {file.path}", (file,)),))
 
 
 def _set_aside(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:

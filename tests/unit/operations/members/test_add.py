@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.observed.file_state import Marker
 from etcdctl_remote.operations.members import arguments
 from etcdctl_remote.operations.members.add import missing, plan, with_unreachable
 from etcdctl_remote.operations.members.join import CatchUp
@@ -165,6 +166,24 @@ def test_unknown_names_change_nothing(tmp_path: Path) -> None:
     path.write_text(INVENTORY.format(nodes="n2: 10.0.0.2", settings=""))
     with pytest.raises(UsageError, match=r"n9: not in inventory\.yaml; nothing was changed"):
         arguments.known(path, "n2", "n9")
+
+
+@pytest.mark.parametrize("other", [{}, {"member_id": 7}, {"cluster_id": 7}], ids=str)
+def test_a_learner_without_identity_joins_only_under_its_listed_ids(tmp_path: Path, other: dict) -> None:
+    want, world = growing_cluster(tmp_path, 3, 4)
+    todo = plan(want, world.observe(), ["n4"])
+    run(replace(todo, stages=todo.stages[:3]), world)
+    now = world.observe()
+    fourth = now.hosts["n4"]
+    fourth = replace(fourth, marker=Marker("", 0, 0, ""), endpoint=replace(fourth.endpoint, **other))
+    now = replace(now, hosts={**now.hosts, "n4": fourth})
+    if other:
+        with pytest.raises(Refused) as caught:
+            refuse_unfit_hosts(want, now, ["n4"])
+        assert "identity is missing or unreadable" in caught.value.hosts["n4"]
+    else:
+        refuse_unfit_hosts(want, now, ["n4"])
+        assert plan(want, now, ["n4"]).stages[0].title == "Record the ids of n4"
 
 
 def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
