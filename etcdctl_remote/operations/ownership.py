@@ -15,7 +15,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS, data_paths
 from ..observed.file_state import Marker
 from ..observed.foreign import STAYS
-from ..observed.matching import advise_name, at
+from ..observed.matching import advise_name
 from ..observed.state import ClusterState, Data, HostState
 from ..pki.generation import Generation
 from ..pki.other_nodes import refuse_other_nodes
@@ -155,7 +155,7 @@ def _confirmed(held: Generation, now: ClusterState, name: str) -> bool:
 
 
 def with_lost_markers(cluster: ClusterSpec, now: ClusterState, held: Generation | None) -> ClusterState:
-    """Give a marker back to a host that lost it (or was reinstalled) but kept its data. Its log has the ids.
+    """Give a marker back to a host that lost it or its identity file, but kept its data. Its log has the ids.
 
     The cluster id must be the one that other hosts or the certificate store know. The member id must be this
     node's own: with another member's disk, or a copy of it, one member would run twice.
@@ -168,26 +168,13 @@ def with_lost_markers(cluster: ClusterSpec, now: ClusterState, held: Generation 
     hosts = dict(now.hosts)
     for name, host in now.hosts.items():
         starting = host.unit.running and host.unit.active != "active" and not host.missing
-        if host.marker or starting or host.data is not Data.MEMBER or host.written_by is None:
+        marked = host.marker and host.marker.cluster
+        if marked or starting or host.data is not Data.MEMBER or host.written_by is None:
             continue
         whose, mine = host.written_by
         listed = cluster.peer_url(cluster.node(name)) in peers.get(mine, ()) if peers else True
         if whose in known and listed and mine not in _other_member_ids(cluster, now, name, held):
             hosts[name] = replace(host, marker=Marker(cluster.name, whose, mine, name))
-    return replace(now, hosts=hosts)
-
-
-def with_learner_markers(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
-    """Complete the marker of a learner whose host rebooted after `member add`, before its ids were recorded.
-
-    Its running etcd must report the ids under which the one cluster lists it.
-    """
-    hosts = dict(now.hosts)
-    for name, host in now.hosts.items():
-        if host.marker and not host.marker.cluster and (own := host.endpoint) and len(now.cluster_ids) == 1:
-            listed = at(now.members, cluster.peer_url(cluster.node(name)))
-            if listed and listed.learner and listed.id == own.member_id:
-                hosts[name] = replace(host, marker=Marker(cluster.name, own.cluster_id, own.member_id, name))
     return replace(now, hosts=hosts)
 
 

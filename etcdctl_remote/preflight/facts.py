@@ -110,7 +110,7 @@ class Facts:
     data: Data = Data.ABSENT
     wal: Data = Data.ABSENT
     written_by: int | None = None
-    """The cluster id in the write-ahead log. Only read if the host has no marker."""
+    """The cluster id in the write-ahead log. Only read if no marker has it."""
     misowned: tuple[str, ...] = ()
     """Paths in the data directories that belong to another user."""
     listening: tuple[Socket, ...] = ()

@@ -21,7 +21,6 @@ from ...plan.step import Gate, Stage
 from ...plan.steps.membership import JoinAsLearner
 from ...plan.steps.node import StartEtcd, WriteFiles
 from ...quantities import size
-from ..ownership import with_learner_markers
 from ..rollout import membership
 from ..rollout.check_settings import installed
 from ..rollout.desired_state import DesiredState, as_paths
@@ -92,8 +91,8 @@ def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
     if not joiner.started:
         yield from _set_aside(joiner, now)
         yield from _install_and_add(joiner, now)
-    elif joiner.host.marker and not joiner.host.marker.cluster:
-        yield from _record_ids(joiner, now)
+    else:
+        yield from _record_ids(joiner)
     yield Stage(
         f"Start {name}, and let it catch up",
         (StartEtcd(name),),
@@ -105,13 +104,13 @@ def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
         yield from promoting(now, name, joiner.url)
 
 
-def _record_ids(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
-    """Write the identity of a learner that a reboot started before it was written."""
-    cluster, name = joiner.want.cluster, joiner.node.name
-    if (found := with_learner_markers(cluster, now).hosts[name].marker) and found.cluster:
-        identity = Identity(found.cluster, f"{found.cluster_id:x}", f"{found.member_id:x}", name)
-        file = FileSpec(cluster.paths.identity, identity.encode())
-        yield Stage(f"Record the ids of {name}", (WriteFiles(name, f"write {file.path}", (file,)),))
+def _record_ids(joiner: Joiner) -> Iterator[Stage]:
+    """Write the identity of a learner that a reboot started before it was written. Its log has the ids."""
+    cluster, name, ids = joiner.want.cluster, joiner.node.name, joiner.host.written_by
+    path = cluster.paths.identity
+    if path not in joiner.host.paths and ids and joiner.member and joiner.member.id == ids[1]:
+        file = FileSpec(path, Identity(cluster.name, f"{ids[0]:x}", f"{ids[1]:x}", name).encode())
+        yield Stage(f"Record the ids of {name}", (WriteFiles(name, f"write {path}", (file,)),))
 
 
 def _set_aside(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:

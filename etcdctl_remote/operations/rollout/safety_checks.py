@@ -11,7 +11,6 @@ from ...errors import Refused, Unreachable, unchanged
 from ...observed.diagnosis.data_loss import HOLDS, data_paths
 from ...observed.diagnosis.other_clusters import describe_clone
 from ...observed.state import ClusterState
-from ..ownership import with_learner_markers
 from . import host_checks, lost_certificates
 from .desired_state import DesiredState
 from .identity_checks import (
@@ -81,7 +80,6 @@ def refuse_unfit_hosts(want: DesiredState, now: ClusterState, names: Collection[
     if unseen := {name: now.why_unseen(name) for name in names if name not in now.hosts}:
         refuse_unreachable(replace(now, unreachable=unseen))
     lost_certificates.refuse_lost(want, now)
-    now = with_learner_markers(want.cluster, now)
     title = f"cannot add {', '.join(names)} to {want.cluster.name}"
     own = (foreign_process, foreign_data, other_cluster, misplaced, *host_checks.SETUP)
     checks = [partial(_among, check, names) for check in own]

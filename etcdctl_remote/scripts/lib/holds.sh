@@ -38,6 +38,6 @@ data_holds() {
   if [ $# = 1 ] && [ "$1" = "$log/$first" ] && { records=$(read_bytes "$1" 80 4016); } 2>/dev/null && [ -z "$records" ]
   then echo "log bare"; return 0; fi
   echo "log -"
-  if [ -n "${places-}" ] || [ "${pid:-0}" = 0 ] || [ ! -L "${config-}/${marker-}" ]
+  if [ -n "${places-}" ] || [ "${pid:-0}" = 0 ] || [ ! -L "${config-}/${marker-}" ] || [ ! -s "$config/$marker" ]
   then shift $(($# - 1)); echo "begins $(read_bytes "$1" 0 256 2>/dev/null | base64 -w0)"; fi
 }

@@ -103,7 +103,10 @@ section around; host_activity 2>/dev/null
 [ -z "$places" ] || (number=0; each_line "$places" place_holds)
 disks
 section unmounted; unmounted
-case $unit in *ActiveState=activating*) section takes; stat -c %s -- "$data"/member/snap/* 2>/dev/null ;; esac
+# An empty database already has 16 MiB.
+case $unit in *ActiveState=activating*)
+  section takes; find "$data/member/snap" -maxdepth 1 -type f \( ! -name db -o -size +17M \) -printf '%s\n' 2>/dev/null ;;
+esac
 if [ "$pid" != 0 ]; then
   section state; { read -r stat </proc/"$pid"/stat && stat=${stat##*) } && print_safe "${stat%% *}"; } 2>/dev/null
   section flags; print_safe "$flags"

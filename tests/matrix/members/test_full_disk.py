@@ -8,35 +8,26 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.plan.journal import beside
 from tests.cluster import drive
 from tests.cluster.matrix_tasks import named, only_base
+from tests.cluster.slow_learner import LOG_MADE, deploy_with_short_log, without_snapshot
 from tests.cluster.status_queries import DATA
 from tests.lab import faults
 from tests.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-WRITES = "for n in $(seq 120); do etcdctl.sh put key $n >/dev/null || exit 1; done"
-"""More than etcd then keeps of its log, so that a learner needs a snapshot."""
-HOLD_BACK = "INPUT -p tcp --dport 2380 -j REJECT --reject-with tcp-reset"
-"""The leader sends a snapshot over a connection of its own."""
-LOG_MADE = f"test ! -s {DATA}/member/wal/0.tmp || echo yes"
-"""The spare file of the log gets its size when all its space is allocated."""
-
 
 def test_a_learner_with_a_full_disk_ends_the_wait_and_joins_once_there_is_room(lab_factory):
     lab = lab_factory(4, disks={DATA: 600})
     fourth = lab.node("n4")
     only_base(lab)
-    drive.edit(lab, settings="{snapshot-count: 10, snapshot-catchup-entries: 10}")
-    drive.deploy(lab)
-    execute(lab.nodes[0], WRITES)
+    deploy_with_short_log(lab)
     named(lab, "n4")
 
     adding = drive.start(lab, "add-node", "-y")
     until(lambda: '"title": "Install on n4"' in beside(lab.inventory).read_text("utf-8"))
-    execute(fourth, f"iptables -I {HOLD_BACK}")
-    until(lambda: execute(fourth, LOG_MADE))
-    faults.fill(fourth, DATA)
-    execute(fourth, f"iptables -D {HOLD_BACK}")
+    with without_snapshot(fourth):
+        until(lambda: execute(fourth, LOG_MADE))
+        faults.fill(fourth, DATA)
     done = drive.finish(adding)
     assert done.code == 1, done
     drive.assert_line(done, f"the disk {DATA} on n4 is full")

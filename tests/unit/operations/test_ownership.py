@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.observed.file_state import Marker
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.operations.ownership import with_lost_markers
@@ -53,6 +54,23 @@ def test_reinstalled_host_is_recognised_only_by_its_own_members_data(
     marker = found.hosts["n3"].marker
     assert (marker is not None) is (whose == "its own")
     assert marker is None or (marker.cluster, marker.member_id, marker.name) == ("demo", mine, "n3")
+
+
+@pytest.mark.parametrize("whose", ["its own", "n2's", "another cluster's", "none"])
+def test_a_marker_without_its_identity_file_is_completed_only_by_the_own_log(
+    tmp_path: Path, whose: str
+) -> None:
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
+    own, second, unknown = now.hosts["n3"].marker, now.hosts["n2"].marker, Marker("", 0, 0, "")
+    log = {
+        "its own": (own.cluster_id, own.member_id),
+        "n2's": (own.cluster_id, second.member_id),
+        "another cluster's": (own.cluster_id + 1, own.member_id),
+    }.get(whose)
+    hosts = {**now.hosts, "n3": replace(now.hosts["n3"], marker=unknown, written_by=log)}
+    found = with_lost_markers(want.cluster, replace(now, hosts=hosts), want.generation)
+    assert found.hosts["n3"].marker == (own if whose == "its own" else unknown)
 
 
 def test_replaced_member_without_a_marker_is_recognised_by_its_wal(tmp_path: Path) -> None:

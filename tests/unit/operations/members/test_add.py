@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.file_state import Marker
 from etcdctl_remote.operations.members import arguments
@@ -168,22 +169,24 @@ def test_unknown_names_change_nothing(tmp_path: Path) -> None:
         arguments.known(path, "n2", "n9")
 
 
-@pytest.mark.parametrize("other", [{}, {"member_id": 7}, {"cluster_id": 7}], ids=str)
-def test_a_learner_without_identity_joins_only_under_its_listed_ids(tmp_path: Path, other: dict) -> None:
+@pytest.mark.parametrize("marker", [Marker("", 0, 0, ""), None], ids=["was ready", "is starting"])
+@pytest.mark.parametrize("own_log", [True, False])
+def test_a_learner_without_identity_gets_it_only_from_its_own_log(tmp_path: Path, marker, own_log) -> None:
     want, world = growing_cluster(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
     run(replace(todo, stages=todo.stages[:3]), world)
     now = world.observe()
-    fourth = now.hosts["n4"]
-    fourth = replace(fourth, marker=Marker("", 0, 0, ""), endpoint=replace(fourth.endpoint, **other))
-    now = replace(now, hosts={**now.hosts, "n4": fourth})
-    if other:
-        with pytest.raises(Refused) as caught:
-            refuse_unfit_hosts(want, now, ["n4"])
-        assert "identity is missing or unreadable" in caught.value.hosts["n4"]
-    else:
-        refuse_unfit_hosts(want, now, ["n4"])
-        assert plan(want, now, ["n4"]).stages[0].title == "Record the ids of n4"
+    fourth, path = now.hosts["n4"], want.cluster.paths.identity
+    ids = fourth.cluster_id, fourth.member_id if own_log else 7
+    others = {name: state for name, state in fourth.paths.items() if name != path}
+    now = replace(
+        now, hosts={**now.hosts, "n4": replace(fourth, marker=marker, written_by=ids, paths=others)}
+    )
+    written = [
+        file for step in plan(want, now, ["n4"]).stages[0].steps for file in getattr(step, "files", ())
+    ]
+    identity = Identity("demo", f"{ids[0]:x}", f"{ids[1]:x}", "n4").encode()
+    assert [(file.path, file.content) for file in written] == [(path, identity)] * own_log
 
 
 def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:

@@ -1,0 +1,30 @@
+"""A learner that needs a snapshot, and does not get it for a while."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import Lab, LabNode
+from tests.cluster import drive
+from tests.cluster.status_queries import DATA
+
+LOG_MADE = f"test ! -s {DATA}/member/wal/0.tmp || echo yes"
+"""The spare file of the log gets its size when all its space is allocated."""
+
+
+def deploy_with_short_log(lab: Lab) -> None:
+    """Deploy, and write more than etcd then keeps of its log."""
+    drive.edit(lab, settings="{snapshot-count: 10, snapshot-catchup-entries: 10}")
+    drive.deploy(lab)
+    execute(lab.nodes[0], "for n in $(seq 120); do etcdctl.sh put key $n >/dev/null || exit 1; done")
+
+
+@contextmanager
+def without_snapshot(node: LabNode) -> Iterator[None]:
+    """The leader sends a snapshot over a connection of its own: refuse it."""
+    rule = "INPUT -p tcp --dport 2380 -j REJECT --reject-with tcp-reset"
+    execute(node, f"iptables -I {rule}")
+    yield
+    execute(node, f"iptables -D {rule}")

@@ -1,0 +1,73 @@
+"""A member runs without its identity file: for example, a new host rebooted between `member add` and its writing."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import drive
+from tests.cluster.killing import CUT, KILLED
+from tests.cluster.matrix_tasks import named, only_base
+from tests.cluster.slow_learner import LOG_MADE, deploy_with_short_log, without_snapshot
+from tests.waiting import until
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+
+IDENTITY = "/etc/etcd/identity"
+
+
+def _added_without_identity(lab, *words) -> str:
+    """Kill the task after `member add`, and take the identity away, as a reboot would. Return it."""
+    fourth = lab.node("n4")
+    named(lab, "n4")
+    added = f"add n4 (https://{fourth.address}:2380) to the member list as a learner"
+    assert drive.run(lab, "all", added, "after", *words, program=CUT).code == KILLED
+    return execute(fourth, f"cat {IDENTITY}; rm {IDENTITY}")
+
+
+@pytest.mark.parametrize("task", ["add-node", "replace-node --name n3 --with n4"])
+def test_a_learner_that_started_without_its_identity_joins_at_the_next_run(lab_factory, task):
+    lab = lab_factory(4)
+    fourth, words = lab.node("n4"), (*task.split(), "-y")
+    only_base(lab)
+    drive.deploy(lab)
+    recorded = _added_without_identity(lab, *words)
+    execute(fourth, "systemctl start etcd")
+
+    drive.must(lab, *words)
+    assert execute(fourth, f"cat {IDENTITY}") == recorded
+    drive.must(lab, "plan")
+
+
+def test_a_learner_without_identity_that_waits_for_its_database_joins_too(lab_factory):
+    lab = lab_factory(4)
+    fourth = lab.node("n4")
+    only_base(lab)
+    deploy_with_short_log(lab)
+    recorded = _added_without_identity(lab, "add-node", "-y")
+    with without_snapshot(fourth):
+        execute(fourth, "systemctl start --no-block etcd")
+        until(lambda: execute(fourth, LOG_MADE))
+        adding = drive.start(lab, "add-node", "-y")
+        drive.await_event(lab, adding, "stage", "Start n4", runs=2)
+        time.sleep(5)  # for the task to say what it waits for
+    done = drive.finish(adding)
+
+    assert done.code == 0, done
+    assert "waiting: n4: etcd does not respond yet" in done.err, (
+        "its empty database is not the one it waits for"
+    )
+    assert execute(fourth, f"cat {IDENTITY}") == recorded
+    drive.must(lab, "plan")
+
+
+def test_deploy_writes_the_lost_identity_of_a_voter_without_a_restart(lab3):
+    third, pid = lab3.node("n3"), "systemctl show -P MainPID etcd"
+    drive.deploy(lab3)
+    before = execute(third, f"{pid}; cat {IDENTITY}; rm {IDENTITY}")
+    drive.deploy(lab3)
+    assert execute(third, f"{pid}; cat {IDENTITY}") == before
+    drive.assert_converged(lab3)
