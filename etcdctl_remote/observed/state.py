@@ -266,6 +266,11 @@ class ClusterState:
         return tuple(member for member in self.members if not member.learner)
 
     @property
+    def largest_database(self) -> int:
+        """Its bytes; 0 if no member responds."""
+        return max((end.db_size for end in self.endpoints.values()), default=0)
+
+    @property
     def furthest(self) -> int:
         """The last committed log entry according to the voters. A single voter could report anything.
 

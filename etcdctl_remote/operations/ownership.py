@@ -160,7 +160,7 @@ def with_lost_markers(cluster: ClusterSpec, now: ClusterState, held: Generation 
     The cluster id must be the one that other hosts or the certificate store know. The member id must be this
     node's own: with another member's disk, or a copy of it, one member would run twice.
     """
-    known = {host.marker.cluster_id for host in now.hosts.values() if host.marker} | {*now.cluster_ids}
+    known = {host.marker.cluster_id for host in now.hosts.values() if host.marker}
     if held and held.formed:
         logs = [host.written_by for host in now.hosts.values() if host.token == held.token]
         known |= {held.formed.cluster_id, *(ids[0] for ids in logs if ids)}
@@ -173,7 +173,8 @@ def with_lost_markers(cluster: ClusterSpec, now: ClusterState, held: Generation 
             continue
         whose, mine = host.written_by
         listed = cluster.peer_url(cluster.node(name)) in peers.get(mine, ()) if peers else True
-        if whose in known and listed and mine not in _other_member_ids(cluster, now, name, held):
+        ours = whose in known or (whose in now.cluster_ids and not host.marker)
+        if ours and listed and mine not in _other_member_ids(cluster, now, name, held):
             hosts[name] = replace(host, marker=Marker(cluster.name, whose, mine, name))
     return replace(now, hosts=hosts)
 

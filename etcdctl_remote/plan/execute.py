@@ -214,8 +214,8 @@ class Executor:
 
         With `whole`, every node is asked for its links, because the next stage has a permit that needs them.
 
-        The wait ends early if a process stays gone, keeps crashing or is silent on a full disk, or if a host is
-        unreachable: a run never reconnects.
+        The wait ends early if a process stays gone or keeps crashing, if a learner is silent on a full disk, or if a
+        host is unreachable: a run never reconnects.
         """
         began = self.clock()
         end = began + stage.deadline
@@ -228,7 +228,7 @@ class Executor:
                 return now
             asked = {*stage.hosts, *stage.dials}
             lost = {node: why for node, why in now.unreachable.items() if node in asked}
-            down = {node for node in stage.hosts if (host := now.hosts.get(node)) and _is_down(host)}
+            down = {node for node in stage.hosts if (host := now.hosts.get(node)) and _is_down(host, now)}
             gone = {node: gone.get(node, now.taken_at) for node in (*down, *lost)}
             crashed = any(now.taken_at - since > PATIENCE for since in gone.values())
             if crashed and lost:
@@ -247,10 +247,10 @@ class Executor:
             self._pause(reason, began, now)
 
 
-def _is_down(host: HostState) -> bool:
+def _is_down(host: HostState, now: ClusterState) -> bool:
     """Whether etcd will not get ready by itself. A learner that has no room for its snapshot never exits."""
     if host.unit.running:
-        return host.endpoint is None and full(host)
+        return host.endpoint is None and full(host) and any(member.learner for member in now.members)
     return not host.unit.preparing
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Set
 from contextlib import AbstractContextManager, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from ..desired.inventory.model import ClusterSpec
@@ -26,6 +26,7 @@ from .network import probe
 from .network_checks import CHECK as NETWORK
 from .network_checks import blocked, mistaken, reach
 from .release import obtainable, offered
+from .storage import room_to_join
 from .unit import lint
 
 Sent = Callable[[int], None]
@@ -48,6 +49,8 @@ class Scope:
     """Measures fsync latency: takes up to 2 s and writes a temporary file."""
     units: Collection[str] = ()
     """Nodes on which to lint the new unit: takes 0.1 s of CPU each."""
+    joining: Mapping[str, int] = field(default_factory=dict)
+    """Bytes of the database that each of these nodes will receive."""
     cache: Path | None = None
     """The archive cache on this computer, for checking that the inventory's version is available."""
     part: Callable[[str, int], AbstractContextManager[Sent]] = ignore_progress
@@ -65,6 +68,8 @@ def run(
         hosts = _facts(cluster, fleet, sent)
     found = [*hosts.failed, *judge(cluster, generation, hosts.facts)]
     found += names(cluster, hosts.facts)
+    for name in scope.joining.keys() & hosts.facts.keys():
+        found += room_to_join(cluster, hosts.facts[name], scope.joining[name])
     if read := {name: one for name, one in hosts.facts.items() if name in scope.units}:
         with scope.part("verify the systemd unit", len(read)) as sent:
             found += lint(cluster, generation, fleet, read, counted(sent))

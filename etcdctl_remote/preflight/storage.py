@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Iterator
 
 from ..desired.host import sandbox
+from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS
 from ..observed.findings import Finding, Grade
@@ -13,7 +14,7 @@ from ..observed.foreign import STAYS
 from ..observed.state import Data
 from ..quantities import size
 from .checked_host import GIB, MIB, CheckedHost
-from .facts import DataDirOverride, FileSystem
+from .facts import DataDirOverride, Facts, FileSystem
 from .facts_command import sandbox_paths, written
 
 INSTALL_SPACE = 256 * MIB
@@ -135,6 +136,19 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
         yield host.says(
             "disk", Grade.PASS, ", ".join(f"{size(left)} free on {mount}" for mount, left in free)
         )
+
+
+def room_to_join(cluster: ClusterSpec, facts: Facts, database: int) -> Iterator[Finding]:
+    """A new member receives the whole database. Without room for it, the leader sends it again and again."""
+    place, least = facts.places.get(cluster.paths.data), database + DATA_SPACE
+    if place and place.free < least:
+        text = (
+            f"only {size(place.free)} free on {place.mount}, but a new member needs {size(least)} for the database of "
+            f"{size(database)} and its log: free up space, or shrink the database with `defrag`"
+        )
+        if facts.data == "member":
+            text += ". The old member's data stays on that disk"
+        yield Finding(facts.node, "disk", Grade.FAIL, text)
 
 
 def _room(host: CheckedHost, path: str, least: int, enough: int, purpose: str) -> Iterator[Finding]:

@@ -18,13 +18,17 @@ def deploy_with_short_log(lab: Lab) -> None:
     """Deploy, and write more than etcd then keeps of its log."""
     drive.edit(lab, settings="{snapshot-count: 10, snapshot-catchup-entries: 10}")
     drive.deploy(lab)
-    execute(lab.nodes[0], "for n in $(seq 120); do etcdctl.sh put key $n >/dev/null || exit 1; done")
+    execute(
+        lab.nodes[0],
+        "for n in $(seq 120); do etcdctl.sh put key $(printf %04000d $n) >/dev/null || exit 1; done",
+    )
 
 
 @contextmanager
 def without_snapshot(node: LabNode) -> Iterator[None]:
-    """The leader sends a snapshot over a connection of its own: refuse it."""
-    rule = "INPUT -p tcp --dport 2380 -j REJECT --reject-with tcp-reset"
+    """The leader sends a snapshot over a connection of its own: cut it. No other one sends as much."""
+    large = "-m connbytes --connbytes 100000: --connbytes-dir original --connbytes-mode bytes"
+    rule = f"INPUT -p tcp --dport 2380 {large} -j REJECT --reject-with tcp-reset"
     execute(node, f"iptables -I {rule}")
     yield
     execute(node, f"iptables -D {rule}")

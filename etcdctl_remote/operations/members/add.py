@@ -62,7 +62,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
         want = new_hosts.issue_certificates(session, want)
         session.execute(node_users.first(session, now, want.generation, names, plan(want, now, names)))
 
-    new_hosts.preflight(session, want, now, new_hosts.Turnover(names))
+    new_hosts.preflight(session, want, now, todo, new_hosts.Turnover(names))
     carry_out(session, consent, todo, now, run)
 
     now = apply.observe(session, want)

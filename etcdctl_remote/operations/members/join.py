@@ -257,7 +257,7 @@ class CatchUp:
 
     def _received(self, now: ClusterState, there: int) -> str:
         """Say how much of the database has arrived; empty while none has."""
-        whole = max((h.endpoint.db_size for h in now.hosts.values() if h.endpoint), default=0)
+        whole = now.largest_database
         if not there:
             return ""
         if there >= whole:

@@ -11,6 +11,8 @@ from ...errors import HostKeyRefused, Refused, Unreachable, bare
 from ...observed.matching import advise_peer_url, at, member_of
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Due
+from ...plan.step import Plan
+from ...plan.steps.membership import JoinAsLearner
 from ..rollout import membership
 from ..rollout.check_settings import refuse_unstartable
 from ..rollout.desired_state import DesiredState
@@ -85,7 +87,9 @@ def only(now: ClusterState, names: Collection[str]) -> ClusterState:
     return replace(now, hosts={name: now.hosts[name] for name in names})
 
 
-def preflight(session: Session, want: DesiredState, now: ClusterState, turnover: Turnover) -> None:
+def preflight(
+    session: Session, want: DesiredState, now: ClusterState, todo: Plan, turnover: Turnover
+) -> None:
     """Check the hosts, the network between them and the members, and the settings.
 
     A fault of a node that leaves is no reason to refuse: it may be why the node leaves. Nor are healthy
@@ -96,11 +100,12 @@ def preflight(session: Session, want: DesiredState, now: ClusterState, turnover:
     cluster = replace(want.cluster, nodes=tuple(n for n in want.cluster.nodes if n.name in now.hosts))
     fleet = replace(session.fleet, hosts={n: h for n, h in session.fleet.hosts.items() if n in now.hosts})
     elsewhere = [name for name, host in now.serving.items() if not in_place(cluster, host)]
+    added = {step.host: now.largest_database for step in todo.steps if isinstance(step, JoinAsLearner)}
     checks.refuse_failing(
         cluster,
         want.generation,
         fleet,
-        checks.Scope(units=unit.customised(cluster, turnover.joining)),
+        checks.Scope(units=unit.customised(cluster, turnover.joining), joining=added),
         cleared=(*turnover.leaving, *elsewhere) if turnover.leaving else (),
         leaving=set(turnover.leaving) - set(turnover.joining),
     )

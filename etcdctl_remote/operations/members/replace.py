@@ -77,7 +77,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
         session.execute(node_users.first(session, now, want.generation, [new], plan(want, now, change)))
 
     if todo and not consent.dry_run:
-        new_hosts.preflight(session, want, now, new_hosts.Turnover([new], [old]))
+        new_hosts.preflight(session, want, now, todo, new_hosts.Turnover([new], [old]))
     if todo and carry_out(session, consent, todo, now, run):
         now = apply.observe(session, want)
     if consent.dry_run:

@@ -41,7 +41,7 @@ class Hash:
 
 def left_out(now: ClusterState) -> str:
     """Explain why the data is not compared; empty if it is."""
-    whole = max((host.endpoint.db_size for host in now.hosts.values() if host.endpoint), default=0)
+    whole = now.largest_database
     if whole <= LARGEST:
         return ""
     return (

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from contextlib import closing
+
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.plan.journal import beside
 from tests.cluster import drive
+from tests.cluster.database_load import GatewayClient, fill, trusted
 from tests.cluster.matrix_tasks import named, only_base
 from tests.cluster.slow_learner import LOG_MADE, deploy_with_short_log, without_snapshot
 from tests.cluster.status_queries import DATA
@@ -34,5 +37,28 @@ def test_a_learner_with_a_full_disk_ends_the_wait_and_joins_once_there_is_room(l
 
     faults.free(fourth, DATA)
     drive.must(lab, "start", "-y")
+    drive.must(lab, "add-node", "-y")
+    drive.assert_converged(lab)
+
+
+def test_a_host_without_room_for_the_database_is_not_added(lab_factory, tmp_path):
+    disk = "/mnt/disk"
+    lab = lab_factory(4, disks={disk: 600})
+    first, fourth = lab.node("n1"), lab.node("n4")
+    only_base(lab)
+    drive.edit(lab, paths=f"{{data: {disk}/etcd}}")
+    drive.deploy(lab)
+    with closing(GatewayClient(first, trusted(first, tmp_path))) as client:
+        fill(client, 60)
+    named(lab, "n4")
+    faults.fill(fourth, disk, leave_kb=280 << 10)
+
+    for words in ("add-node", "replace-node --name n3 --with n4"):
+        done = drive.run(lab, *words.split(), "-y")
+        assert done.code == 4, done
+        drive.assert_line(done, "n4:", f"free on {disk}, but a new member needs")
+    assert execute(first, "etcdctl.sh member list").count("started") == 3
+
+    faults.free(fourth, disk)
     drive.must(lab, "add-node", "-y")
     drive.assert_converged(lab)

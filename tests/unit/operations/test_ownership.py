@@ -73,6 +73,14 @@ def test_a_marker_without_its_identity_file_is_completed_only_by_the_own_log(
     assert found.hosts["n3"].marker == (own if whose == "its own" else unknown)
 
 
+def test_a_host_without_its_identity_file_does_not_vouch_for_itself(tmp_path: Path) -> None:
+    """It may be another cluster's, and the only one that responds."""
+    want = desired_cluster(tmp_path)
+    host = deployed_world(want).observe().hosts["n3"]
+    host = replace(host, marker=Marker("", 0, 0, ""), written_by=(host.cluster_id, host.member_id))
+    assert with_lost_markers(want.cluster, ClusterState({"n3": host}), None).hosts["n3"] == host
+
+
 def test_replaced_member_without_a_marker_is_recognised_by_its_wal(tmp_path: Path) -> None:
     """Its id is not the one that a first start would give, and nobody can ask it: its log tells."""
     want = desired_cluster(tmp_path)

@@ -413,10 +413,13 @@ def test_crash_looping_process_is_not_waited_for() -> None:
 
 
 @pytest.mark.parametrize(
-    ("free", "responds", "waited"), [(0, False, False), (0, True, True), (1 << 30, False, True)]
+    ("learner", "free", "responds", "waited"),
+    [(True, 0, False, False), (True, 0, True, True), (True, 1 << 30, False, True), (False, 0, False, True)],
 )
-def test_a_running_member_is_waited_for_unless_it_is_silent_on_a_full_disk(free, responds, waited) -> None:
-    now = observed([Voter()] * 3)
+def test_a_running_member_is_waited_for_unless_it_is_a_silent_learner_on_a_full_disk(
+    learner, free, responds, waited
+):
+    now = observed([Voter(learner=learner), Voter(), Voter()], leader=1)
     first = replace(now.hosts["n1"], disk=Disk("/var/lib/etcd", 2 << 30, free))
     assert first.endpoint
     first = first if responds else replace(first, endpoint=None)

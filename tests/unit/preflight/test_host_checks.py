@@ -18,6 +18,7 @@ from etcdctl_remote.preflight import host_checks
 from etcdctl_remote.preflight.facts import DataDirOverride, Facts, FileSystem, Occupied, Process
 from etcdctl_remote.preflight.packages import Package
 from etcdctl_remote.preflight.sockets import End, Socket
+from etcdctl_remote.preflight.storage import room_to_join
 from etcdctl_remote.remote.sudo_log import recording
 
 from .host_facts import NOW, certificates, cluster, deployed_facts, fresh_facts
@@ -351,6 +352,12 @@ def test_free_space_below_the_quota_is_a_warning() -> None:
     finding = findings(replace(fresh_facts(), places=place("/var/lib/etcd", free=1 << 30)))["disk"][0]
     assert finding.result is Grade.WARN
     assert "2 GiB" in finding.message
+
+
+@pytest.mark.parametrize(("free", "fails"), [(1279, True), (1280, False)])
+def test_a_new_member_needs_room_for_the_database_and_its_log(free: int, fails: bool) -> None:
+    facts = replace(fresh_facts(), places=place("/var/lib/etcd", free=free * MIB))
+    assert [each.result for each in room_to_join(cluster(), facts, 1 << 30)] == [Grade.FAIL] * fails
 
 
 def test_the_wal_directory_is_judged_like_the_data() -> None:
