@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import shutil
 import socket
 import ssl
@@ -48,6 +49,12 @@ def read(tunnel: Tunnel, size: int) -> bytes:
         assert piece, "the tunnel ended early"
         data += piece
     return data
+
+
+def refuses(port: int) -> bool:
+    with socket.socket() as probe:
+        probe.settimeout(PATIENCE)
+        return probe.connect_ex(("127.0.0.1", port)) == errno.ECONNREFUSED
 
 
 def test_dial_carries_bytes_both_ways(host: SshHost, echo: int) -> None:
@@ -101,8 +108,8 @@ def test_listen_back_carries_bytes_both_ways(host: SshHost) -> None:
             tunnel.close()
             assert dialled.recv(10) == b""
     listeners[0].close()
-    with pytest.raises(OSError, match="refused"):
-        socket.create_connection(("127.0.0.1", listeners[0].port), PATIENCE)
+    # A session that sshd has just forked, such as a spare shell, holds the socket until its exec.
+    until(lambda: refuses(listeners[0].port), "the closed listener still accepts connections")
     with socket.create_connection(("127.0.0.1", listeners[1].port), PATIENCE):
         listeners[1].accept(PATIENCE).close()
     listeners[1].close()
