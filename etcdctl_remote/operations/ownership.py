@@ -28,13 +28,20 @@ def has_our_name(cluster: ClusterSpec, host: HostState) -> bool:
 
 def _cluster_name(cluster: ClusterSpec, host: HostState) -> str:
     """Return the cluster name that a host reports; "" if it has none that can be read."""
-    if host.marker:
-        return host.marker.cluster
-    identity = host.paths.get(cluster.paths.identity)
+    whose = identity_of(cluster, host)
+    return whose.cluster if whose else ""
+
+
+def identity_of(cluster: ClusterSpec, host: HostState) -> Identity | None:
+    """Return the member that a host is, by its marker or else its identity file; None if neither can be read."""
+    if marker := host.marker:
+        ids = f"{marker.cluster_id:x}", f"{marker.member_id:x}"
+        return Identity(marker.cluster, *ids, marker.name) if marker.cluster else None
+    file = host.paths.get(cluster.paths.identity)
     try:
-        return Identity.decode((identity.text or "").encode()).cluster if identity else ""
+        return Identity.decode((file.text or "").encode()) if file else None
     except ValueError:
-        return ""
+        return None
 
 
 def may_change(cluster: ClusterSpec, host: HostState, token: str | None) -> bool:

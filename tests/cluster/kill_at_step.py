@@ -3,8 +3,8 @@
 `python -m tests.cluster.kill_at_step HOST STEP WHEN TASK …`: STEP counts the steps of HOST from 0 in the
 order of the plan. WHEN is `before` (the step is announced and in the journal, nothing has
 reached the host), a number (that many seconds into it), or `after` (it is done). With HOST `any`
-the steps of all hosts are counted as they come. With HOST `all`, STEP is the title of a step, and
-WHEN is `after`: all hosts of its stage have done it.
+the steps of all hosts are counted as they come. With HOST `all`, STEP is the title of a step (`*` is any
+text), and WHEN is `after`: all hosts of its stage have done it. `held` is the same, but no host goes on meanwhile.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ import signal
 import sys
 import threading
 from collections import Counter
+from fnmatch import fnmatchcase
 from typing import NoReturn
 
 from etcdctl_remote.plan.events import Event, StageStarted, StepDone, StepStarted
@@ -49,8 +50,8 @@ def cut(host: str, number: int, when: str) -> None:
     Journal.__call__ = listen  # type: ignore[method-assign, assignment]
 
 
-def cut_once_all_did(title: str) -> None:
-    """Have the journal end the process when the last host of a stage has done the step."""
+def cut_once_all_did(title: str, *, held: bool) -> None:
+    """Have the journal end the process when the last host of a stage has done the step. With `held`, none goes on."""
     record = Journal.__call__
     missing: set[str] = set()
 
@@ -59,10 +60,12 @@ def cut_once_all_did(title: str) -> None:
         if isinstance(event, StageStarted):
             missing.clear()
             missing.update(event.hosts)
-        if isinstance(event, StepDone) and event.step == title:
+        if isinstance(event, StepDone) and fnmatchcase(event.step, title):
             missing.discard(event.host)
             if not missing:
                 die()
+            if held:
+                threading.Event().wait()
 
     Journal.__call__ = listen  # type: ignore[method-assign, assignment]
 
@@ -70,7 +73,7 @@ def cut_once_all_did(title: str) -> None:
 if __name__ == "__main__":
     _, target, step, moment, *words = sys.argv
     if target == "all":
-        cut_once_all_did(step)
+        cut_once_all_did(step, held=moment == "held")
     else:
         cut(target, int(step), moment)
     sys.argv = ["etcdctl-remote", *words]

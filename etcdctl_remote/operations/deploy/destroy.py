@@ -29,6 +29,7 @@ from ..rollout.restart_member import stop_all_stages
 from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.uninstall import OURS, installed, kept_log_files, uninstall_steps
 from ..session import Session
+from .destroyed import half_moved
 
 NOT_ETCD = {Data.OTHER: "files that are not etcd's"}
 
@@ -38,7 +39,8 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool) -> Plan:
     cluster, held = session.cluster, require_certificates(session)
 
     def planned(now: ClusterState) -> Plan:
-        return plan(cluster, now, datetime.now(UTC), token=held.token, delete_data=delete_data)
+        dates = dict.fromkeys(now.hosts, f"{datetime.now(UTC):%Y%m%dT%H%M%S}") | half_moved(session, now)
+        return plan(cluster, now, dates, token=held.token, delete_data=delete_data)
 
     now = session.observe(installed(cluster))
     refuse_other_store(cluster, held, now)
@@ -70,8 +72,13 @@ def _forgotten(cluster: ClusterSpec, held: Generation) -> str:
     )
 
 
-def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, delete_data: bool) -> Plan:
-    """Stop all members first. Then remove the data, and last the files that say which cluster a host belongs to."""
+def plan(
+    cluster: ClusterSpec, now: ClusterState, dates: Mapping[str, str], *, token: str, delete_data: bool
+) -> Plan:
+    """Stop all members first. Then remove the data, and last the files that say which cluster a host belongs to.
+
+    `dates` has, by node, the date under which its data is moved aside.
+    """
     refuse_unreachable(now)
     mine = {name: host for name, host in sorted(now.hosts.items()) if may_change(cluster, host, token)}
     foreign = {
@@ -86,9 +93,10 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
             foreign,
         )
     _refuse_moved(cluster, mine)
-    stamp = f"{at:%Y%m%dT%H%M%S}"
     take = tuple(
-        step for host in mine.values() for step in uninstall_steps(cluster, host, stamp, delete_data)
+        step
+        for name, host in mine.items()
+        for step in uninstall_steps(cluster, host, dates[name], delete_data)
     )
     up = [name for name, host in mine.items() if not host.unit.idle]
     stages = (

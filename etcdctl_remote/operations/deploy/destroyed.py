@@ -10,6 +10,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import answered
 from ...observed.moved_data import read_moved
 from ...observed.state import ClusterState, Data, quorum
+from ..ownership import identity_of
 from ..session import Session
 
 Moved = Mapping[str, Mapping[str, Identity]]
@@ -36,6 +37,18 @@ def moved_data(session: Session) -> Moved:
     """Ask every host that answers."""
     found = session.fleet.spread(session.fleet.hosts, lambda host: read_moved(session.cluster, host))
     return answered(found, "look for data")[0]
+
+
+def half_moved(session: Session, now: ClusterState) -> dict[str, str]:
+    """Return, by node, the date of data that lies aside while its log is in place. The undo needs both under one date."""
+    split = [host for host in now.hosts.values() if host.wal is Data.MEMBER and host.data is not Data.MEMBER]
+    moved = moved_data(session) if split else {}
+    return {
+        host.node: date
+        for host in split
+        for date, whose in sorted(moved.get(host.node, {}).items())
+        if whose == identity_of(session.cluster, host)
+    }
 
 
 def destroys(cluster: ClusterSpec, now: ClusterState, moved: Moved) -> Iterator[Destroyed]:

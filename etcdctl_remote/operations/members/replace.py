@@ -38,6 +38,7 @@ from ..auth import node_users
 from ..backups.schedule import unscheduled
 from ..carry_out import carry_out
 from ..consent import Consent
+from ..ownership import identity_of
 from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
@@ -202,7 +203,7 @@ def _clear_host(change: Replacement, now: ClusterState) -> Iterator[Stage]:
     # The marker goes last: after an interruption the next run must still know that the host is ours.
     steps: list[Step] = [
         *(
-            MoveAside(host.node, path, change.old.stamp, cluster.paths.identity, is_link(host, path))
+            MoveAside(host.node, path, change.old.stamp, identity_of(cluster, host), is_link(host, path))
             for path in replaced_member.data_to_move(cluster, host)
         ),
         ForgetUnit(host.node),

@@ -15,6 +15,7 @@ from ...plan.step import Step
 from ...plan.steps.data import MoveAside
 from ...plan.steps.node import ForgetUnit, Remove
 from ...plan.steps.timer import ForgetTimer
+from ..ownership import identity_of
 
 OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
 """What deploy and etcd put into a data directory; anything else stays where it is."""
@@ -47,7 +48,7 @@ def uninstall_steps(cluster: ClusterSpec, host: HostState, stamp: str, delete_da
             link = is_link(host, path)
             what = f"the data in {host.paths[path].target}" if link else path
             delete = Remove(host.node, f"delete {what}", (path + "/" * link,))
-            aside = MoveAside(host.node, path, stamp, cluster.paths.identity, link)
+            aside = MoveAside(host.node, path, stamp, identity_of(cluster, host), link)
             steps.append(delete if delete_data else aside)
     releases = tuple(map(Layout.release, sorted(host.releases)))
     others = (Layout.UNIT, *schedule.installed(cluster), *cluster.paths.directories)

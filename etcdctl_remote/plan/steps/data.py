@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ... import scripts
+from ...desired.host.identity import Identity
 from ...errors import CommandFailed, Refused
 from ...observed.data_directory import read_contents
 from ...observed.state import Data
@@ -25,8 +26,8 @@ class MoveAside:
     host: str
     path: str
     stamp: str
-    identity: str = ""
-    """The file that records which member the data belongs to. A copy moves along, so that the move can be undone."""
+    whose: Identity | None = None
+    """The member that the data belongs to. It is recorded beside the data, so that the move can be undone."""
     link: bool = False
     """Whether it was seen to be a link. As with a mount point, the contents then move within it."""
     diff: str = ""
@@ -35,7 +36,8 @@ class MoveAside:
         return f"move {self.path} aside to {self.path}{f'/{ASIDE}' * self.link}.{self.stamp}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        values = (self.path, f"{self.path}.{self.stamp}", f"{self.path}/{ASIDE}.{self.stamp}", self.identity)
+        whose = self.whose.encode().decode() if self.whose else ""
+        values = (self.path, f"{self.path}.{self.stamp}", f"{self.path}/{ASIDE}.{self.stamp}", whose)
         host.run(Command(scripts.load("data/move_aside"), values, about=str(self)))
 
 

@@ -72,6 +72,15 @@ def test_a_member_without_data_is_left_out_and_replaced(lab3):
     assert_back(lab3, id)
 
 
+def test_members_that_had_lost_their_identity_files_come_back_too(lab3):
+    saved_cluster.restore(lab3)
+    execute(lab3.node("n2"), "rm /etc/etcd/identity")
+    execute(lab3.node("n3"), "rm /etc/etcd/identity /etc/etcd/member")
+    id = destroyed(lab3)
+    drive.must(lab3, *UNDO)
+    assert_back(lab3, id)
+
+
 def test_the_cluster_from_before_a_new_deploy_is_chosen_by_its_date(lab3):
     """With auth, whose key for tokens belongs to the old state of the store."""
     drive.edit(lab3, auth="true")
@@ -98,6 +107,19 @@ def test_data_on_mount_points_comes_back_after_a_restore(lab_factory):
     id = destroyed(lab)
     drive.must(lab, *UNDO)
     assert_back(lab, id)
+
+
+def test_a_destroy_that_was_killed_between_data_and_log_is_undone(lab3):
+    drive.edit(lab3, paths="{wal: /var/lib/etcd-wal}")
+    drive.deploy(lab3)
+    drive.put(lab3.nodes[0], "kept", "yes")
+    id, words = drive.document(lab3, "status")["cluster_id"], ("destroy", "--confirm", lab3.name)
+    assert drive.run(lab3, "all", "move /var/lib/etcd aside *", "held", *words, program=CUT).code == KILLED
+    for node in lab3.nodes:
+        execute(node, "test -d /var/lib/etcd-wal/wal && test ! -e /var/lib/etcd")
+    drive.must(lab3, *words)
+    drive.must(lab3, *UNDO)
+    assert_back(lab3, id)
 
 
 def test_deleted_data_is_refused(lab3):

@@ -228,7 +228,13 @@ def test_destroy_removes_the_backup_timer_first(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     world = scheduled(want)
     now = world.observe(destroy.installed(want.cluster))
-    todo = destroy.plan(want.cluster, now, AT, token=want.generation.token, delete_data=False)
+    todo = destroy.plan(
+        want.cluster,
+        now,
+        dict.fromkeys(now.hosts, "20261121T060000"),
+        token=want.generation.token,
+        delete_data=False,
+    )
     first = next(step for step in todo.stages[-1].steps if step.host == "n2")
     assert isinstance(first, ForgetTimer)
     run(todo, world)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from dataclasses import replace
-from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -22,7 +22,7 @@ from etcdctl_remote.plan.steps.node import ForgetUnit, Remove, StopEtcd
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster, foreign_world
 from tests.simulation.cluster import IDENTITY, MARKER, ClusterWorld, Crash, Machine, run
 
-AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
+DATES = defaultdict(lambda: "20261121T050000")
 
 
 def planned(want: DesiredState, world: ClusterWorld, *, delete_data: bool = False) -> Plan:
@@ -30,7 +30,7 @@ def planned(want: DesiredState, world: ClusterWorld, *, delete_data: bool = Fals
     return plan(
         want.cluster,
         world.observe(installed(want.cluster)),
-        AT,
+        DATES,
         token=want.generation.token,
         delete_data=delete_data,
     )
@@ -94,6 +94,20 @@ def test_marker_identity_file_and_unit_are_removed_last(tmp_path: Path) -> None:
     assert isinstance(mine[-1], ForgetUnit)
     assert isinstance(mine[-2], Remove)
     assert mine[-2].paths[-2:] == (MARKER, IDENTITY)
+
+
+@pytest.mark.parametrize("lost", ["nothing", "marker", "identity"])
+def test_data_is_moved_aside_with_the_identity_of_its_member(tmp_path: Path, lost: str) -> None:
+    """Either of the two says it: the marker, which may come from the member's log, or the identity file."""
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe(installed(want.cluster))
+    whole = now.hosts["n2"]
+    paths = {path: state for path, state in whole.paths.items() if (path, lost) != (IDENTITY, "identity")}
+    host = replace(whole, paths=paths, marker=None if lost == "marker" else whole.marker)
+    now = replace(now, hosts={**now.hosts, "n2": host})
+    todo = plan(want.cluster, now, DATES, token=want.generation.token, delete_data=False)
+    (move,) = (step for step in todo.steps if isinstance(step, MoveAside) and step.host == "n2")
+    assert move.whose.encode().decode() == whole.paths[IDENTITY].text
 
 
 @pytest.mark.parametrize("delete_data", [False, True])
@@ -191,7 +205,7 @@ def test_another_cluster_of_the_same_name_is_refused(tmp_path: Path) -> None:
     world = deployed_world(want)
     now = world.observe(installed(want.cluster))
     with pytest.raises(Refused) as caught:
-        plan(want.cluster, now, AT, token=other.generation.token, delete_data=True)
+        plan(want.cluster, now, DATES, token=other.generation.token, delete_data=True)
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
 
 
@@ -203,7 +217,7 @@ def test_data_without_a_unit_is_refused(tmp_path: Path) -> None:
     del world.machines["n1"].paths[Layout.UNIT]
     now = world.observe(installed(want.cluster))
     with pytest.raises(Refused) as caught:
-        plan(want.cluster, now, AT, token=want.generation.token, delete_data=False)
+        plan(want.cluster, now, DATES, token=want.generation.token, delete_data=False)
     assert set(caught.value.hosts) == {"n1"}
 
 
@@ -216,7 +230,7 @@ def test_foreign_files_in_the_data_directory_stay(tmp_path: Path, delete_data: b
     world.stop("n2")
     now = world.observe(installed(want.cluster))
     now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], data=data)})
-    todo = plan(want.cluster, now, AT, token=want.generation.token, delete_data=delete_data)
+    todo = plan(want.cluster, now, DATES, token=want.generation.token, delete_data=delete_data)
     steps = [str(step) for stage in todo.stages for step in stage.steps if step.host == "n2"]
     assert steps
     assert not any("/var/lib/etcd" in step for step in steps)
@@ -231,12 +245,12 @@ def test_database_without_a_wal_is_moved_aside_only_under_our_unit(tmp_path: Pat
     now = world.observe(installed(want.cluster))
     host = replace(now.hosts["n2"], data=Data.NO_LOG)
     now = replace(now, hosts={**now.hosts, "n2": host})
-    todo = plan(want.cluster, now, AT, token=want.generation.token, delete_data=False)
+    todo = plan(want.cluster, now, DATES, token=want.generation.token, delete_data=False)
     steps = [str(step) for stage in todo.stages for step in stage.steps if step.host == "n2"]
     assert any(step.startswith("move /var/lib/etcd aside") for step in steps)
     now = replace(now, hosts={**now.hosts, "n2": replace(host, installed=None)})
     with pytest.raises(Refused) as caught:
-        plan(want.cluster, now, AT, token=want.generation.token, delete_data=True)
+        plan(want.cluster, now, DATES, token=want.generation.token, delete_data=True)
     assert set(caught.value.hosts) == {"n2"}
 
 
@@ -253,7 +267,7 @@ def test_separate_wal_directory_is_moved_aside_with_the_data(tmp_path: Path) -> 
     now = replace(now, hosts=hosts)
     moved = [
         step.path
-        for step in plan(cluster, now, AT, token=want.generation.token, delete_data=False).stages[-1].steps
+        for step in plan(cluster, now, DATES, token=want.generation.token, delete_data=False).stages[-1].steps
         if isinstance(step, MoveAside) and step.host == "n1"
     ]
     assert moved == ["/var/lib/etcd", "/wal"]
@@ -283,7 +297,7 @@ def test_destroy_fails_if_a_host_is_unreachable(tmp_path: Path) -> None:
         plan(
             want.cluster,
             replace(now, hosts=left, unreachable={"n3": "timed out"}),
-            AT,
+            DATES,
             token=want.generation.token,
             delete_data=False,
         )
@@ -309,7 +323,7 @@ def test_plan_warns_if_a_running_members_data_is_already_gone(tmp_path: Path) ->
     todo = plan(
         want.cluster,
         replace(now, hosts={**now.hosts, "n2": hollow}),
-        AT,
+        DATES,
         token=want.generation.token,
         delete_data=False,
     )

@@ -33,7 +33,6 @@ from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.simulation.machine import Machine
 from tests.simulation.membership import MembershipWorld, lose_data, membership_world
 from tests.unit.operations.members.inventories import THREE_NODES
-from tests.unit.operations.members.removal_plans import AT
 from tests.unit.operations.members.replacement_plans import plan_replacement
 
 REMOVAL = "`remove-node --name n3` has not finished: run it again before you do anything else to n3"
@@ -235,5 +234,14 @@ def test_destroy_deletes_the_pending_change_note(want: DesiredState) -> None:
     """The next cluster on these hosts does not inherit it."""
     world = half_removed(want)
     now = world.observe(destroy.installed(want.cluster))
-    run(destroy.plan(want.cluster, now, AT, token=want.generation.token, delete_data=False), world)
+    run(
+        destroy.plan(
+            want.cluster,
+            now,
+            dict.fromkeys(now.hosts, "20261121T060000"),
+            token=want.generation.token,
+            delete_data=False,
+        ),
+        world,
+    )
     assert commands(world) == []

@@ -12,6 +12,7 @@ from typing import cast
 
 import pytest
 
+from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed.certificates import wire
@@ -300,14 +301,13 @@ def test_data_is_moved_aside_once(tmp_path: Path) -> None:
     assert (data.parent / "etcd.20261121T050000/member").is_dir()
 
 
-def test_identity_file_is_kept_with_the_data_moved_aside(tmp_path: Path) -> None:
+def test_the_identity_is_kept_with_the_data_moved_aside(tmp_path: Path) -> None:
     """A destroy can be undone only if the data still says whose it is."""
     data = tmp_path / "var/lib/etcd"
     (data / "member").mkdir(parents=True)
-    (tmp_path / "etc/etcd").mkdir(parents=True)
-    (tmp_path / "etc/etcd/identity").write_text("{}")
-    MoveAside("n1", "/var/lib/etcd", "S", str(tmp_path / "etc/etcd/identity")).run(host(tmp_path), quiet)
-    assert (data.parent / "etcd.S/etcdctl-remote.identity").read_text() == "{}"
+    whose = Identity("demo", "c1", "a", "n1")
+    MoveAside("n1", "/var/lib/etcd", "S", whose).run(host(tmp_path), quiet)
+    assert (data.parent / "etcd.S/etcdctl-remote.identity").read_bytes() == whose.encode()
 
 
 def test_move_aside_fails_if_the_target_already_exists(tmp_path: Path) -> None:

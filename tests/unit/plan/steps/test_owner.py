@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.spec import DirSpec
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed import database_copies
@@ -32,6 +33,7 @@ pytestmark = [
 
 ETCD = 1
 """The number of `daemon`, user and group, on every Linux."""
+WHOSE = Identity("demo", "c1", "a", "n1")
 
 
 def quiet(done: int, total: int) -> None:
@@ -72,7 +74,6 @@ def mounted(place: Path) -> Any:
 
 def test_move_aside_works_in_a_mount_point_with_root_owned_leftovers(data: Path) -> None:
     """What that moved aside lies in a directory of root's; more moves beside it, and links stay links."""
-    (data.parent / "identity").write_text("whose")
     (data / "etcdctl-remote.identity").symlink_to(data.parent / "secret")
     (data / "link").symlink_to(data.parent / "theirs")
     host = mounted(data.parent)
@@ -83,10 +84,10 @@ def test_move_aside_works_in_a_mount_point_with_root_owned_leftovers(data: Path)
     (data / "member").mkdir()
     give(data / "member")
     for _ in range(2):
-        MoveAside("n1", str(data), "2", f"{data.parent}/identity").run(host, quiet)
+        MoveAside("n1", str(data), "2", WHOSE).run(host, quiet)
     assert sorted(path.name for path in data.iterdir()) == ["moved-aside.1", "moved-aside.2"]
     assert {path.stat().st_uid for path in data.iterdir()} == {ETCD}
-    assert (data / "moved-aside.2/etcdctl-remote.identity").read_text() == "whose"
+    assert (data / "moved-aside.2/etcdctl-remote.identity").read_bytes() == WHOSE.encode()
 
 
 def test_move_aside_fails_if_the_target_is_a_link_to_a_root_directory(data: Path) -> None:
@@ -194,7 +195,7 @@ def test_root_owned_link_to_the_data_directory_is_followed_and_kept(data: Path) 
 def test_root_owned_link_to_another_users_link_is_not_followed(data: Path) -> None:
     """That user has replaced the link's target. Root's directory is not given away, emptied or moved."""
     host: Any = LocalHost("n1")
-    link, identity = data.parent / "link", data.parent / "secret"
+    link = data.parent / "link"
     (data / "etcd").symlink_to(data.parent / "theirs")
     link.symlink_to(data / "etcd")
     with pytest.raises(CommandFailed, match="which is not owned by root"):
@@ -202,5 +203,5 @@ def test_root_owned_link_to_another_users_link_is_not_followed(data: Path) -> No
     with pytest.raises(CommandFailed, match="not a link that only root can change"):
         Remove("n1", "empty", (f"{link}/",)).run(host, quiet)
     with pytest.raises(CommandFailed, match="Permission denied"):
-        MoveAside("n1", str(link), "2", str(identity)).run(host, quiet)
+        MoveAside("n1", str(link), "2", WHOSE).run(host, quiet)
     assert (data.parent / "theirs").owner() == "root"
