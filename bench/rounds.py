@@ -121,7 +121,7 @@ class Bench:
         self._measure("restart", self.program.restart())
 
     def _text(self) -> None:
-        """Save and restore a database of text. Its plain copy to each node, which only the line limits, is timed once."""
+        """Save and restore a database of text. Over the slow line, also copy it to each node as it is."""
         with self._client() as client:
             fill_with_text(client, TEXT)
         self._measure("backup of text", self.program.backup())
@@ -129,15 +129,16 @@ class Bench:
         if self.watch.line is None:  # not the first runs: a first restore takes longer than the next
             self._also_uncompressed("backup again", Program.backup)
             self._also_uncompressed("restore again", Program.restore)
-        elif "ssh copies of text" not in self.samples.by_name:
+        else:
             self._measure("ssh copies of text", self.floor.upload(self.program.newest_backup()))
 
     def _random(self) -> None:
-        """Save a database that does not shrink."""
+        """Save and restore a database that does not shrink."""
         with self._client() as client:
             fill(client, TEXT // 1_000_000)
         self.watch.run(self.program.backup())  # the first one also makes the key that signs
         self._also_uncompressed("backup of random", Program.backup)
+        self._also_uncompressed("restore of random", Program.restore)
 
     def _also_uncompressed(self, name: str, task: Callable[[Program], tuple[str, ...]]) -> None:
         """Measure what the choice costs where compression does not help, twice each, in the order A B B A."""

@@ -57,6 +57,7 @@ TARGETS = {
         Target("deploy, hosts download", 12, "s"),
         Target("deploy, hosts download", 1, "MB up"),
         Target("backup of random", 1.05, "backup of random, no gzip"),
+        Target("restore of random", 1.05, "restore of random, no gzip"),
         Target("backup of text", 15, "MB down"),
         Target("backup of text", 150, "MiB"),
         Target("restore of text", 30, "s"),
