@@ -63,7 +63,7 @@ class Stopwatch:
         if self.line is None:
             return sample
         up, down = self.line.up.counted.total(), self.line.down.counted.total()
-        return replace(sample, up=up, down=down, round_trips=self.line.round_trips)
+        return replace(sample, up=up, down=down, round_trips=self.line.chain.round_trips)
 
     def _burnt(self) -> float:
         """CPU seconds all nodes have used since they were made."""

@@ -43,6 +43,13 @@ class Direction:
 
 
 @dataclass
+class Chain:
+    """The longest chain of requests that were each sent after the answer to the one before had arrived."""
+
+    round_trips: int = 0
+
+
+@dataclass
 class Line:
     """Seconds of a round trip, and both directions."""
 
@@ -51,14 +58,13 @@ class Line:
     down: Direction
     ports: dict[str, int] = field(default_factory=dict)
     """Where each node's sshd is reached on loopback."""
-    round_trips: int = 0
-    """The longest chain of requests that were each sent after the answer to the one before had arrived."""
+    chain: Chain = field(default_factory=Chain)
 
     def clear(self) -> None:
-        """Count from zero."""
+        """Count from zero. Connections that are still closing keep the old chain."""
         self.up.counted.clear()
         self.down.counted.clear()
-        self.round_trips = 0
+        self.chain = Chain()
 
     def serve(self, listener: socket.socket, node: LabNode) -> None:
         """Carry each connection to the node's sshd, until the listener is shut down."""
@@ -68,19 +74,19 @@ class Line:
                 _background(self._carry, near, node)
 
     def _carry(self, near: socket.socket, node: LabNode) -> None:
-        asked = 0
+        chain, asked = self.chain, 0
 
         def at_node(number: int) -> None:
             nonlocal asked
             asked = number
 
         def here(number: int) -> None:
-            self.round_trips = max(self.round_trips, number)
+            chain.round_trips = max(chain.round_trips, number)
 
         with near, socket.create_connection((node.address, 22)) as far:
             for end in (near, far):
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            up = _background(self._one_way, near, far, self.up, node, lambda: self.round_trips + 1, at_node)
+            up = _background(self._one_way, near, far, self.up, node, lambda: chain.round_trips + 1, at_node)
             self._one_way(far, near, self.down, node, lambda: asked, here)
             up.join()
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from contextlib import closing
 from pathlib import Path
 
@@ -110,3 +111,24 @@ def test_snapshots_travel_compressed_and_are_stored_plain(lab3: Lab, tmp_path: P
         assert line.up.counted.total() < 3 * size / 2
     assert drive.get(first, "text/00003/007") == before
     assert min(snapshot.read(path).size for path in lab3.state.rglob("*.db")) >= size
+
+
+def test_round_trips_of_an_earlier_connection_are_not_counted(lab3: Lab) -> None:
+    """`bench` clears the count while the last task's connections are still closing."""
+
+    def greeted(port: int) -> socket.socket:
+        connection = socket.create_connection(("127.0.0.1", port), timeout=10)
+        assert connection.recv(4096).startswith(b"SSH-2.0-")
+        return connection
+
+    def ask(connection: socket.socket) -> None:
+        connection.sendall(b"SSH-2.0-test\r\n")
+        assert connection.recv(4096)
+
+    with slow_line(lab3, round_trip=0.02) as line, greeted(line.ports["n1"]) as earlier:
+        line.clear()
+        ask(earlier)
+        assert line.chain.round_trips == 0
+        with greeted(line.ports["n2"]) as later:
+            ask(later)
+            assert line.chain.round_trips == 1
