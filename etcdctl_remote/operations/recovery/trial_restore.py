@@ -19,13 +19,13 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> R
     """
     session, version, known = site.session, site.version, source.manifest
     size = source.path.stat().st_size
-    with StageReporter(session, 1).stage("test restore, before anything is changed", size=size) as sent:
-        try:
+    try:
+        with StageReporter(session, 1).stage("test restore, before anything is changed", size=size) as sent:
             found = site.restore(source.path, sent)
-        except (NoRoom, Refused):
-            if not dry_run and any(host.unit.running for host in site.now.hosts.values()):
-                raise
-            return None
+    except (NoRoom, Refused):
+        if not dry_run and any(host.unit.running for host in site.now.hosts.values()):
+            raise
+        return None
     wanted = source.content
     if wanted and known and known.version != str(version):  # another version may hash differently
         wanted = replace(wanted, hash=found.content.hash)
@@ -42,8 +42,8 @@ def trial_notes(source: FetchedBackup, trial: Restored | None) -> Iterator[str]:
     """Say what the trial found, or that there was none."""
     if trial is None:
         yield (
-            f"{source.name} had no test restore: this computer has no etcd, or not enough free space. If members are "
-            "running, the backup is tested on a node before anything is changed"
+            f"{source.name} could not be tested in this run: this computer has no etcd (`release.archive` gives it "
+            "one), or not enough free space. Running members are stopped only after a test on a node"
         )
         return
     yield f"{source.name} passed a test restore: {describe(trial.content)}"

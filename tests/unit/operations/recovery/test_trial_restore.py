@@ -15,6 +15,8 @@ from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.drill import DrillSite
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.recovery.trial_restore import trial_restore
+from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.plan.events import Event, StepFailed
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster
 from tests.simulation.fake_hosts import fake_session
 from tests.unit.backups.manifests import manifest
@@ -23,7 +25,12 @@ Try = Callable[..., Restored | None]
 
 
 @pytest.fixture
-def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Try:
+def events() -> list[Event]:
+    return []
+
+
+@pytest.fixture
+def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) -> Try:
     """Try a backup whose drill ends so."""
     want = desired_cluster(tmp_path)
     (tmp_path / "x.db").touch()
@@ -44,7 +51,8 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Try:
 
         monkeypatch.setattr(DrillSite, "restore", restore)
         now: ClusterState = live if running else blank
-        site = DrillSite(fake_session(), now, want.cluster.version)
+        session = replace(fake_session(), ui=UserInterface(listen=events.append))
+        site = DrillSite(session, now, want.cluster.version)
         return trial_restore(site, FetchedBackup(tmp_path / "x.db", "x.db", known), dry_run=dry_run)
 
     return run
@@ -85,3 +93,8 @@ def test_impossible_trial_is_an_error_only_if_running_members_would_stop(trial: 
         trial(none)
     assert trial(none, dry_run=True) is None
     assert trial(none, running=False) is None
+
+
+def test_trial_that_could_not_run_is_not_reported_as_done(trial: Try, events: list[Event]) -> None:
+    trial(NoRoom("no room"), running=False)
+    assert events[-1] == StepFailed("laptop", "test restore, before anything is changed", "no room")
