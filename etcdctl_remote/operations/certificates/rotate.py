@@ -202,7 +202,7 @@ def _stopped(host: HostState) -> bool:
 
 def _notes(want: DesiredState, now: ClusterState, broken: list[str], clock: datetime) -> Iterator[str]:
     """Say why each certificate is renewed or repaired, and what differs from a normal run."""
-    yield from want.generation.news
+    yield from map(Fact, want.generation.news)
     back = any(isinstance(change, Reversal) for change in want.generation.issued)
     for name, host in now.hosts.items():
         spec = want.spec(want.cluster.node(name), host, formed=True)

@@ -11,7 +11,7 @@ from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.pki import rotation
 from etcdctl_remote.pki.generation import Due, renewed
 from etcdctl_remote.pki.profiles import Kind
-from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.plan.step import Fact, Plan
 from etcdctl_remote.plan.steps.node import WriteFiles
 from tests.simulation.cluster import Crash, Machine
 from tests.simulation.deployment import (
@@ -212,7 +212,7 @@ def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> 
     todo = deployment.rotate(FORCED)
     assert set(step_hosts(todo)) == {"n1", "n3"}
     assert (todo.left_out, todo.incomplete) == (("n2",), True)
-    assert "n2 is left out: no route to host" in todo.notes
+    assert [note for note in todo.notes if not isinstance(note, Fact)] == ["n2 is left out: no route to host"]
     deployment.lost.clear()
     assert step_hosts(deployment.rotate()) == ["n2"]
     assert not deployment.rotate()
