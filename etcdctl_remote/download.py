@@ -29,8 +29,8 @@ PAUSES = (1, 2, 4, 8)
 LONGEST_PAUSE = 60
 """A server that asks for a longer pause (`Retry-After`) is not asked again."""
 BY_HAND = (
-    "or download the archive and SHA256SUMS by hand into one folder, and add to the inventory "
-    "`release: {archive: FOLDER/etcd-v{version}-linux-{arch}.tar.gz}`"
+    "or download the archive and SHA256SUMS by hand into one folder, and set in the inventory "
+    '`release: {archive: "FOLDER/etcd-v{version}-linux-{arch}.tar.gz"}`'
 )
 ABSENT = (404, 410)
 """HTTP codes for a release that is not published there. Trying again does not help."""

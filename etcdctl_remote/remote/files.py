@@ -26,6 +26,8 @@ NO_SPACE, BAD_SUM = 28, 65
 """Exit codes of the scripts that write: ENOSPC's number, and EX_DATAERR."""
 UPLOAD_TIMEOUT = 3600.0
 """Seconds to upload a release archive over a slow link. A dead link is noticed long before."""
+DOWNLOAD_TIMEOUT = 600.0
+"""Seconds for a host to download an archive and keep it. Its script ends the download after half of them."""
 USUAL_SIZE = 32 << 20
 """Bytes of a release archive whose size is not known yet."""
 
@@ -179,7 +181,7 @@ def download(host: Host, url: str, login: Login | None, remote: str, sha256: str
         scripts.load("files/download"),
         args,
         about=f"download {url}",
-        timeout=UPLOAD_TIMEOUT,
+        timeout=DOWNLOAD_TIMEOUT,
         secret=login is not None,
     )
     scheme, _, rest = quote(url, safe="%/:@[]?&=+~,;").partition("://")

@@ -19,6 +19,7 @@ from etcdctl_remote import acquire as module
 from etcdctl_remote import download
 from etcdctl_remote.acquire import Archive, acquire
 from etcdctl_remote.desired.etcd import release as names
+from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ReleaseSpec
 from etcdctl_remote.errors import Failed, Problem, UsageError
 from tests.unit.mirror import Mirror, serve
@@ -286,7 +287,15 @@ def test_http_error_is_reported_and_only_server_errors_are_retried(
     assert caught.value.exit_code == code
     assert ("nothing was changed" in caught.value.message) == (code == 2)
     assert len(mirror.asked) == (5 if status >= 500 else 1)
-    assert "release: {archive: " in caught.value.hint
+    assert download.BY_HAND in caught.value.hint
+
+
+def test_inventory_line_in_the_hint_loads_as_printed(tmp_path: Path) -> None:
+    line = download.BY_HAND.split("`")[1].replace("FOLDER", str(tmp_path))
+    cluster = reader.parse(
+        f"cluster: demo\nversion: {VERSION}\nnodes: {{n1: 10.0.0.1}}\n{line}\n", tmp_path / "i.yaml"
+    )
+    assert str(cluster.release.archive) == f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz"
 
 
 def test_release_missing_from_the_mirror_is_a_usage_error_unless_cached(secure: Mirror, get: Get) -> None:

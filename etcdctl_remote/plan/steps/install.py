@@ -45,7 +45,7 @@ class InstallRelease:
     diff: str = ""
 
     def __str__(self) -> str:
-        source = f", downloaded by the host from {self.origin.url}" if self.origin else ""
+        source = f", downloaded by the host from {self.origin.url} if it can" if self.origin else ""
         return f"install etcd {self.version} into {Layout.release(self.version)}{source}"
 
     def run(self, host: Host, progress: Progress) -> None:

@@ -71,7 +71,7 @@ def installed(folder: Path, host: LocalHost, url: str) -> list[str]:
     archive = for_hosts(release, Version(3, 6, 14), "amd64", folder / "cache", lambda line: None)
     remarks: list[str] = []
     step = InstallRelease("n1", "3.6.14", archive.path, archive.sha256, archive.origin)
-    assert str(step).endswith(f"downloaded by the host from {release.url}{PATH}")
+    assert str(step).endswith(f"downloaded by the host from {release.url}{PATH} if it can")
     step.run(host, lambda done, total, remark="": remarks.append(remark))
     assert [path.name for path in (folder / "opt/etcd").iterdir()] == ["v3.6.14"]
     assert (folder / "opt/etcd/v3.6.14/.complete").exists()
