@@ -144,6 +144,7 @@ def test_recovery_from_a_learner_has_all_writes(version: str, programs: Release,
             folder.mkdir(mode=0o700)
         with running_etcd(release, place / "n1", *listening(one), members) as (process, client):
             assert wait_for_leader(process, client)
+            until(lambda: has_cluster_version(client))
             words = ("member", "add", "n2", "--learner", f"--peer-urls={two}")
             subprocess.run(
                 [release / "etcdctl", f"--endpoints={client}", *words], check=True, capture_output=True
@@ -165,6 +166,13 @@ def test_recovery_from_a_learner_has_all_writes(version: str, programs: Release,
             "by that their logs are known to belong together"
         )
         assert survivor.taken(survivor.tail) == wrote
+
+
+def has_cluster_version(client: str) -> bool:
+    """A new cluster can be healthy for seconds without one. A member that joins in that time exits."""
+    with closing(http.client.HTTPConnection(client, timeout=PATIENCE)) as connection:
+        connection.request("GET", "/version")
+        return json.load(connection.getresponse())["etcdcluster"] != "not_decided"
 
 
 def listening(peer: str) -> tuple[str, str]:
