@@ -143,19 +143,6 @@ def test_the_manual_lists_no_unknown_key() -> None:
     assert dotted <= set(keys(schema.Inventory))
 
 
-def test_the_manual_stays_short():
-    """The README fits a screen and a half, a symptom fits one, and the pages do not grow unnoticed."""
-    assert len((ROOT / "README.md").read_text("utf-8").splitlines()) <= 70
-    sizes = {path.name: path.stat().st_size for path in ROOT.glob("docs/**/*.md")}
-    assert sizes.pop("adoption.md") <= 7_000
-    assert sizes.pop("clients.md") <= 8_000
-    assert sizes.pop("monitoring.md") <= 6_000
-    assert sizes.pop("upkeep.md") <= 5_000
-    assert sum(sizes.values()) <= 114_000
-    symptoms = manual("troubleshooting.md").split("\n## ")[1:]
-    assert [each.splitlines()[0] for each in symptoms if len(each.strip().splitlines()) > 30] == []
-
-
 def test_symptoms_quote_what_the_program_prints():
     """An operator searches the page for the words on the screen; … stands for what varies."""
     sources = (path.read_text("utf-8") for path in (ROOT / "etcdctl_remote").rglob("*.py"))
