@@ -13,7 +13,9 @@ from ...pki.inspect import lacking_names
 from ...pki.keyring import Passphrase
 from ...pki.profiles import node_profiles
 from ...remote.fleet import Fleet
+from ...remote.host import Host
 from ...secret import Login
+from ..rollout.stability import look_again
 from .installation import Installation, look
 
 Found = Mapping[str, Installation]
@@ -41,7 +43,11 @@ def root_login(password: Passphrase) -> Login:
 
 def _survey(fleet: Fleet, names: Collection[str], root: Login | None) -> dict[str, Installation]:
     """One refusal names all hosts that cannot be adopted."""
-    answers = fleet.spread({name: fleet.hosts[name] for name in names}, lambda host: look(host, root))
+
+    def ask(host: Host) -> Installation:
+        return look_again(lambda: look(host, root), lambda found: found.member.health.stalled)
+
+    answers = fleet.spread({name: fleet.hosts[name] for name in names}, ask)
     if failures := {name: each for name, each in answers.items() if isinstance(each, Exception)}:
         raise unchanged(gather(failures, "adopt"))
     return {name: each for name in names if isinstance(each := answers[name], Installation)}

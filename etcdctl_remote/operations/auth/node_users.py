@@ -18,6 +18,7 @@ from ...pki.profiles import Kind
 from ...plan.step import Plan
 from ..carry_out import carry_out
 from ..consent import Consent
+from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
 from . import admin, tokens
 from .changes import Account, granting
@@ -58,7 +59,7 @@ def before_task(session: Session, consent: Consent, task: str) -> None:
     held = None if task in WITHOUT_USERS else session.readable()
     if held is None or not _auth_seen(session):
         return
-    now = session.observe()
+    now = settled(session, within=SHORT_SETTLE)
     try:
         todo = missing(session, now, held, members(held, session.cluster))
     except admin.NoRootAccess as problem:
@@ -78,7 +79,7 @@ def after_rebuild(session: Session, now: ClusterState) -> ClusterState:
     if not todo:
         return now
     session.execute(todo)
-    return session.observe()
+    return settled(session)
 
 
 def members(held: Generation, cluster: ClusterSpec) -> list[str]:

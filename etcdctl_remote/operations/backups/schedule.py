@@ -30,6 +30,7 @@ from ...remote.host import Host
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..ownership import may_change, refuse_other_store
+from ..rollout.stability import settled
 from ..rollout.uninstall import unschedule_steps
 from ..session import Session
 
@@ -107,7 +108,7 @@ def remove(session: Session, consent: Consent) -> Plan:
 def _seen(session: Session) -> ScheduleState:
     cluster, held = session.cluster, session.held()
     paths = (schedule.folder(cluster), *schedule.installed(cluster))
-    now = session.observe({node.name: paths for node in cluster.nodes})
+    now = settled(session, {node.name: paths for node in cluster.nodes})
     refuse_other_store(cluster, held, now)
     return ScheduleState(now, nodes(session), datetime.now(UTC), held.token if held else None)
 

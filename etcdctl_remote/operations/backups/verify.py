@@ -24,6 +24,7 @@ from ...errors import Problem, Refused, UsageError
 from ...observed.state import ClusterState
 from ...plan.steps.snapshot import Damaged
 from ..progress import LAPTOP, StageReporter
+from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
 from .copies import some
 from .drill import DrillSite, describe
@@ -60,7 +61,7 @@ def verify(
     session: Session, stores: Sequence[BackupStore], folder: Path, name: str = "", *, everything: bool = False
 ) -> Verification:
     """Check and test-restore the newest backup of each store, or the named one, or all of them."""
-    now = session.observe() if session.fleet.hosts else ClusterState({})
+    now = settled(session, within=SHORT_SETTLE) if session.fleet.hosts else ClusterState({})
     run = _Run(session, now, read_provenance(session.cluster), folder)
     found: list[tuple[BackupStore, Manifest]] = []
     silent: list[Problem] = []

@@ -35,6 +35,7 @@ from ..rollout import apply, planner, switch_certificates
 from ..rollout.desired_state import DesiredState, as_deployed
 from ..rollout.lost_certificates import refuse_lacking, require_certificates
 from ..rollout.plan_notes import with_unsigned
+from ..rollout.stability import look_again
 from ..session import Session, resolved
 from . import expired_ca
 from .applications import Applications, Transition
@@ -198,9 +199,12 @@ class _AdvisePause:
 def _verify(session: Session, want: DesiredState, agreed: Plan) -> None:
     """Observe again: nothing may be left to do for this state, and no member shows an old leaf."""
     apply.verify(session, want, agreed)
-    shown = session.observe(dials=tuple(session.fleet.hosts))
-    wrong = {name: why for name in shown.hosts if (why := switch_certificates.not_shown(want, shown, name))}
-    if wrong:
+
+    def not_shown() -> dict[str, str]:
+        now = session.observe(dials=tuple(session.fleet.hosts))
+        return {name: why for name in now.hosts if (why := switch_certificates.not_shown(want, now, name))}
+
+    if wrong := look_again(not_shown, bool):
         raise Failed(
             "some members do not serve the expected certificates",
             "check `certs`, then run the task again",

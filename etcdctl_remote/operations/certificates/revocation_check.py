@@ -12,11 +12,11 @@ from ...pki.crl import Port, ToRevoke
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, Profile
 from ...remote.host import Host
+from ..rollout.stability import look_again
 from ..session import Session
 
 PROTOCOLS: Mapping[Port, tuple[Protocol, ...]] = {"client": ("h2", "http/1.1"), "peer": ("http/1.1",)}
 """What each port speaks."""
-ATTEMPTS = 3
 _WORDS: Mapping[Protocol, str] = {"h2": "gRPC", "http/1.1": "HTTP"}
 
 
@@ -69,12 +69,10 @@ def _wrong(session: Session, held: Generation, host: Host, port: Port, revoked: 
 
 
 def _probed(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Acceptance:
-    """Connect until the result is conclusive: a busy member gets up to `ATTEMPTS` tries."""
-    answers = (probe(host, address, port, own, protocol) for _ in range(ATTEMPTS))
-    answer = next(answers)
-    while answer.accepted is None and (later := next(answers, None)):
-        answer = later
-    return answer
+    """Connect until the result is conclusive: the member may be busy."""
+    return look_again(
+        lambda: probe(host, address, port, own, protocol), lambda answer: answer.accepted is None
+    )
 
 
 def _said(bad: Acceptance) -> str:

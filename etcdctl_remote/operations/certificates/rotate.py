@@ -40,6 +40,7 @@ from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restart_member import RESTART_DEADLINE, start_steps
 from ..rollout.safety_checks import refuse_non_members
+from ..rollout.stability import look_again, settled
 from ..rollout.verify import paths
 from ..session import Session, resolved
 from . import expired_ca
@@ -249,14 +250,13 @@ def _ca_notes(generation: Generation, clock: datetime) -> Iterator[str]:
 
 def verify(session: Session, want: DesiredState, clock: datetime) -> None:
     """Observe again: nothing may be left to do, and every member that runs shows what it was given."""
-    asked = paths(want)
-    now = session.observe(asked, dials=tuple(session.fleet.hosts))
-    left = plan(replace(want, generation=session.prepare()), now, clock)
-    wrong = {
-        name: reason
-        for name, host in now.hosts.items()
-        if host.unit.running and (reason := switch_certificates.not_shown(want, now, name))
-    }
+
+    def not_shown(now: ClusterState) -> dict[str, str]:
+        running = (name for name, host in now.hosts.items() if host.unit.running)
+        return {name: why for name in running if (why := switch_certificates.not_shown(want, now, name))}
+
+    now = look_again(lambda: settled(session, paths(want), tuple(session.fleet.hosts)), not_shown)
+    left, wrong = plan(replace(want, generation=session.prepare()), now, clock), not_shown(now)
     if left or wrong:
         raise Failed(
             "the certificates were renewed, but the final check found differences",

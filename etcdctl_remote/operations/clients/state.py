@@ -17,6 +17,7 @@ from ...secret import Login
 from ..auth import admin, tokens
 from ..auth.admin import Admin, NoRootAccess
 from ..progress import LAPTOP
+from ..rollout.stability import settled
 from ..session import Session
 
 
@@ -55,7 +56,7 @@ def places_of(client: ClientSpec) -> list[Place]:
 
 def observe(session: Session, logins: Collection[Login]) -> ClientState:
     """Observe it all, and try these logins."""
-    now = session.observe()
+    now = settled(session)
     asks = session.cluster.auth is not None or now.denied or tokens.seen_on(session)
     try:
         return ClientState(now, *directories(session), admin.find(session, now, logins) if asks else None)

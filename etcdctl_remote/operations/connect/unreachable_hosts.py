@@ -11,6 +11,7 @@ from ...observed.diagnosis.vacancies import vacancies
 from ...observed.matching import member_of
 from ...observed.state import ClusterState
 from ..rollout import lost_certificates
+from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
 
 
@@ -20,7 +21,7 @@ def problem(session: Session) -> Problem:
     away = [name for name, each in session.unreachable.items() if _no_answer(each)]
     if away and session.fleet.hosts:
         with suppress(Problem):
-            fixes = "; ".join(_hints(session, session.observe(), away))
+            fixes = "; ".join(_hints(session, settled(session, within=SHORT_SETTLE), away))
             found = copy(found)
             found.hint = "; ".join(filter(None, (found.hint, fixes)))
     return found

@@ -15,6 +15,7 @@ from ...preflight import checks
 from ...preflight.release import LAPTOP
 from ...remote.lock import beside
 from ..progress import StageReporter
+from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session, cache_dir
 
 PARTS = 4
@@ -42,7 +43,10 @@ def check(session: Session) -> tuple[Finding, ...]:
 
 def _members(session: Session) -> Iterator[Finding]:
     """Report what `status` finds on the host of an installed member. What a deploy mends is only a warning."""
-    cluster, now = session.cluster, session.with_unusable(session.examined(session.observe()))
+    cluster, now = (
+        session.cluster,
+        session.with_unusable(session.examined(settled(session, within=SHORT_SETTLE))),
+    )
     for name in now.hosts:
         if copy := describe_clone(now, name):
             yield Finding(name, "member", Grade.FAIL, f"this host {copy}")

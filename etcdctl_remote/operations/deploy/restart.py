@@ -29,6 +29,7 @@ from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.restart_member import order, refuse_obstacles, restart_stages
 from ..rollout.safety_checks import refuse_non_members
+from ..rollout.stability import settled
 from ..session import Session, resolved
 
 
@@ -40,7 +41,7 @@ def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     todo = plan(want, now, nodes).with_notes(tokens.restart_notes(session))
 
     def run(session: Session) -> None:
-        _verify(todo, now, session.execute(todo, now) or session.observe())
+        _verify(todo, now, session.execute(todo, now) or settled(session))
 
     if todo:
         carry_out(session, consent, todo, now, run)

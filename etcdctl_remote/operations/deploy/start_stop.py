@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 from ...codes import code_of
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
@@ -65,8 +63,8 @@ def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Gene
     """Observe, and load the certificates (None if there are none). Their token identifies this cluster's hosts."""
     held, nodes = session.held(), session.cluster.nodes
     layout = session.cluster.paths
-    observe = partial(session.observe, {node.name: (layout.identity, layout.restore_note) for node in nodes})
-    now = session.examined(settled(observe, len(nodes))) if settle else observe()
+    paths = {node.name: (layout.identity, layout.restore_note) for node in nodes}
+    now = session.examined(settled(session, paths)) if settle else session.observe(paths)
     refuse_other_store(session.cluster, held, now)
     return session.with_unusable(now), held
 

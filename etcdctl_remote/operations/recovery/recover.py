@@ -39,6 +39,7 @@ from ..rollout.plan_notes import with_unsigned
 from ..rollout.quota_checks import refuse_beyond_quota
 from ..rollout.restore_state import mark_done, unfinished, write_note
 from ..rollout.safety_checks import refuse_unrestorable
+from ..rollout.stability import settled
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions
 from .rebuild import Rebuild
@@ -130,7 +131,7 @@ def execute_and_verify(session: Session, todo: Plan, job: Rebuild, best: Survivo
     session.execute(replace(todo, stages=(note,)))
     with rebuild.hint_on_failure(rebuild.undo_hint(job.cluster)), rebuild.cleanup_on_failure(session):
         after = session.execute(replace(todo, stages=tuple(change)))
-        verify_members(session, after or session.observe(), None, ())
+        verify_members(session, after or settled(session), None, ())
     revisions.tell_restarts(session)
 
 

@@ -40,6 +40,7 @@ from ..rollout.plan_notes import with_unsigned
 from ..rollout.quota_checks import refuse_beyond_quota
 from ..rollout.restore_state import mark_done, write_note
 from ..rollout.safety_checks import refuse_unrestorable
+from ..rollout.stability import settled
 from ..session import Session, resolved
 from . import backup_checks, other_members, rebuild, revisions
 from .rebuild import Rebuild
@@ -83,7 +84,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:
             session.execute(replace(todo, stages=(prepare, note)))
         with rebuild.hint_on_failure(rebuild.undo_hint(cluster)):
             after = session.execute(replace(todo, stages=tuple(change)))
-            verify_members(session, after or session.observe(), content, command)
+            verify_members(session, after or settled(session), content, command)
         revisions.tell_restarts(session)
 
     carry_out(session, consent, todo, now, run, canary=False)

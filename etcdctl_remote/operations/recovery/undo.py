@@ -47,6 +47,7 @@ from ..rollout.restore_state import (
     write_note,
 )
 from ..rollout.safety_checks import refuse_unrestorable
+from ..rollout.stability import settled
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions
 from .rebuild import Rebuild
@@ -95,7 +96,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
             return
         with rebuild.hint_on_failure():
             after = session.execute(replace(todo, stages=tuple(change)))
-            verify_members(session, after or session.observe(), None, ())
+            verify_members(session, after or settled(session), None, ())
 
     carry_out(session, consent, todo, now, run, canary=False)
     return todo

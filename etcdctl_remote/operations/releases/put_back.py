@@ -31,6 +31,7 @@ from ..rollout.data_stayed import data_stayed
 from ..rollout.desired_state import stale, without_bootstrap_flags
 from ..rollout.restart_member import restart_stages
 from ..rollout.safety_checks import refuse_unreachable
+from ..rollout.stability import settled
 from ..rollout.verify import paths
 from ..session import Session
 from .steps import RERUN, ReleaseChange, installed, replaceable
@@ -176,7 +177,7 @@ def _start_new(session: Session, change: ReleaseChange, back: Fallback) -> bool:
 
 
 def _observe(session: Session, change: ReleaseChange, back: Fallback) -> ClusterState:
-    return session.observe(paths(change.desired(back.new)), tuple(session.fleet.hosts))
+    return settled(session, paths(change.desired(back.new)), tuple(session.fleet.hosts))
 
 
 def _advice(change: ReleaseChange, now: ClusterState, node: str) -> str:

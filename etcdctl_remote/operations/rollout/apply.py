@@ -41,7 +41,7 @@ def observe(
     if before:
         asked = {name: tuple(dict.fromkeys((*asked[name], *more))) for name, more in paths(before).items()}
     dials = AllLinks(session.fleet.hosts) if links else ()
-    return session.examined(settled(lambda: session.observe(asked, dials), len(want.cluster.nodes)))
+    return session.examined(settled(session, asked, dials))
 
 
 def refuse(want: DesiredState, now: ClusterState) -> None:

@@ -1,17 +1,19 @@
-"""Observe again while the state is still changing by itself: an election, a start, a restart, a first log.
+"""Look again, for a bounded time, before a task gives up or changes its mind.
 
-A start left by an earlier run, or a host that has just booted, must not be mistaken for a lost quorum, another
-cluster's data, or a hung member.
+One late answer from a busy host, an election, or a start left by an earlier run must not be mistaken for a lost quorum,
+another cluster's data, or a hung member. So a task that judges members observes with `settled`.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import TypeVar
 
 from ...errors import TimedOut
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan.step import Gate
+from ..session import Session
 
 SETTLE = 10.0
 """Seconds for an election that is under way: up to two election timeouts, and some more."""
@@ -23,43 +25,58 @@ INTERVAL = 0.3
 """Seconds between two looks."""
 
 
-def settled(look: Callable[[], ClusterState], nodes: int, within: float | None = None) -> ClusterState:
-    """Return an observation of `nodes` nodes once it is stable, or after `within` seconds (default: `SETTLE`)."""
-    end = time.monotonic() + (within or SETTLE)
-    while True:
-        now = look()
-        if time.monotonic() > end or not _moves(now, nodes):
-            return now
+T = TypeVar("T")
+
+
+def look_again(look: Callable[[], T], doubtful: Callable[[T], object], within: float | None = None) -> T:
+    """Return the first answer that is not `doubtful`, or the last one after `within` seconds (default: `SETTLE`).
+
+    A doubtful answer always gets a second look, even if it took all that time.
+    """
+    end = time.monotonic() + (SETTLE if within is None else within)
+    found = look()
+    while doubtful(found):
         time.sleep(INTERVAL)
+        found = look()
+        if time.monotonic() > end:
+            break
+    return found
+
+
+def settled(
+    session: Session,
+    paths: Mapping[str, Sequence[str]] | None = None,
+    dials: Collection[str] = (),
+    *,
+    within: float | None = None,
+) -> ClusterState:
+    """Like `Session.observe`, but look again while the state may still change by itself."""
+    nodes = len(session.cluster.nodes)
+    return look_again(lambda: session.observe(paths, dials), lambda now: _moves(now, nodes), within)
 
 
 def awaited(look: Callable[[], ClusterState], gate: Gate, deadline: float, what: str) -> ClusterState:
     """Observe until a gate holds. After `deadline` seconds, raise TimedOut with the gate's last reason."""
-    end = time.monotonic() + deadline
-    while True:
-        now = look()
-        reason = gate(now)
-        if reason is None:
-            return now
-        if time.monotonic() > end:
-            raise TimedOut(
-                f"{what}, but after {deadline:g} s: {reason}",
-                "check with `health` that the members can reach each other, then run the task again to continue",
-                rerun=True,
-            )
-        time.sleep(INTERVAL)
+    now = look_again(look, gate, deadline)
+    if reason := gate(now):
+        raise TimedOut(
+            f"{what}, but after {deadline:g} s: {reason}",
+            "check with `health` that the members can reach each other, then run the task again to continue",
+            rerun=True,
+        )
+    return now
 
 
 def _moves(now: ClusterState, nodes: int) -> bool:
     """Whether a leader, a log, an answer or a new process may appear at any moment.
 
-    A member that is frozen or lacks files is not waited for. Right after the others fail, the last member may still report
-    its old leader.
+    A member that lacks files is not waited for. Right after the others fail, the last member may still report its old
+    leader.
     """
     if any(_begins(host) or host.unit.ending for host in now.hosts.values()):
         return True
     running = sum(host.unit.running and not host.missing for host in now.hosts.values())
-    waited = [name for name in now.stalled if not (now.hosts[name].missing or now.hosts[name].unit.frozen)]
+    waited = [name for name in now.stalled if not now.hosts[name].missing]
     if now.has_quorum:
         return bool(waited) or any(map(_tries_again, now.hosts.values()))
     doubtful = {name for name in now.uncertain if name in waited and now.hosts[name].marker}

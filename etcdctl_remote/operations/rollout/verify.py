@@ -78,7 +78,7 @@ def refuse_stalled(session: Session, now: ClusterState) -> None:
 
 def _left(want: DesiredState, session: Session) -> tuple[ClusterState, Plan]:
     """Observe, and plan what is left; a refusal says that the deploy ran."""
-    now = settled(lambda: session.observe(paths(want)), len(want.cluster.nodes))
+    now = settled(session, paths(want))
     try:
         return now, plan(want, now)
     except Refused as refusal:

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from ...observed.alarms import Alarm, standing
 from ...observed.rows import rows
+from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
 
 
@@ -22,6 +23,6 @@ class Alarms:
 def alarms(session: Session) -> Alarms:
     """Ask all members. Each one knows the alarms of the whole cluster."""
     session.require_a_host()
-    now = session.observe()
+    now = settled(session, within=SHORT_SETTLE)
     found = tuple(standing(now, rows(session.cluster, now, {})))
     return Alarms(session.cluster.name, found, bool(now.endpoints))

@@ -52,7 +52,7 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     """
     session.require_a_host()
     everyone = tuple(session.fleet.hosts)
-    now = settled(lambda: session.observe(dials=everyone), len(session.cluster.nodes))
+    now = settled(session, dials=everyone)
     now = session.with_unusable(now)
     wanted, on = Act(act), quorum_view(now)
     _refuse_unknown(session, on, nodes)

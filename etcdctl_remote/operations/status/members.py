@@ -15,6 +15,7 @@ from ...observed.member_state import Member
 from ...observed.rows import rows
 from ...observed.state import ClusterState
 from ..rollout import pending_change
+from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
 
 Role = Literal["leader", "voter", "learner", "unstarted", "ghost", "not a member"]
@@ -49,7 +50,8 @@ class Members:
 def members(session: Session) -> Members:
     """Ask all nodes, and compare."""
     session.require_a_host()
-    now = session.examined(session.observe(dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))))
+    paths = dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))
+    now = session.examined(settled(session, paths, within=SHORT_SETTLE))
     found = tuple(_pending_first(session.cluster, now) if now.members else _unconfirmed(session.cluster, now))
     return Members(session.cluster.name, found, bool(now.members), tuple(sorted(now.unreachable)))
 

@@ -49,7 +49,7 @@ def status(session: Session) -> Status:
     held = session.readable()
     dials = tuple(session.fleet.hosts) if held else ()
     slow, on_disk = started(_slow_members, session), started(session.certificates)
-    now = session.examined(settled(lambda: session.observe(paths, dials), len(cluster.nodes), SHORT_SETTLE))
+    now = session.examined(settled(session, paths, dials, within=SHORT_SETTLE))
     certificates = on_disk.result()
     now = with_unusable(now, held, certificates)
     days = {name: days_left(seen) for name, seen in certificates.items()}

@@ -15,6 +15,7 @@ from ...observed.diagnosis.advice import advise_one_version, downgrade_notes
 from ...observed.state import ClusterState
 from ..rollout.release_checks import release_of, unreleased_advice, version_of
 from ..rollout.safety_checks import refuse_unreachable
+from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
 
 
@@ -60,7 +61,7 @@ def looked_up(session: Session) -> Versions:
     session.require_a_host()
     cluster = session.cluster
     link = cluster.paths.etcd
-    now = session.observe({node.name: (link,) for node in cluster.nodes})
+    now = settled(session, {node.name: (link,) for node in cluster.nodes}, within=SHORT_SETTLE)
     if not now.hosts:
         refuse_unreachable(now)
     offers = _offers(session, now) if cluster.release.distribution else {}

@@ -25,6 +25,7 @@ from ...plan.steps.upkeep import Defragment, RemoveCopies
 from ...quantities import seconds, size
 from ..rollout import membership
 from ..rollout.restart_member import led_by_another, order
+from ..rollout.stability import settled
 from ..session import Session
 from . import defrag_time
 from .defrag_time import Measurement
@@ -202,7 +203,7 @@ def _taken(session: Session, todo: Plan, now: ClusterState, name: str) -> Measur
             lasted.append(event.seconds)
 
     ui = replace(session.ui, listen=broadcast(session.ui.listen, measure))
-    after = replace(session, ui=ui).execute(todo, now) or session.observe()
+    after = replace(session, ui=ui).execute(todo, now) or settled(session)
     before, then = now.hosts[name].endpoint, after.hosts[name].endpoint
     if before is None or then is None:
         raise Failed(f"{name} was defragmented, but does not report its new size", "see `status`")

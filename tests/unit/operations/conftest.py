@@ -21,9 +21,11 @@ from tests.unit.memory_folders import in_memory
 
 
 @pytest.fixture(autouse=True)
-def no_gate_retries(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A gate of a fake that says no says so for ever: take its word after the fewest attempts."""
+def no_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A fake that says no says so for ever: take its word after the fewest attempts."""
     monkeypatch.setattr(execute, "SETTLE", 0.0)
+    monkeypatch.setattr(stability, "SETTLE", 0.0)
+    monkeypatch.setattr(stability, "INTERVAL", 0.0)
 
 
 @pytest.fixture
@@ -36,8 +38,6 @@ def tmp_path(tmp_path: Path) -> Iterator[Path]:
 @pytest.fixture
 def make_deployment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Deployment]:
     """Make deployments whose hosts are dialled in the world, without any waiting."""
-    monkeypatch.setattr(stability, "SETTLE", 0.0)
-    monkeypatch.setattr(stability, "INTERVAL", 0.0)
     numbers = itertools.count()
 
     def build(size: int = 3, **wishes: Any) -> Deployment:
@@ -53,8 +53,6 @@ def make_deployment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable
 @pytest.fixture
 def deploy_release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Deployment]:
     """Make deployments of a release; nobody waits, nothing is fetched."""
-    monkeypatch.setattr(stability, "SETTLE", 0.0)
-    monkeypatch.setattr(stability, "INTERVAL", 0.0)
     for module in (up, down):
         monkeypatch.setattr(module, "all_archives", releases.fake_archives)
     monkeypatch.setattr(restarts, "AGREEMENT", 0.0)

@@ -13,14 +13,15 @@ from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.operations.rollout import stability
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.status import status
+from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import deployed_world, desired_cluster
-from tests.simulation.fake_hosts import CannedHost, fake_session
+from tests.simulation.fake_hosts import CannedHost, ReplaySession, cluster_spec, fake_session
 
 
 @pytest.fixture(autouse=True)
-def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Look again without a pause."""
-    monkeypatch.setattr(stability, "INTERVAL", 0.0)
+def patient(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(stability, "SETTLE", 10.0)
 
 
 @pytest.fixture
@@ -41,7 +42,7 @@ def silent(now: ClusterState, *names: str) -> ClusterState:
 def looks(*states: ClusterState) -> tuple[ClusterState, int]:
     """Return what is made of these, and how many of them were left."""
     left: Iterator[ClusterState] = iter(states)
-    found = stability.settled(lambda: next(left), 3)
+    found = stability.settled(ReplaySession(cluster_spec(), Fleet({}), None, UserInterface(), states=left))
     return found, len(list(left))
 
 
@@ -100,4 +101,14 @@ def test_wait_for_a_silent_member_times_out(now: ClusterState, monkeypatch: pyte
     """After a while it is what it looks like."""
     monkeypatch.setattr(stability, "SETTLE", -1.0)
     hung = silent(now, "n3")
-    assert looks(hung, now) == (hung, 1)
+    assert looks(hung, hung, now) == (hung, 1)
+
+
+def test_answer_that_took_all_the_time_gets_a_second_look(now, monkeypatch):
+    monkeypatch.setattr(stability, "SETTLE", -1.0)
+    assert looks(silent(now, "n3"), now) == (now, 0)
+
+
+def test_member_that_is_frozen_for_a_moment_is_awaited(now):
+    frozen = changed(silent(now, "n3"), "n3", unit=replace(now.hosts["n3"].unit, frozen="signal"))
+    assert looks(frozen, now, now) == (now, 1)

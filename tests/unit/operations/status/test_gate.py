@@ -30,7 +30,7 @@ def leaderless(host: HostState) -> HostState:
 
 def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Without a leader it looks as if nothing could be interrupted; a moment later that member is needed."""
-    monkeypatch.setattr(stability, "INTERVAL", 0.0)
+    monkeypatch.setattr(stability, "SETTLE", 10.0)
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     now = replace(now, hosts={**now.hosts, "n3": down(now.hosts["n3"])})
