@@ -1,4 +1,4 @@
-"""The tasks that say why a cluster is slow, and why it is full."""
+"""The tasks that say why a cluster is slow, why it is full, and whether its members agree."""
 
 from __future__ import annotations
 
@@ -100,4 +100,32 @@ def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[st
     return f"the database of {source}", path
 
 
-TASKS = (diagnose, usage)
+@command
+def compare(context: Context, inventory: str = "", output: str = "text") -> None:
+    """Check that all members hold the same data.
+
+    Compares their hashes at one revision. If they differ, it names the odd
+    member, the first keys that differ, and the command that repairs it. Shows
+    no values, and changes nothing. Exits 1 unless every member agrees.
+
+    Example: `etcdctl-remote compare`
+    """
+    from ..console.comparison import document, table
+    from ..open_session import session
+    from ..operations.compare.compare import compare as operation
+    from ..operations.rollout.stability import settled
+
+    out = screen(output)
+    with session(
+        inventory_path(inventory), "compare", "command", partial=True, ui=user_interface(out)
+    ) as opened:
+        opened.require_a_host()
+        found = operation(opened, settled(opened.observe, len(opened.cluster.nodes)))
+        if not found.ok and opened.journal:
+            opened.journal.exit = 1
+    out.result(table(found), document(found))
+    if not found.ok:
+        raise Exit(code=1)
+
+
+TASKS = (diagnose, usage, compare)

@@ -20,8 +20,8 @@ from .flags import command, helps
 GROUPS = {
     "Start": ("init", "adopt", "check", "plan", "deploy", "destroy"),
     "Look": (
-        "status", "overview", "health", "diagnose", "usage", "logs", "members", "versions", "alarms.list", "may",
-        "audit", "etcdctl", "monitoring",
+        "status", "overview", "health", "diagnose", "compare", "usage", "logs", "members", "versions",
+        "alarms.list", "may", "audit", "etcdctl", "monitoring",
     ),
     "Change": ("restart", "reboot", "start", "stop", "upgrade", "downgrade", "defrag", "compact"),
     "Certificates": (

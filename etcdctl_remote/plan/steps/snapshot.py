@@ -92,6 +92,15 @@ def fetch(host: Host, etcdctl: tuple[str, ...], into: Path, sent: Callable[[int]
     return received(host, command, into, sent, size)
 
 
+def fetch_file(host: Host, data: str, into: Path, sent: Callable[[int], None]) -> Sums:
+    """Make a snapshot of a member's database file, without etcd. It lacks the writes that are only in the log."""
+    command = Command(
+        scripts.load("data/send_database"), (data,), about="read the database file", writes=False
+    )
+    into.unlink(missing_ok=True)
+    return received(host, command, into, sent)
+
+
 def received(
     host: Host, command: Command, into: Path, sent: Callable[[int], None], size: int | None = None
 ) -> Sums:

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import fcntl
+import hashlib
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from etcdctl_remote.plan.steps.data import IN_USE
+from etcdctl_remote.plan.steps.snapshot import Incomplete, fetch_file
 from tests.shells import runs
+from tests.simulation.fake_hosts import LocalHost
+from tests.unit.observed.bolt import database
 
 from .programs import Programs
 
@@ -19,6 +23,26 @@ def test_etcdctl_output_and_exit_code_are_passed_on(host: Programs) -> None:
     """Both outputs, and its exit code."""
     etcdctl = host.add("etcdctl", 'echo "$2"; echo no >&2; exit 3')
     assert host.run("etcdctl/read", etcdctl, "get", "$(a b)") == (3, "$(a b)\n", "no\n")
+
+
+@runs("etcdctl/hash")
+def test_member_is_hashed_after_a_read_even_if_that_fails(host, tmp_path):
+    etcdctl = host.add(
+        "etcdctl",
+        f'[ "$1" != get ] || {{ echo read >{tmp_path}/log; exit 1; }}; cat {tmp_path}/log; echo "$4"',
+    )
+    assert host.run("etcdctl/hash", "7", etcdctl) == (0, "read\n--rev=7\n", "")
+
+
+@runs("data/send_database", "data/send_database.owner")
+def test_database_file_arrives_with_its_checksum(tmp_path):
+    file, into = tmp_path / "member/snap/db", tmp_path / "copy"
+    with pytest.raises(Incomplete, match="is missing"):
+        fetch_file(LocalHost("n1"), str(tmp_path), into, lambda size: None)
+    file.parent.mkdir(parents=True)
+    file.write_bytes(database())
+    fetch_file(LocalHost("n1"), str(tmp_path), into, lambda size: None)
+    assert into.read_bytes() == database() + hashlib.sha256(database()).digest()
 
 
 @runs("etcdctl/health", "etcdctl/run")

@@ -1,0 +1,112 @@
+"""Find the keys in which the databases of two members differ, on this computer and without etcd.
+
+The files are from different moments, so one may have newer revisions, and one may be compacted further. Neither is a
+difference. Both are read side by side, in the order of their revisions (see `revisions.py`). Memory is needed only for
+the names of keys whose old revisions one file has compacted and the other has not.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import groupby
+from operator import itemgetter
+from pathlib import Path
+
+from ..observed import protobuf
+from .bbolt import Database, Entry, Malformed
+
+_COMPACTIONS = (b"scheduledCompactRev", b"finishedCompactRev")
+"""The entries of the bucket `meta` that say how far the history is compacted."""
+_NAME = 17
+"""Bytes of a revision's name. That of a deletion is longer."""
+
+
+@dataclass(frozen=True)
+class Difference:
+    """A revision of a key that two members do not share."""
+
+    key: bytes
+    revision: int
+    missing_on: str = ""
+    """The node that lacks it; empty if both have it, with different contents."""
+
+
+@dataclass(frozen=True)
+class History:
+    """A member's database in a file, and the revisions that it covers."""
+
+    node: str
+    path: Path
+    compacted: int
+    last: int
+
+    @classmethod
+    def read(cls, node: str, path: Path) -> History:
+        """Read the whole file once. Raises Malformed if its structure is damaged."""
+        marks = (value for name, value, _ in _bucket(path, b"meta") if name in _COMPACTIONS)
+        compacted, last = max(map(_number, marks), default=0), b""
+        for name, _, _ in _bucket(path, b"key"):
+            if name <= last:
+                raise Malformed("a revision is out of order")
+            last = name
+        return cls(node, path, compacted, max(compacted, _number(last), 1))
+
+
+def differences(one: History, other: History, reached: int = 0) -> Iterator[Difference]:
+    """List what differs up to the last revision of both, or up to one that both must have `reached`."""
+    end = max(reached, min(one.last, other.last))
+    # A compaction drops only what was overwritten or deleted before it. These still wait for that proof.
+    dropped: dict[bytes, Difference] = {}
+    compacted = {each.node: each.compacted for each in (one, other)}
+    for name, messages in _side_by_side(one, other):
+        revision = _number(name)
+        if revision > max(end, one.compacted, other.compacted):
+            break
+        same = messages.get(one.node) == messages.get(other.node)
+        if same and not dropped:
+            continue
+        # The shorter one: with a damaged length, a key would include a part of its value.
+        key = min(filter(None, map(_key, messages.values())), key=len, default=b"")
+        if key in dropped and revision <= compacted[dropped[key].missing_on]:
+            del dropped[key]
+        if same or revision > end:
+            continue
+        having, lacking = (one, other) if one.node in messages else (other, one)
+        if lacking.node in messages:
+            yield Difference(key, revision)
+        elif revision > lacking.compacted:
+            yield Difference(key, revision, lacking.node)
+        elif key and len(name) == _NAME and having.last >= lacking.compacted:
+            dropped[key] = Difference(key, revision, lacking.node)
+    yield from dropped.values()
+
+
+def _side_by_side(*histories: History) -> Iterator[tuple[bytes, dict[str, bytes]]]:
+    """List the name of each revision, with its message by node."""
+    merged = heapq.merge(*map(_revisions, histories), key=itemgetter(0))
+    for name, entries in groupby(merged, itemgetter(0)):
+        yield name, {node: message for _, node, message in entries}
+
+
+def _revisions(history: History) -> Iterator[tuple[bytes, str, bytes]]:
+    return ((name, history.node, message) for name, message, _ in _bucket(history.path, b"key"))
+
+
+def _bucket(path: Path, name: bytes) -> Iterator[Entry]:
+    with path.open("rb") as file:
+        entries = dict(Database(file).buckets()).get(name)
+        if entries is None:
+            raise Malformed(f"it has no bucket named {name.decode()}")
+        yield from entries
+
+
+def _number(name: bytes) -> int:
+    return int.from_bytes(name[:8])
+
+
+def _key(message: bytes) -> bytes:
+    """Return the key of a `KeyValue`; empty if it is damaged, and for the entry with which a restore raises revisions."""
+    field, key = next(protobuf.fields(message), (0, b""))
+    return key if field == 1 and isinstance(key, bytes) else b""

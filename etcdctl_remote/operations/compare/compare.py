@@ -1,0 +1,72 @@
+"""Compare the members' data: by their hashes, and by their databases where the hashes leave a question open."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+
+from ...backups.spool import spool
+from ...observed.state import ClusterState, Data, HostState
+from ..rollout.membership import gate_name, nodes_by_id
+from ..session import Session, spool_dir
+from .comparison import Comparison
+from .databases import Databases
+from .hashes import by_hashes
+
+
+def compare(session: Session, now: ClusterState) -> Comparison:
+    """Compare every member that has data, running or not, and find the first keys that differ."""
+    found, stopped = compare_hashes(session, now), _stopped(now)
+    if found.differs or stopped or not found.serving.isdisjoint(found.skipped):
+        with spool(spool_dir()) as folder:
+            return Databases(session, now, folder, {}).complete(found, stopped)
+    return found
+
+
+def compare_serving(
+    session: Session, now: ClusterState, saved: Mapping[str, Path] | None = None
+) -> Comparison:
+    """Compare only the members that serve, and download no database if their hashes are enough."""
+    found = compare_hashes(session, now)
+    if found.serving.isdisjoint(found.skipped):
+        return found
+    with spool(spool_dir()) as folder:
+        return Databases(session, now, folder, saved or {}).complete(found, ())
+
+
+def compare_hashes(session: Session, now: ClusterState) -> Comparison:
+    """Compare the members that serve by their hashes alone. A dry run can do no more: a snapshot needs a directory."""
+    cluster = session.cluster
+    serving = frozenset(name for name in _voters(now) if name in now.serving and name in now.endpoints)
+    nodes = nodes_by_id(cluster, now)
+    members = [nodes[each.id].name if each.id in nodes else gate_name(now, each) for each in now.members]
+    others = (name for name in members or (node.name for node in cluster.nodes) if name not in serving)
+    skipped = {name: now.unreachable.get(name) or _why_not_asked(now.hosts.get(name)) for name in others}
+    found = Comparison(
+        cluster.name, now.size(len(cluster.nodes)), now.leader, skipped=skipped, serving=serving
+    )
+    if len(serving) > 1:
+        return by_hashes(session, now, found)
+    return replace(found, groups=tuple((name,) for name in serving))
+
+
+def _voters(now: ClusterState) -> list[str]:
+    """Name the hosts that have a voter's data. A removed member has no vote, and a copy of a member no second one."""
+    if not now.voters:
+        return sorted(now.installed)
+    hosts = sorted((now.hosts[name] for name in now.installed), key=lambda host: host.health.serves_reads)
+    by_id = {host.member_id or host.holds: host.node for host in hosts}
+    return sorted(by_id[voter.id] for voter in now.voters if voter.id in by_id)
+
+
+def _stopped(now: ClusterState) -> list[str]:
+    return [name for name in _voters(now) if name not in now.serving and now.hosts[name].data is Data.MEMBER]
+
+
+def _why_not_asked(host: HostState | None) -> str:
+    if host is None:
+        return "it is not in the inventory"
+    if host.health.learning:
+        return "it is a learner, and etcd gives no hash or snapshot of a learner"
+    return "etcd's auth denies access to it" if host.denied else "it does not serve reads"

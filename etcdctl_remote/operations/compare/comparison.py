@@ -1,0 +1,116 @@
+"""The result of comparing the members' data, and what repairs a difference. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from ...backups.differences import Difference
+from ...observed.state import quorum
+
+Group = tuple[str, ...]
+"""Nodes whose members hold the same data."""
+
+_PLAIN_KEY = re.compile(rb"[\w/][\w/.:@=+,-]{0,199}")
+"""A key that needs no quoting in a command."""
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """Which members hold the same keys, values and history."""
+
+    cluster: str
+    voters: int
+    leader: str | None = None
+    groups: tuple[Group, ...] = ()
+    """The largest first."""
+    revision: int = 0
+    """All members in `groups` were compared at least up to here."""
+    seen: Mapping[str, str] = field(default_factory=dict)
+    """What each of them was judged by."""
+    skipped: Mapping[str, str] = field(default_factory=dict)
+    """Why the other members were not compared."""
+    serving: frozenset[str] = frozenset()
+    keys: Mapping[str, tuple[Difference, ...]] = field(default_factory=dict)
+    """Where each further group first differs from the first, by its first node. Empty unless databases were read."""
+
+    @property
+    def compared(self) -> Group:
+        return tuple(sorted(name for group in self.groups for name in group))
+
+    @property
+    def differs(self) -> bool:
+        return len(self.groups) > 1
+
+    @property
+    def ok(self) -> bool:
+        """Whether every member was compared, and all agree."""
+        return len(self.groups) == 1 and not self.skipped
+
+    @property
+    def majority(self) -> Group:
+        """The members that agree, if they are most of all voters, compared or not."""
+        return next((group for group in self.groups if len(group) >= quorum(self.voters)), ())
+
+    @property
+    def odd(self) -> Group:
+        """The members that differ from the majority, the leader first. Without a majority, no member is blamed."""
+        others = (name for name in self.compared if self.majority and name not in self.majority)
+        return tuple(sorted(others, key=lambda name: name != self.leader))
+
+    @property
+    def why_skipped(self) -> str:
+        return "; ".join(f"{name}: {why}" for name, why in self.skipped.items())
+
+    @property
+    def summary(self) -> str:
+        if self.odd:
+            return f"the data of {', '.join(self.odd)} differs from that of the majority ({', '.join(self.majority)})"
+        if self.differs:
+            sides = " against ".join(" and ".join(group) for group in self.groups)
+            tie = "one against one: " if len(self.compared) == 2 else ""
+            return f"the members hold different data, and no majority agrees ({tie}{sides})"
+        if len(self.compared) > 1:
+            return f"{', '.join(self.compared)} hold the same data at revision {self.revision}"
+        if self.ok:
+            return f"{self.compared[0]} is the only member, so there is nothing to compare"
+        return "the members' data could not be compared"
+
+
+def advise(found: Comparison) -> str:
+    """Say how all members get the same data again."""
+    if not found.majority:
+        return _advise_decision(found)
+    sound = [name for name in found.majority if name in found.serving]
+    if len(sound) < quorum(found.voters):
+        source = (sound or found.majority)[0]
+        tie = (
+            "the running members are one against one. " if len(sound) == 1 and len(found.serving) == 2 else ""
+        )
+        return (
+            f"{tie}{', '.join(found.odd)} cannot be replaced, because the others have no quorum. To give every member "
+            f"the data of {source}, with an outage, run `stop --confirm {found.cluster}`, then {_recover(found, source)}"
+        )
+    commands = [f"`replace-node --name {name} --confirm {found.cluster}`" for name in found.odd]
+    if len(found.odd) > 1 and found.leader in found.odd:  # a new member copies the leader's data
+        commands.insert(0, f"`move-leader --to {sound[0]}`")
+    return f"run {', then '.join(commands)} to copy the data from the other members"
+
+
+def _advise_decision(found: Comparison) -> str:
+    sides = [group[0] for group in found.groups]
+    plain = (each for keys in found.keys.values() for each in keys if _PLAIN_KEY.fullmatch(each.key))
+    key = next((each.key.decode() for each in plain), "KEY")
+    reads = [f"`etcdctl --node {name} -c 'get {key}'`" for name in sides if name in found.serving]
+    checks = ["look for disk errors with `sudo dmesg` on their hosts"]
+    if reads:
+        checks.insert(0, f"check {' and '.join(reads)} against what your application expects")
+    return (
+        f"decide which data is right: {', and '.join(checks)}. Then give that data to every member, with an outage: "
+        f"run `stop --confirm {found.cluster}`, then either {' or '.join(_recover(found, name) for name in sides)}"
+    )
+
+
+def _recover(found: Comparison, node: str) -> str:
+    return f"`recover --node {node} --confirm {found.cluster}`"

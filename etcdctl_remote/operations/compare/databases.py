@@ -1,0 +1,120 @@
+"""Compare members by copies of their databases, on this computer.
+
+That takes a download from each. But it delays no write, names the keys, and works for a member that is stopped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from itertools import islice
+from pathlib import Path
+
+from ...backups.bbolt import Malformed
+from ...backups.differences import Difference, History, differences
+from ...backups.spool import refuse_full
+from ...errors import Failed, Unreachable, bare
+from ...observed.state import ClusterState
+from ...plan.steps import snapshot
+from ..session import Session
+from .comparison import Comparison
+
+SHOWN = 10
+"""How many differences are looked for."""
+
+
+@dataclass
+class Databases:
+    """Downloads the members' databases into a private folder, and sorts the members into groups."""
+
+    session: Session
+    now: ClusterState
+    folder: Path
+    saved: Mapping[str, Path]
+    """Snapshots that were taken after `now`, by node. They need no second download."""
+    _groups: dict[History, list[str]] = field(default_factory=dict)
+    """The nodes that agree with a database."""
+    _histories: dict[str, History] = field(default_factory=dict)
+    _damaged: dict[str, str] = field(default_factory=dict)
+    _skipped: dict[str, str] = field(default_factory=dict)
+
+    def complete(self, hashed: Comparison, stopped: Iterable[str]) -> Comparison:
+        """Add the members that gave no hash, and the keys that differ. What the hashes have shown stands."""
+        for group in hashed.groups:
+            history = next(self._read(group), None)
+            if history is None:
+                return replace(hashed, seen={**hashed.seen, **self._damaged})
+            self._groups[history] = list(group)
+        for history in self._read(sorted(hashed.serving.difference(hashed.compared))):
+            self._add(history)
+        # The newest first: an old database can agree with two newer ones that differ.
+        for history in sorted(self._read(stopped), key=lambda each: each.last, reverse=True):
+            self._add(history)
+        return self._result(hashed)
+
+    def _read(self, names: Iterable[str]) -> Iterator[History]:
+        for name in names:
+            try:
+                self._histories[name] = History.read(name, self.saved.get(name) or self._download(name))
+            except Malformed as error:
+                self._damaged[name] = f"its database is damaged: {error}"
+            except (Failed, Unreachable) as problem:
+                self._skipped[name] = bare(name, problem)
+                self.session.ui.tell(f"the database of {name} could not be read: {self._skipped[name]}")
+            else:
+                yield self._histories[name]
+
+    def _download(self, name: str) -> Path:
+        host, config, path = self.session.fleet.hosts[name], self.now.installed[name], self.folder / name
+        self.session.ui.tell(f"downloading the database of {name} to compare it")
+        if name in self.now.serving and (status := self.now.endpoints.get(name)):
+            refuse_full(self.folder, status.db_size)
+            with suppress(snapshot.Incomplete):  # under the alarm CORRUPT, only the file can be had
+                snapshot.fetch(host, config.argv, path, lambda size: None, status.db_size)
+                return path
+        snapshot.fetch_file(host, config.data, path, lambda size: None)
+        return path
+
+    def _add(self, history: History) -> None:
+        matching = [
+            names for other, names in self._groups.items() if not any(self._differences(other, history))
+        ]
+        if not matching:
+            self._groups[history] = [history.node]
+            return
+        if len(matching) == 1:
+            matching[0].append(history.node)
+        else:
+            self._skipped[history.node] = (
+                "its database does not cover the revisions in which the others differ"
+            )
+        if history.node not in self.saved:
+            history.path.unlink()
+
+    def _differences(self, one: History, other: History) -> Iterator[Difference]:
+        """A snapshot follows a linearizable read, so it must have every revision that the other member had before."""
+        pair, statuses = (one.node, other.node), self.now.endpoints
+        current = all(name in self.now.serving and name in statuses for name in pair)
+        return differences(one, other, max(statuses[name].revision for name in pair) if current else 0)
+
+    def _result(self, hashed: Comparison) -> Comparison:
+        order = sorted(self._groups, key=lambda each: len(self._groups[each]), reverse=True)
+        groups = [tuple(self._groups[each]) for each in order]
+        groups += [(name,) for name in self._damaged if name not in hashed.compared]
+        compared = {name for group in groups for name in group}
+        read = {name: each.last for name, each in self._histories.items() if name in compared}
+        seen = {
+            name: f"{'snapshot' if name in hashed.serving else 'down; its database file ends'} at revision {last}"
+            for name, last in read.items()
+        }
+        return replace(
+            hashed,
+            groups=tuple(groups),
+            revision=min(filter(None, (hashed.revision, *read.values())), default=0),
+            seen={**seen, **hashed.seen, **self._damaged},
+            skipped={
+                name: why for name, why in {**hashed.skipped, **self._skipped}.items() if name not in compared
+            },
+            keys={each.node: tuple(islice(self._differences(order[0], each), SHOWN)) for each in order[1:]},
+        )

@@ -1,0 +1,32 @@
+"""Change a value in a running member's database file, as a bad disk would."""
+
+from __future__ import annotations
+
+from etcdctl_remote.lab.hosts import execute
+from tests.waiting import until
+
+from . import drive
+
+KEY, GOOD, EVIL = "/app/balance", "GOOD-7f3a91c2d4", "EVIL-7f3a91c2d4"
+
+# Also in free pages. etcd reads the file through the same memory.
+_OVERWRITE = """db=/var/lib/etcd/member/snap/db
+for at in $(grep -abo "$1" $db | cut -d: -f1); do printf EVIL | dd of=$db bs=1 seek="$at" conv=notrunc status=none; done"""
+
+
+def put(lab):
+    drive.put(lab.nodes[0], KEY, GOOD)
+
+
+def damage(node):
+    """etcd writes a value into its file up to a tenth of a second after it has acknowledged it."""
+
+    def overwritten():
+        execute(node, _OVERWRITE, GOOD)
+        return drive.get(node, KEY) == EVIL
+
+    until(overwritten, lambda: f"{node.name} still serves the good value")
+
+
+def values(nodes):
+    return {drive.get(node, KEY) for node in nodes}
