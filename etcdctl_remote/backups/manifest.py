@@ -2,8 +2,9 @@
 
 A file without its manifest is a snapshot, not yet a backup: its cluster is unknown, and so is whether it can be restored.
 
-Any user with write access to a store can put a manifest there. So each value is validated, and format 2 is format 1 with
-a signature (`provenance`). Format 1 will always be readable, and is written when there is no signing key.
+Any user with write access to a store can put a manifest there. So each value is validated. Format 2 is format 1 with
+a signature (`provenance`). Format 3 adds the `agreement`, and is signed if there is a key. A manifest keeps its format, so
+that its signature stays valid; an older one is read as not compared.
 """
 
 from __future__ import annotations
@@ -21,9 +22,9 @@ from ..desired.inventory.words import NAME
 from ..errors import Failed
 from ..untrusted import MEMBER, RELEASE, SHA256, SIGNED, line, number
 from . import fields
+from .agreement import Agreement
 
-PLAIN, FORMAT = 1, 2
-"""The format without a signature, and the one with it."""
+PLAIN, WITH_SIGNATURE, FORMAT = 1, 2, 3
 LARGEST = 1 << 20
 """Bytes; a manifest has about one thousand."""
 SUFFIX = ".json"
@@ -95,18 +96,30 @@ class Manifest:
     drills: tuple[Drill, ...] = field(default=())
     """Oldest first."""
     seconds: float = 0.0
-    """How long saving the snapshot took."""
+    """How long it took to save the snapshot and to compare the members."""
     pki: str = ""
     """The encrypted file beside it that has the certificates and keys of the cluster; empty if there is none."""
     pki_sha256: str = ""
     """Of that file. Only written in a signed manifest."""
     signature: str = ""
     """The Ed25519 signature of `text`, in hex; empty if it is unsigned."""
+    agreement: Agreement | None = None
+    """None before format 3, and for the backups that hosts take on their own."""
 
     @property
     def drilled(self) -> bool:
         """Whether its last drill passed."""
         return bool(self.drills) and self.drills[-1].ok
+
+    @property
+    def objection(self) -> str:
+        """Why its data may not be the cluster's, whatever a drill says; empty if nothing speaks against it."""
+        return self.agreement.objection if self.agreement else ""
+
+    @property
+    def counts(self) -> bool:
+        """Whether it can be the `latest`, and satisfy `backup.max_age`."""
+        return self.drilled and not self.objection
 
     def ahead(self, now: datetime) -> str:
         """Say that the backup is dated in the future, so that its age is unknown; empty if it is not."""
@@ -125,9 +138,9 @@ class Manifest:
     def text(self) -> bytes:
         """The bytes that are signed: everything except the signature.
 
-        Every release must produce the same bytes for the same values, so never add a field that format 2 lacks.
+        Every release must produce the same bytes for the same values, so never add a field to a released format.
         """
-        document = {"format": FORMAT, **_document(self)}
+        document = {"format": FORMAT if self.agreement else WITH_SIGNATURE, **_document(self)}
         del document["signature"]
         return json.dumps(document, sort_keys=True, separators=(",", ":")).encode()
 
@@ -141,7 +154,8 @@ class Manifest:
         document = _document(self)
         if not self.signature:
             del document["pki_sha256"], document["signature"]
-        document = {"format": FORMAT if self.signature else PLAIN, **document}
+        older = WITH_SIGNATURE if self.signature else PLAIN
+        document = {"format": FORMAT if self.agreement else older, **document}
         return json.dumps(document, indent=1).encode() + b"\n"
 
     @classmethod
@@ -193,7 +207,7 @@ def _document(found: Manifest) -> dict[str, Any]:
         }
         for drill in found.drills
     ]
-    return {
+    document = {
         **asdict(found),
         "cluster_id": f"{found.cluster_id:x}",
         "member_id": f"{found.member_id:x}",
@@ -202,6 +216,8 @@ def _document(found: Manifest) -> dict[str, Any]:
         "drills": drills,
         "seconds": float(found.seconds),
     }
+    del document["agreement"]
+    return {**document, "agreement": found.agreement.document()} if found.agreement else document
 
 
 def _read(found: Mapping[str, Any]) -> Manifest:
@@ -225,6 +241,7 @@ def _read(found: Mapping[str, Any]) -> Manifest:
         "pki": fields.either(found.get("pki", ""), "", pki_of(name)),
         "pki_sha256": fields.text("pki_sha256", found.get("pki_sha256", ""), SHA256, empty=True),
         "signature": fields.text("signature", found.get("signature", ""), _SIGNATURE, empty=True),
+        "agreement": Agreement.read(found["agreement"]) if "agreement" in found else None,
     }
     return Manifest(**{**found, **read})
 

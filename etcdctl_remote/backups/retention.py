@@ -3,6 +3,8 @@
 One backup is kept for each hour, day, week and month (UTC) that has any: the newest drilled one, or else the newest. If
 the cluster was rebuilt with another id in that period, one is kept for each id.
 
+The policy is also applied without the disputed and unconfirmed backups, so that a long outage pushes out no good one.
+
 A backup dated in the future is always kept, and does not count for any period.
 
 Any user with write access to a store can add any number of newer backups. So the policy is also applied to the proven
@@ -68,7 +70,7 @@ def judge(
 def _staying(
     found: list[Manifest], keep: KeepSpec, unproven: Collection[str]
 ) -> Iterator[dict[str, list[Manifest]]]:
-    """List what stays of all backups, then what stays of the proven ones."""
+    """List what stays of all backups, of the proven ones, and of the proven ones without an objection."""
     yield _kept(found, keep)
     ours = [each for each in found if each.name not in unproven]
     of_ours = _kept(ours, keep)
@@ -76,13 +78,14 @@ def _staying(
     last = next((at for at, each in enumerate(found, 1) if each.pki and each in ours), len(found))
     of_ours[CERTIFICATES] = [each for each in found[:last] if each.pki] if unproven else []
     yield of_ours
+    yield _kept([each for each in ours if not each.objection], keep)
 
 
 def _kept(found: list[Manifest], keep: KeepSpec) -> dict[str, list[Manifest]]:
     """List what stays, by the reason why."""
     return {
         NEWEST: found[:1],
-        DRILLED: [each for each in found if each.drilled][:1],
+        DRILLED: [each for each in found if each.counts][:1],
         CERTIFICATES: [each for each in found if each.pki][:1],
         "last": found[: keep.last],
         **{period: list(_of_each(period, found, getattr(keep, period))) for period in PERIODS},
@@ -97,4 +100,4 @@ def _of_each(period: str, newest_first: list[Manifest], count: int) -> Iterator[
         periods.setdefault(name, {}).setdefault(each.cluster_id, []).append(each)
     for clusters in list(periods.values())[:count]:
         for own in clusters.values():
-            yield next((each for each in own if each.drilled), own[0])
+            yield next((each for each in own if each.counts), own[0])

@@ -67,6 +67,8 @@ def _kept(verdict: Decision) -> Cell:
 
 
 def _drilled(found: Manifest) -> Cell:
+    if found.drilled and found.agreement and found.objection:
+        return Cell(f"yes, but {found.agreement.verdict}", "yellow")
     if found.drilled:
         return Cell("yes", "green")
     if found.drills:
@@ -87,8 +89,8 @@ def _said(report: Listings, place: StoreListing) -> Iterator[Cell]:
     if place.listing.doubts:
         yield Cell(_doubted(place), "yellow")
     for each in place.verdicts:
-        if each.ahead:
-            yield Cell(f"does not count: {each.manifest.name}: {each.ahead}", "yellow")
+        if why := each.ahead or each.manifest.objection:
+            yield Cell(f"does not count: {each.manifest.name}: {why}", "yellow")
     yield Cell(verdict(report, place), "red" if report.late(place) else "green")
 
 
@@ -163,6 +165,7 @@ def _document(verdict: Decision, place: StoreListing) -> dict[str, object]:
         "keys": found.content.keys if found.content else None,
         "version": found.version,
         "drilled": found.drilled if found.drills else None,
+        "agreement": found.agreement and found.agreement.document(),
         "kept_for": list(verdict.why),
         "ahead": verdict.ahead or None,
         "doubt": place.listing.doubts.get(found.name),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 
+from ..backups.agreement import Agreement, Confirmation
 from ..backups.manifest import Manifest
 from ..codes import code_of
 from ..operations.backups.drill import describe
@@ -22,12 +23,13 @@ def saved(found: Saved) -> str:
     elif drill.ok:
         where = "this computer" if drill.where == "laptop" else drill.where
         proof = f"test restore passed on {where} in {seconds(drill.seconds)}"
-        proof += "" if drill.said else f", and the data matches {one.node}"
     else:
         proof = f"TEST RESTORE FAILED: {drill.said}"
     lines = [f"{one.name}: {size(one.size)} from {one.node}; {proof}"]
     if one.content:
         lines.append(describe(one.content))
+    if one.agreement:
+        lines.append(_agreed(one.agreement))
     if drill and drill.ok and drill.said:
         lines.append(drill.said)
     places = [f"stored in {place}" for place in found.stored] or ["not stored: there is no new backup"]
@@ -36,6 +38,12 @@ def saved(found: Saved) -> str:
         for place in found.made
     ]
     return "\n".join([*lines, *places, *new])
+
+
+def _agreed(found: Agreement) -> str:
+    if found.verdict is Confirmation.CONFIRMED:
+        return f"the data matches {', '.join(found.members)}"
+    return found.objection or f"it was not compared with a majority of the members ({found.why})"
 
 
 def saved_document(found: Saved) -> dict[str, object]:
@@ -62,6 +70,8 @@ def verified(found: Verification) -> Table:
 def _result(found: Verified) -> Cell:
     if found.problem:
         return Cell(found.problem, "red")
+    if found.manifest.objection:
+        return Cell(f"restored, but {found.manifest.objection}", "yellow")
     if found.doubt:
         return Cell("restored; its origin is not verified", "yellow")
     return Cell("restored", "green")

@@ -31,10 +31,10 @@ def backup_save(
 ) -> None:
     """Take a backup of the cluster's data.
 
-    Saves a snapshot, checks it with a drill (a test restore), and stores it
-    with its manifest in every backup location (`backup.to` in the inventory).
-    With --no-drill, the manifest marks the backup as not drilled. Exits 1 if
-    any step fails.
+    Saves a snapshot, compares the members, runs a drill (a test restore), and
+    stores the snapshot with its manifest in every backup location (`backup.to`
+    in the inventory). Exits 1 if any step fails, or a member holds other data.
+    Without a quorum, it saves the best member as unconfirmed, and exits 1.
 
     Example: `etcdctl-remote backup`
     """

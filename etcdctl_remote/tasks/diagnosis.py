@@ -120,7 +120,7 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
         inventory_path(inventory), "compare", "command", partial=True, ui=user_interface(out)
     ) as opened:
         opened.require_a_host()
-        found = operation(opened, settled(opened.observe, len(opened.cluster.nodes)))
+        found = operation(opened, settled(opened))
         if not found.ok and opened.journal:
             opened.journal.exit = 1
     out.result(table(found), document(found))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,17 +13,10 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.observed import etcdctl
-from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.rollout.data_checks import refuse_hash_mismatch
-from etcdctl_remote.operations.session import Session
-from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.plan.steps.release import CheckV2Store
-from etcdctl_remote.remote.fleet import Fleet
 from tests.lab.fixture_types import Release
 from tests.ports import free_port
-from tests.simulation.fake_hosts import LocalHost, cluster_spec
+from tests.simulation.fake_hosts import LocalHost
 from tests.waiting import PATIENCE, until
 
 pytestmark = pytest.mark.contract
@@ -81,68 +74,6 @@ def begin(programs: Release, tmp_path: Path) -> Iterator[Callable[..., Alone]]:
 
 def no_progress(done: int, total: int) -> None:
     """Nobody watches."""
-
-
-@dataclass(frozen=True)
-class Asked:
-    """What an observation tells of where to ask."""
-
-    argv: tuple[str, ...]
-
-
-def parted(members: Mapping[str, Alone]) -> tuple[dict[str, str], list[str]]:
-    """What is refused, by host, and what is only told."""
-    hosts: Any = {name: LocalHost(name) for name in members}
-    spoken: list[str] = []
-    session = Session(cluster_spec(len(members)), Fleet(hosts), None, UserInterface(tell=spoken.append))
-    seen = {name: observed(name, member) for name, member in members.items()}
-    try:
-        refuse_hash_mismatch(session, ClusterState(seen))
-    except Refused as problem:
-        return problem.hosts, spoken
-    return {}, spoken
-
-
-def observed(name: str, member: Alone) -> HostState:
-    """A host as far as it matters here."""
-    config: Any = Asked((str(member.programs / "etcdctl"), f"--endpoints={member.url}"))
-    found = etcdctl.endpoint(member.ask("endpoint", "status", "-w", "json"))
-    return HostState(name, installed=config, endpoint=found, members=())
-
-
-@pytest.mark.parametrize("version", FOR_TESTS)
-def test_members_that_hold_different_data_are_found(begin: Callable[..., Alone], version: str) -> None:
-    """At one revision, also where they have compacted all before it, and while one is a write behind."""
-    members = {f"n{i}": begin(version, f"n{i}") for i in (1, 2, 3)}
-
-    def write(value: str, *names: str) -> None:
-        for name in names or members:
-            members[name].ask("put", "greeting", value)
-
-    write("hello")
-    assert parted(members) == ({}, [])
-    write("early", "n1")
-    assert parted(members) == ({}, [])
-    write("early", "n2", "n3")
-    for member in members.values():
-        member.ask("compact", "3")
-    assert parted(members) == ({}, [])
-    write("bye", "n3")
-    write("good day", "n1", "n2")
-    refused, spoken = parted(members)
-    assert spoken == []
-    assert refused["n1"] == refused["n2"] != refused["n3"]
-
-
-def test_data_that_cannot_be_compared_gives_a_warning_not_a_refusal(begin: Callable[..., Alone]) -> None:
-    """One has compacted further than the others are: nobody is kept from going on by that."""
-    members = {f"n{i}": begin("3.6.18", f"n{i}") for i in (1, 2)}
-    for value in "abc":
-        members["n1"].ask("put", "greeting", value)
-    members["n1"].ask("compact", "4")
-    refused, (spoken,) = parted(members)
-    assert refused == {}
-    assert spoken.startswith("the members' data could not be compared: ")
 
 
 def test_v2_data_is_found_by_etcds_own_tool(begin: Callable[..., Alone], programs: Release) -> None:

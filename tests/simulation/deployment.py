@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from etcdctl_remote import errors
+from etcdctl_remote import errors, scripts
 from etcdctl_remote.acquire import Archive
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
@@ -69,7 +69,7 @@ class HashingHost(NamedHost):
             if self.name in self.rootless:
                 raise CommandFailed(self.name, command.about, 1, "Error: etcdserver: user name not found")
             return command_result("")
-        assert "hashkv" in command.args
+        assert command.script == scripts.load("etcdctl/hash")
         reply = {"header": {"revision": 1}, "hash": zlib.crc32(self.diverged.get(self.name, "").encode())}
         return command_result(json.dumps([{"HashKV": reply}]))
 

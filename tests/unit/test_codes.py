@@ -35,8 +35,9 @@ no-terminal, not-ours, overdue, refused, sudo, timed-out, unreachable, usage
 """
 SENTENCES = """
 adoption-unfinished, alarm, already-voter, apiserver, auth-denied, backup-damaged, backup-differs,
-backup-not-stored, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished,
-certificate-expired, certificate-expiring, cloned-host, corrupt, data-lost, destroyed, destroys, disk-unmounted,
+backup-not-stored, backup-unconfirmed, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished,
+certificate-expired, certificate-expiring, cloned-host, corrupt, data-differs,
+data-lost, destroyed, destroys, disk-unmounted,
 downgrade-unfinished, etcd-error, even-voters, existing-user, few-inodes, frozen, healthy-voter, host-busy, hosts-blank,
 just-booted, known-bugs, learner, locks-out, loses-writes, masked, member-change-unfinished, members-differ,
 mixed-versions, needs-repair, never-started, new-address, newer-patch, no-other-leader, no-peer-link,

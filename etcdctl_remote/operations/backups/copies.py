@@ -109,7 +109,7 @@ class Catalog:
     known: dict[str, Manifest] = field(default_factory=dict)
     """All backups with a manifest. Of several manifests for one name, a proven one."""
     drilled: dict[str, Manifest] = field(default_factory=dict)
-    """The backups that passed their drill, by name."""
+    """The backups that passed their drill and count, by name."""
     ours: set[str] = field(default_factory=set)
     """The names of the proven backups, drilled or not."""
     silent: dict[str, Problem] = field(default_factory=dict)
@@ -171,7 +171,7 @@ def _seen(stores: Sequence[BackupStore], cluster: str, now: datetime, by: Proven
                 seen.ours.add(each.name)
                 seen.known[each.name] = each
             seen.known.setdefault(each.name, each)
-            if each.drilled:
+            if each.counts:
                 seen.drilled[each.name] = each
             else:
                 seen.untried[each.name] = _untried(each)
@@ -223,8 +223,9 @@ def _none_drilled(seen: Catalog, cluster: str, stores: Sequence[BackupStore]) ->
     fixes = list(dict.fromkeys(problem.hint for problem in seen.silent.values() if problem.hint))
     if untried or not fixes:
         fixes.append("`backup.list` shows the available backups; `--from NAME` also accepts an untested one")
+    kind = "confirmed backup" if any(each.objection for each in seen.known.values()) else "backup"
     return Refused(
-        f"found no backup of {cluster} that has passed a test restore; {CHANGED}",
+        f"found no {kind} of {cluster} that has passed a test restore; {CHANGED}",
         "; ".join(fixes) + ("" if untried or seen.silent else _old_versions(stores)),
         {**{url: bare(url, problem) for url, problem in seen.silent.items()}, **untried},
     )
@@ -309,6 +310,8 @@ def _manifest(store: BackupStore, there: Collection[str], name: str, by: Provena
 
 
 def _untried(found: Manifest) -> str:
+    if found.objection and found.drilled:
+        return f"{found.objection}; to use it anyway, run `restore --from {found.name}`"
     return (
         f"its test restore failed: {found.drills[-1].said}" if found.drills else "it has had no test restore"
     )

@@ -17,8 +17,8 @@ from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Failed, Refused, Unreachable
 from ...observed.state import ClusterState, HostState
-from ...quantities import counted, size
-from ..rollout.data_checks import LARGEST
+from ...quantities import counted
+from ..compare.hashes import may_hash
 from ..session import Session, cache_dir, spool_dir
 
 
@@ -72,11 +72,11 @@ def compared(at: DrillSite, source: HostState, snapshot: Path, sent: Sent) -> tu
     the same way. The first result is returned, because that is what any later restore will find.
     """
     restored = at.restore(snapshot, sent)
-    mine, whole = restored.content, snapshot.stat().st_size
-    theirs, why = asked(at.session, source, mine, whole)
+    mine = restored.content
+    theirs, why = asked(at, source, mine)
     if theirs and theirs.compacted > mine.compacted:
         mine = at.restore(snapshot, sent, theirs.compacted).content
-        theirs, why = asked(at.session, source, mine, whole)
+        theirs, why = asked(at, source, mine)
     if theirs and theirs.compacted > mine.compacted:
         theirs = replace(theirs, hash=mine.hash, compacted=mine.compacted)
         why = f"HashKV was not compared: {source.node} compacts its history faster than the test restore runs"
@@ -92,18 +92,18 @@ def compared(at: DrillSite, source: HostState, snapshot: Path, sent: Sent) -> tu
     )
 
 
-def asked(session: Session, source: HostState, mine: Content, whole: int) -> tuple[Content | None, str]:
+def asked(at: DrillSite, source: HostState, mine: Content) -> tuple[Content | None, str]:
     """Ask the member what it holds at the snapshot's revision. If it does not answer, return None and the reason.
 
     The member may be failing, and this may be its last snapshot. So a missing answer does not fail the drill.
     """
-    if source.installed is None:
-        return None, f"the backup was not compared with {source.node}: its etcd settings are unknown"
-    small = whole <= LARGEST
+    if source.installed is None or not source.health.serves_reads:
+        return None, f"the backup was not compared with {source.node}: it does not serve reads"
+    # For the revision of a compaction, etcd repeats an older hash. `source.from_majority` has compared the values anyway.
+    hashed = mine.revision > mine.compacted and may_hash(at.session, at.now, source.node)
     try:
-        found = drill.content_at(
-            session.fleet.hosts[source.node], source.installed.argv, mine.revision, hashed=small
-        )
+        host = at.session.fleet.hosts[source.node]
+        found = drill.content_at(host, source.installed.argv, mine.revision, hashed=hashed)
     except drill.Compacted:
         return (
             None,
@@ -111,10 +111,7 @@ def asked(session: Session, source: HostState, mine: Content, whole: int) -> tup
         )
     except (Failed, Unreachable) as problem:
         return None, f"the backup was not compared with {source.node}: {problem.message}"
-    if small:
-        return found, ""
-    why = f"HashKV was not compared: {source.node} would block writes while it hashes {size(whole)}"
-    return replace(found, hash=mine.hash, compacted=mine.compacted), why
+    return found if hashed else replace(found, hash=mine.hash, compacted=mine.compacted), ""
 
 
 def describe(content: Content) -> str:

@@ -50,7 +50,7 @@ class FetchedBackup:
     members: Mapping[str, str] = field(default_factory=dict)
     """The members that it lists, with their peer URLs. Only read if there is no manifest."""
     passed: tuple[str, ...] = ()
-    """What was skipped, and why: other copies of it, and backups that may be newer than the `latest`."""
+    """What was skipped, and why: other copies, and backups that may be newer. Also why this one does not count."""
     doubt: str = ""
     """Why the origin of the backup and its certificates is not proven; empty if it is."""
     raw: bool = False
@@ -126,7 +126,7 @@ class Fetcher:
                 elsewhere = (
                     certificates(self._all(), self.cluster.name) if with_pki and not found.pki else None
                 )
-                passed = (*copies.passed, *_not_taken(copy.name, bad))
+                passed = (*copies.passed, *_not_taken(copy.name, bad), *_objection(copy.manifest))
                 return replace(found, elsewhere=elsewhere, passed=passed, foreign=self.foreign)
         raise _none_sound(copies.found[0].name, {**bad, **copies.silent})
 
@@ -192,6 +192,11 @@ def _listed(path: Path) -> Mapping[str, str]:
 def _not_taken(name: str, bad: Mapping[str, Problem]) -> Iterator[str]:
     for url, problem in bad.items():
         yield f"{url}: its copy of {name} was skipped: {_why(url, problem)}"
+
+
+def _objection(found: Manifest | None) -> Iterator[str]:
+    if found and found.objection:
+        yield f"{found.name}: {found.objection}"
 
 
 def _none_sound(name: str, bad: Mapping[str, Problem]) -> Problem:

@@ -54,7 +54,7 @@ class StoreListing:
     @property
     def drilled(self) -> Manifest | None:
         """The newest of those that passed its drill."""
-        return max((each for each in self._counting() if each.drilled), key=_taken, default=None)
+        return max((each for each in self._counting() if each.counts), key=_taken, default=None)
 
     def _counting(self) -> Iterator[Manifest]:
         """Yield the backups that count for the age check."""

@@ -4,6 +4,8 @@ Dangers, and what is done about them:
 
 - The snapshot may not restore. Before it is stored, it is restored into a temporary member and compared with the member
   it came from.
+- A member may hold wrong data. The members are compared, and the snapshot comes from their majority.
+- Without a quorum, no member is sure to have every write. The best one is saved, but that backup does not count.
 - A member that is behind gives an old snapshot. A linearizable read through that member comes first.
 - A partial file could get the final name. Stores take a file completely or not at all, and the manifest comes last.
 - CA keys could leak from a store. They are stored encrypted, or not at all.
@@ -14,38 +16,36 @@ from __future__ import annotations
 
 import hashlib
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from statistics import median
 
 from ...backups import store as backups
+from ...backups.agreement import Agreement, Confirmation
 from ...backups.drill import Unrestorable
 from ...backups.manifest import APART, SUFFIX, Drill, Manifest, name_of, pki_of
 from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import seal
-from ...backups.spool import refuse_full, write
+from ...backups.spool import write
 from ...codes import Coded, coded
 from ...desired.inventory.model import ClusterSpec, Version
-from ...desired.layout import Layout
-from ...errors import Failed, Problem, Refused, UsageError
-from ...observed import auth
-from ...observed.health import LAG
-from ...observed.member_state import DENIAL
-from ...observed.state import ClusterState, HostState
+from ...errors import Problem, Refused, UsageError
+from ...observed.state import ClusterState
 from ...pki.archive import StoreArchive, pack, tree
 from ...pki.disk import exclusive
 from ...pki.keyring import decrypt, encrypt, identities
 from ...pki.store import Store
-from ...plan.quorum_view import quorum_view
-from ...plan.steps import snapshot
 from ...quantities import age
 from ...secret import Secret
 from ..progress import LAPTOP, StageReporter
+from ..rollout.stability import settled
 from ..session import Session
 from .drill import DrillSite, compared
 from .signing import sign_and_record
+from .source import choose_member, from_majority, from_member
+from .without_quorum import from_best_member
 
 
 @dataclass(frozen=True)
@@ -74,15 +74,14 @@ def backup(
 
     `folder` is a private folder that holds the snapshot meanwhile.
     """
-    now, cluster = session.observe(), session.cluster
+    now, cluster = settled(session), session.cluster
     apart = clock_offset_note(now, datetime.now(UTC))
     if apart:
         session.ui.tell(_misdated(apart))
-    source = now.hosts[choose_member(now, node)]
-    doing = StageReporter(session, 2 + drill)
+    doing = StageReporter(session, 2 + now.has_quorum + drill)
     taken_at = datetime.now(UTC) - max(apart, timedelta(0))
     path = folder / name_of(cluster.name, taken_at)
-    found = _save_snapshot(doing, source, path, taken_at)
+    found = _take(doing, now, node, path, taken_at)
     problems: tuple[Coded, ...] = ()
     if drill:
         found, problems = _drill(doing, now, found, path)
@@ -94,15 +93,16 @@ def backup(
     stored, refused = _store(doing, stores, _files(found, path, pki))
     home = cluster.source.parent.absolute()
     made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
-    return Saved(found, stored, (*problems, *coded("backup-not-stored", refused)), tuple(made))
+    problems = (*_disagreement(found), *problems, *coded("backup-not-stored", refused))
+    return Saved(found, stored, problems, tuple(made))
 
 
 def fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple[str, Path]:
     """Save a snapshot into a private folder, only to be read. Return its node too."""
-    now = session.observe()
-    source, path = now.hosts[choose_member(now, node)], folder / "snapshot.db"
-    _save_snapshot(StageReporter(session, 1), source, path, datetime.now(UTC))
-    return source.node, path
+    now = settled(session)
+    source, path = choose_member(now, node), folder / "snapshot.db"
+    from_member(StageReporter(session, 1), now, source, path)
+    return source, path
 
 
 def clock_offset_note(now: ClusterState, here: datetime) -> timedelta:
@@ -186,75 +186,42 @@ def sealed_pki(cluster: ClusterSpec) -> bytes:
     return encrypt(pack(found), cluster.backup.encrypt)
 
 
-def choose_member(now: ClusterState, node: str = "") -> str:
-    """Choose the member to save from: the most up-to-date healthy voter, a follower if possible."""
-    sound = {
-        m.name for m in quorum_view(now).members if m.voter and m.live and m.lag <= LAG and not m.corrupt
-    }
-    able = {
-        name: -now.apart(name)
-        for name, host in now.serving.items()
-        if host.installed and host.endpoint and (name in sound or name == node)
-    }
-    if node in able:
-        return node
-    denied = [name for name in now.denied if node in ("", name)]
-    if denied and (node or not able):
-        config = now.hosts[denied[0]].installed
-        etcdctl = config.etcdctl if config else Layout().etcdctl
-        raise _denied(denied, {name: auth.denial(name, now.hosts[name]) for name in denied}, etcdctl)
-    if node or not able:
-        raise Refused(
-            f"{f'{node} is unhealthy and cannot' if node else 'no member can'} provide a snapshot; nothing was saved",
-            "`status` shows why, and what to do",
-        )
-    return max(able, key=lambda name: (name != now.leader, able[name], name))
-
-
-def _denied(nodes: Sequence[str], seen: Mapping[str, str], etcdctl: str) -> Refused:
-    """Say whose certificate needs which role."""
-    return Refused(
-        "etcd auth is enabled, and only users with the role root may take a snapshot; nothing was saved",
-        auth.advise_users(nodes, etcdctl),
-        seen,
-    )
-
-
-def _save_snapshot(doing: StageReporter, host: HostState, path: Path, taken_at: datetime) -> Manifest:
-    if host.installed is None or host.endpoint is None:
-        raise Failed(f"the etcd settings of {host.node} are unknown", "see `status`")
-    session, began = doing.session, time.monotonic()
-    refuse_full(path.parent, host.endpoint.db_size)
-    with doing.stage("save a snapshot", host.node, host.endpoint.db_size) as sent:
-        try:
-            there = session.fleet.hosts[host.node]
-            sums = snapshot.fetch(there, host.installed.argv, path, sent, host.endpoint.db_size)
-        except snapshot.Incomplete as error:
-            if not (denial := DENIAL.search(error.why)):
-                raise
-            # The next backup may use another node.
-            nodes = dict.fromkeys((host.node, *(node.name for node in session.cluster.nodes)))
-            raise _denied(
-                tuple(nodes),
-                {host.node: f"{auth.user(host.node)} does not have that role ({denial[1]})"},
-                host.installed.etcdctl,
-            ) from error
-    version = host.endpoint.version
-    release = Version.leading(version) if version else session.cluster.version
+def _take(doing: StageReporter, now: ClusterState, node: str, path: Path, taken_at: datetime) -> Manifest:
+    began = time.monotonic()
+    if now.has_quorum or now.denied:
+        taken = from_majority(doing, now, path, node)
+    else:
+        with doing.stage("save a member's data without a quorum"):
+            taken = from_best_member(doing.session, now, path, node)
     return Manifest(
         name=path.name,
-        cluster=session.cluster.name,
-        cluster_id=host.endpoint.cluster_id,
-        node=host.node,
-        member_id=host.endpoint.member_id,
-        version=str(release),
+        cluster=doing.session.cluster.name,
+        cluster_id=taken.cluster_id,
+        node=taken.node,
+        member_id=taken.member_id,
+        version=str(taken.version),
         taken_at=taken_at.replace(microsecond=0),
-        size=sums.size,
-        sha256=sums.sha256,
-        stored_size=sums.size,
-        stored_sha256=sums.sha256,
+        size=taken.sums.size,
+        sha256=taken.sums.sha256,
+        stored_size=taken.sums.size,
+        stored_sha256=taken.sums.sha256,
         seconds=round(time.monotonic() - began, 3),
+        agreement=taken.agreement,
     )
+
+
+def _disagreement(found: Manifest) -> Iterator[Coded]:
+    """Say why the backup does not count, or which member differs from it."""
+    repair = "Run `compare`: it shows the keys that differ, and the command that repairs them"
+    by_name = f"the snapshot does not count as a backup, and is restored only by its name; {found.objection}"
+    match found.agreement:
+        case Agreement(Confirmation.UNCONFIRMED):
+            yield Coded("backup-unconfirmed", f"{by_name}. `status` shows what brings the quorum back")
+        case Agreement(Confirmation.DISPUTED):
+            yield Coded("data-differs", f"{by_name}. {repair}")
+        case Agreement(others=odd) if odd:
+            said = f"the data of {', '.join(odd)} differs from that of the majority, which this backup holds"
+            yield Coded("data-differs", f"{said}. {repair}")
 
 
 def _files(found: Manifest, path: Path, pki: bytes) -> list[Path]:

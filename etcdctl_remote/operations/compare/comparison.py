@@ -92,9 +92,14 @@ def advise(found: Comparison) -> str:
             f"{tie}{', '.join(found.odd)} cannot be replaced, because the others have no quorum. To give every member "
             f"the data of {source}, with an outage, run `stop --confirm {found.cluster}`, then {_recover(found, source)}"
         )
-    commands = [f"`replace-node --name {name} --confirm {found.cluster}`" for name in found.odd]
+    return advise_replacement(found, found.odd)
+
+
+def advise_replacement(found: Comparison, names: Group) -> str:
+    """Say how these odd members get the data of a majority that serves."""
+    commands = [f"`replace-node --name {name} --confirm {found.cluster}`" for name in names]
     if len(found.odd) > 1 and found.leader in found.odd:  # a new member copies the leader's data
-        commands.insert(0, f"`move-leader --to {sound[0]}`")
+        commands.insert(0, f"`move-leader --to {min(found.serving.intersection(found.majority))}`")
     return f"run {', then '.join(commands)} to copy the data from the other members"
 
 

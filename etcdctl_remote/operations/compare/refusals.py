@@ -22,6 +22,17 @@ def refuse_different(
     return found
 
 
+def once_compared(
+    session: Session, now: ClusterState, todo: Plan, leaving: str = "", *, dry_run: bool
+) -> Plan:
+    """Refuse a change of the members while they differ; otherwise return its plan with the result."""
+    if not todo:
+        return todo
+    return with_comparison(
+        todo, refuse_different(session, now, leaving, dry_run=dry_run), leaving, dry_run=dry_run
+    )
+
+
 def refuse_odd_source(session: Session, now: ClusterState, source: str) -> None:
     """Refuse to rebuild all members from one whose database differs from others', unless a majority agrees with it."""
     found = compare(session, now)

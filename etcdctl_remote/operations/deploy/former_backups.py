@@ -20,7 +20,7 @@ def backups_note(cluster: ClusterSpec) -> str:
         except Problem:
             continue
         if found:
-            name = "latest" if any(each.drilled for each in found) else found[0].name
+            name = "latest" if any(each.counts for each in found) else found[0].name
             return (
                 f"{place} has backups of {cluster.name}, the newest from {found[0].taken_at:%Y-%m-%d %H:%M} UTC: "
                 f"`restore --from {name}` restores one (`backup.list` shows them), while `deploy` creates an empty "

@@ -4,6 +4,7 @@ Dangers, and what is done about them:
 
 - A new voter that never starts can cost the quorum. A learner does not count for it, and is promoted only
   once it has caught up.
+- A new member copies the leader's data, which may be wrong. None is added while the members differ.
 - The data directory may hold something. It must be proven empty, or hold only this node's interrupted start.
 - The run may be killed. The next one finds the learner in the member list, and continues with it.
 - A restart of the members would disturb clients. Their units get the new list on disk only.
@@ -24,6 +25,7 @@ from ...preflight.packages import with_package_warnings
 from ..auth import node_users
 from ..backups.schedule import unscheduled
 from ..carry_out import carry_out
+from ..compare.refusals import once_compared
 from ..consent import Consent
 from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import DesiredState
@@ -50,6 +52,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     todo = with_package_warnings(
         with_unsigned(plan(want, now, names), want), want.cluster, session.fleet, names
     )
+    todo = once_compared(session, now, todo, dry_run=consent.dry_run)
     if not named:
         todo = with_unreachable(todo, session.cluster, now)
     if todo:

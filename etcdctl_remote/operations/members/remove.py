@@ -4,6 +4,7 @@ Dangers, and what is done about them:
 
 - Fewer members tolerate fewer failures. The gate counts the remaining voters, and a risk must be confirmed
   with the cluster's name.
+- The member may have the last good data. While the members differ, only an odd one or a learner is removed.
 - Removing the leader causes an election, in which the removal can get lost. Leadership is moved first.
 - A member in the member list counts for the quorum, even if its host is cleared. The host is not touched
   until a majority of the others has confirmed the removal.
@@ -29,6 +30,7 @@ from ...pki.reading import was_node
 from ...plan.permit import planned
 from ...plan.step import Fact, Plan, Stage
 from ..carry_out import carry_out
+from ..compare.refusals import once_compared
 from ..consent import Consent
 from ..rollout import membership, pending_change
 from ..rollout.lost_certificates import require_certificates
@@ -55,6 +57,8 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
 
     todo = membership.with_risks(plan(leaver, now))
+    if (member := leaver.target.member) and member.started and not member.learner:
+        todo = once_compared(session, now, todo, name, dry_run=consent.dry_run)
     if not (carry_out(session, consent, todo, now) if todo else consent.given(todo)):
         return todo
 

@@ -6,6 +6,8 @@ Dangers, and what is done about them:
   the host joins under a new id, as a learner first.
 - While a voter is missing, fewer may fail. With another host, and all voters healthy, the new member joins
   first. Otherwise the old one is removed first: etcd adds no member while too few voters are connected.
+- The new member copies the leader's data, which may be wrong. While the members differ, only an odd one is replaced, and
+  it is removed first.
 - etcd may refuse the new member after the old one is removed. etcd's conditions are checked beforehand.
 - A second run could replace the member that the first has added. A note on the new host names the old member
   until the result is verified. After that, replacing a healthy voter must be confirmed with the cluster's name.
@@ -37,6 +39,7 @@ from ...preflight.packages import with_package_warnings
 from ..auth import node_users
 from ..backups.schedule import unscheduled
 from ..carry_out import carry_out
+from ..compare.refusals import refuse_different, with_comparison
 from ..consent import Consent
 from ..ownership import identity_of
 from ..rollout import apply, membership, pending_change
@@ -64,12 +67,16 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     membership.refuse_no_quorum(want.cluster, now)
     leaver = Leaver(want.cluster, held, replaced_member.find_old(session, now, old, new), datetime.now(UTC))
     change = replaced_member.identify(want, now, leaver, want.cluster.node(new))
+    leaving = change.name if change.going else ""
+    compared = refuse_different(session, now, leaving, dry_run=consent.dry_run)
+    change = replace(change, odd=leaving in compared.odd)
     refuse(want, now, change)
 
     want = apply.with_archives(session, want, new_hosts.only(now, [new]), dry_run=consent.dry_run)
     todo = membership.with_risks(with_unsigned(plan(want, now, change), want))
     todo = with_package_warnings(todo, want.cluster, session.fleet, [new])
     if todo:
+        todo = with_comparison(todo, compared, leaving, dry_run=consent.dry_run)
         todo = node_users.first(session, now, want.generation, [new], todo)
 
     def run(session: Session) -> None:
@@ -93,7 +100,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
 
 def _joins_first(change: Replacement, now: ClusterState) -> bool:
     """Whether the new member can join before the old one is removed: on another host, while all voters are healthy."""
-    return not change.same_host and change.going is not None and not membership.silent_voters(now)
+    return change.going is not None and not (change.same_host or change.odd or membership.silent_voters(now))
 
 
 # -- refusals ----------------------------------------------------------------------------------
@@ -231,7 +238,9 @@ def _notes(change: Replacement, now: ClusterState) -> Iterator[str]:
 def _dangers(change: Replacement, now: ClusterState) -> Iterator[str]:
     """Warn about replacing a healthy voter that has its data."""
     host = now.hosts[change.new.name]
-    if (
+    if change.odd:
+        yield f"what only {change.name} holds is lost to the cluster: continue only if the majority is right"
+    elif (
         change.same_host
         and change.going
         and host.health.serves_reads

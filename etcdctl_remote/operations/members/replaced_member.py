@@ -33,6 +33,8 @@ class Replacement:
     new: NodeSpec
     resumed: bool
     """Whether an interrupted run started it. Then the new node's member was added by this replacement."""
+    odd: bool = False
+    """Whether the old member's data differs from that of the majority."""
 
     @property
     def going(self) -> Member | None:

@@ -8,7 +8,7 @@ from ...errors import Failed
 from ...observed.state import ClusterState
 from ..auth import node_users
 from ..backups.drill import describe
-from ..rollout.data_checks import LARGEST
+from ..compare.hashes import may_hash
 from ..session import Session
 from .revisions import first_revision
 
@@ -25,7 +25,7 @@ def verify_members(
         return
     reached = min(endpoint.revision for endpoint in endpoints.values())
     revision = first_revision(backup.revision, command) if backup else reached
-    small = max(endpoint.db_size for endpoint in endpoints.values()) <= LARGEST
+    small = may_hash(session, now, next(iter(argv)))
     try:  # one at a time: a member accepts no writes while it hashes
         found = {
             name: content_at(session.fleet.hosts[name], argv[name], revision, hashed=small) for name in argv

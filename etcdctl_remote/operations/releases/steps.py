@@ -20,8 +20,9 @@ from ...plan import conditions, version_conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.release import CheckV2Store, SaveSnapshot
+from ..compare.member_lists import refuse_list_mismatch
+from ..compare.refusals import refuse_different
 from ..rollout.check_settings import trial_starts
-from ..rollout.data_checks import left_out, refuse_hash_mismatch, refuse_list_mismatch
 from ..rollout.desired_state import DesiredState
 from ..rollout.install import release_steps
 from ..rollout.quorum_refusals import denied
@@ -156,7 +157,9 @@ def _refuse_alarmed(now: ClusterState) -> None:
 def refuse_different_data(session: Session, now: ClusterState) -> None:
     """Refuse members that hold different data. It is compared once, before the first member has another release."""
     if len(set(running_releases(session.cluster, now).values())) == 1:
-        refuse_hash_mismatch(session, now)
+        found = refuse_different(session, now)
+        if found.skipped:
+            session.ui.tell(f"the data of some members could not be compared: {found.why_skipped}")
 
 
 def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Plan:
@@ -178,7 +181,7 @@ def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Pl
     else:
         _refuse_alarmed(now)
         stages.append(Stage("Save a snapshot", (snapshot(change.cluster, now, clock),)))
-        note = left_out(now)
+        note = ""
     return Plan(
         "prepare the version change", tuple(stage for stage in stages if stage.steps), (note,) if note else ()
     )

@@ -7,7 +7,6 @@ allows its replacement.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
 from functools import partial
 
 from ...errors import Refused
@@ -17,10 +16,12 @@ from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.upkeep import RaiseCorruptAlarm
 from ..carry_out import carry_out
+from ..compare.compare import compare_hashes, compare_serving
+from ..compare.comparison import Comparison, advise_replacement
+from ..compare.refusals import refusal
 from ..consent import Consent
-from ..rollout import data_checks, membership
+from ..rollout import membership
 from ..rollout.canary import connect
-from ..rollout.data_checks import Hash
 from ..session import Session
 
 
@@ -37,10 +38,14 @@ def refuse_different(session: Session, consent: Consent, now: ClusterState) -> s
                 f"{name} raised the alarm {CORRUPT} and does not respond, so its data cannot be checked",
                 _again(f"run `{_replace(session, name)}` to copy the data from the other members"),
             )
-    found = data_checks.held(session, now)
-    if differ := data_checks.minority(found):
-        _refuse(session, consent, now, differ, found)
-    session.ui.tell(f"{', '.join(sorted(found))} hold the same data: same HashKV at the same revision")
+    found = compare_hashes(session, now) if consent.dry_run else compare_serving(session, now)
+    if found.differs:
+        _refuse(session, consent, now, found)
+    if not found.serving.isdisjoint(found.skipped):
+        raise Refused(
+            "not all members could be compared; no alarm was disarmed", "see `compare`", found.skipped
+        )
+    session.ui.tell(found.summary)
     if not silent:
         return ""
     return (
@@ -49,20 +54,17 @@ def refuse_different(session: Session, consent: Consent, now: ClusterState) -> s
     )
 
 
-def _refuse(
-    session: Session, consent: Consent, now: ClusterState, differ: Sequence[str], found: Mapping[str, Hash]
-) -> None:
-    """Raise an alarm for the member that differs, if needed, and refuse."""
-    differ = sorted(differ, key=lambda name: name != now.leader)  # a new member copies the leader's data
-    known, first = 2 * len(differ) < len(found), ""
-    todo = plan_named_alarm(session, now, differ[0]) if known else None
+def _refuse(session: Session, consent: Consent, now: ClusterState, found: Comparison) -> None:
+    """Raise an alarm for the first member that differs, if needed, and refuse."""
+    if not found.majority:
+        raise refusal(found)
+    todo, first = plan_named_alarm(session, now, found.odd[0]), ""
     if todo and not carry_out(session, consent, todo, now):
         first = "without --dry-run, this task first reports the member with the wrong data to etcd; then "
     raise Refused(
         "the members hold different data; no alarm was disarmed",
-        first
-        + _again(data_checks.advise_resync(differ[:1] if known else differ, found, session.cluster.name)),
-        {name: f"HashKV {one.value:08x} at revision {one.revision}" for name, one in found.items()},
+        first + _again(advise_replacement(found, found.odd[:1])),
+        found.seen,
     )
 
 

@@ -36,6 +36,8 @@ class SnapshotFromData:
     tail: Tail
     into: Path
     diff: str = ""
+    copy: str = "restored.new"
+    """Where the copy is made, below the data directory."""
 
     def __str__(self) -> str:
         return f"copy {self.data}/member, start a temporary etcd on the copy, and save a snapshot of it"
@@ -47,7 +49,7 @@ class SnapshotFromData:
         record = base64.b64encode(self.tail.committing).decode()
         places = (self.data, self.wal, self.programs, temporary_root())
         self.into.unlink(missing_ok=True)
-        values = (*places, self.last, str(self.tail.end), record)
+        values = (*places, self.last, str(self.tail.end), record, self.copy)
         try:
             received(host, Command(scripts.load("restore/revive"), values, about=str(self)), self.into, sent)
         except Incomplete as error:

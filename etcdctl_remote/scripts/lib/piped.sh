@@ -7,6 +7,6 @@
 piped() {
   cd -- "$1" && ln -s /proc/self/fd/3 db.part || return 1
   shift
-  "$@" get etcdctl-remote --limit=1 >/dev/null || return 1
+  "$@" get etcdctl-remote --limit=1 --dial-timeout=10s --command-timeout=30s >/dev/null || return 1
   "$@" --dial-timeout=5s --command-timeout=24h snapshot save db 3>&1 >&2 | compressed
 }

@@ -8,18 +8,18 @@
 . lib/piped.sh
 . lib/temporary_root.sh
 
-data=$1 wal=$2 programs=$3 root=$4 last=$5 at=$6 record=$7
-place=$data/restored.new log=${wal:-$data/member}/wal
+data=$1 wal=$2 programs=$3 root=$4 last=$5 at=$6 record=$7 copy=$8
+place=$data/$copy log=${wal:-$data/member}/wal
 { read -r old <"$place/pid"; } 2>/dev/null && [ "/proc/$old/cwd" -ef "$place" ] && kill -9 "$old"
 rm -rf -- "$place" && mkdir -m 700 -- "$place" || exit 1
 etcd=
 trap '[ -z "$etcd" ] || { kill -9 "$etcd"; wait; } 2>/dev/null; cd / && rm -rf -- "$place"' EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
 free=$(df -Pk -- "$place" | { read -r _; read -r _ _ _ free _; echo "$free"; })
-need=$(du -skL -- "$data/member" "$log" | { n=65536; while read -r size _; do n=$((n + size)); done; echo "$n"; })
+need=$(du -skL -- "$data/member/snap" "$log" | { n=65536; while read -r size _; do n=$((n + size)); done; echo "$n"; })
 [ "$free" -ge "$need" ] || { echo "$data has $free KiB free, but the copy needs $need KiB" >&2; exit 1; }
-cp -a --reflink=auto -- "$data/member" "$place/member" || exit 1
-[ -z "$wal" ] || cp -a --reflink=auto -- "$log" "$place/member/wal" || exit 1
+mkdir -- "$place/member" || exit 1
+cp -aL --reflink=auto -- "$data/member/snap" "$log" "$place/member/" || exit 1
 printf %s "$record" | base64 -d | dd of="$place/member/wal/$last" bs=1 seek="$at" conv=notrunc 2>/dev/null || exit 1
 cd -- "$place" && temporary_root "$root" || exit 1
 env -i PATH="$PATH" ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \

@@ -45,7 +45,7 @@ def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab,
     place = f"{{to: {store}, encrypt: [{own.to_public()}], identity: {tmp_path}/identity.txt}}"
     drive.edit(lab3, backup=place)
     saved = drive.document(lab3, "backup")
-    assert (saved["format"], saved["drilled"], saved["problems"]) == (2, True, [])
+    assert (saved["format"], saved["drilled"], saved["problems"]) == (3, True, [])
     drive.put(first, "whose", "theirs")
     other = forged(lab3, store)
     drive.edit(lab3, backup=place)

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.backups.manifest import Content, Drill, Manifest, pki_of
 from etcdctl_remote.backups.provenance import Provenance, read_provenance, signed
 from etcdctl_remote.pki import backup_key
@@ -38,6 +39,7 @@ OTHERS: dict[str, Any] = {
     "pki": "",
     "pki_sha256": "0" * 64,
     "signature": "0" * 128,
+    "agreement": Agreement(Confirmation.DISPUTED, ("n1",), ("n2",), "a long\nreason " * 100),
 }
 
 
@@ -54,6 +56,14 @@ def test_changing_any_manifest_field_invalidates_the_signature(signer: Signer) -
     for key, value in OTHERS.items():
         assert by.doubt(replace(found, **{key: value})) == "it is not signed with this cluster's key", key
     assert by.doubt(found.after(Drill(NOW, "n1", True, 1.0)))
+
+
+def test_agreement_is_signed_and_cannot_be_taken_out(signer):
+    found, by = signed(replace(SIGNED, agreement=OTHERS["agreement"]), signer), Provenance(signer)
+    read = Manifest.decode(found.encode(), "x.json")
+    assert (json.loads(found.encode())["format"], by.doubt(read), read.counts) == (3, "", False)
+    assert by.doubt(replace(read, agreement=None))
+    assert by.doubt(replace(read, agreement=replace(read.agreement, verdict=Confirmation.CONFIRMED)))
 
 
 def test_journal_verifies_an_unchanged_manifest_without_the_key(tmp_path: Path, signer: Signer) -> None:

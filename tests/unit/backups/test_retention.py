@@ -9,6 +9,7 @@ from datetime import datetime, timedelta, timezone
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.backups.manifest import Manifest, pki_of
 from etcdctl_remote.backups.retention import judge
 from etcdctl_remote.desired.inventory.model import KeepSpec
@@ -176,3 +177,11 @@ def test_unsigned_certificate_backups_stay_until_a_signed_backup_has_some() -> N
 
     assert stay(ours) == {old.name, forged.name, ours.name}
     assert stay(replace(ours, pki=pki_of(ours.name))) == {ours.name}
+
+
+def test_backups_of_a_long_outage_push_out_no_confirmed_one():
+    outage = Agreement(Confirmation.UNCONFIRMED, ("n1",), why="there was no quorum")
+    found = [manifest(NOW - timedelta(hours=hours)) for hours in range(6)]
+    found[:3] = [replace(each, agreement=outage) for each in found[:3]]
+    kept = [bool(each.why) for each in judge(found, KeepSpec(2, 0, 0, 0, 0), LATER)]
+    assert kept == [True, True, False, True, True, False]

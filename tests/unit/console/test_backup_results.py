@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.console.backup_results import saved
 from etcdctl_remote.operations.backups.save import Saved
 from tests.unit.backups.manifests import manifest
@@ -14,7 +15,7 @@ from tests.unit.backups.manifests import manifest
 @pytest.mark.parametrize(
     ("ok", "why", "proof"),
     [
-        (True, "", "test restore passed on this computer in 1.5 s, and the data matches n1"),
+        (True, "", "test restore passed on this computer in 1.5 s"),
         (True, "HashKV was not compared", "test restore passed on this computer in 1.5 s"),
         (False, "n1 has 57 keys", "TEST RESTORE FAILED: n1 has 57 keys"),
     ],
@@ -28,6 +29,20 @@ def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof
     assert lines[0].endswith(f"from n1; {proof}")
     assert why in "\n".join(lines)
     assert lines[-1] == "stored in /backups"
+
+
+@pytest.mark.parametrize(
+    ("verdict", "line"),
+    [
+        ("confirmed", "the data matches n1, n2"),
+        ("not-compared", "it was not compared with a majority of the members (a reason)"),
+        ("disputed", "it is disputed: a reason"),
+        ("unconfirmed", "it is unconfirmed: a reason"),
+    ],
+)
+def test_summary_states_which_members_agreed(verdict, line):
+    found = replace(manifest(), agreement=Agreement(Confirmation(verdict), ("n1", "n2"), why="a reason"))
+    assert line in saved(Saved(found, ())).splitlines()
 
 
 def test_summary_states_that_no_test_restore_ran() -> None:

@@ -25,7 +25,8 @@ from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups import save as operation
-from etcdctl_remote.operations.backups.save import Saved, backup, choose_member, refuse_locked_out, sealed_pki
+from etcdctl_remote.operations.backups.save import Saved, backup, refuse_locked_out, sealed_pki
+from etcdctl_remote.operations.backups.source import choose_member, from_member
 from etcdctl_remote.operations.progress import StageReporter
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.user_interface import UserInterface
@@ -34,7 +35,8 @@ from etcdctl_remote.pki.store import Store as PkiStore
 from etcdctl_remote.plan.journal import Journal, beside
 from etcdctl_remote.plan.steps import snapshot
 from tests.simulation.builders import deployed_world, desired_cluster
-from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, command_result, fake_session
+from tests.simulation.deployment import HashingHost
+from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
 
 BODY = b"all that was written"
 
@@ -83,8 +85,7 @@ def test_member_reporting_an_implausible_raft_index_is_not_chosen(tmp_path: Path
         assert choose_member(replace(now, hosts=hosts)) == "n2"
 
 
-def test_backup_is_refused_from_an_unhealthy_member_or_without_quorum(tmp_path: Path) -> None:
-    """Without a quorum a snapshot may lack what was acknowledged: another task takes that out."""
+def test_no_member_is_chosen_that_is_unhealthy_or_without_quorum(tmp_path: Path) -> None:
     world = deployed_world(desired_cluster(tmp_path))
     world.stop("n1")
     with pytest.raises(Refused, match="n1 is unhealthy"):
@@ -108,9 +109,7 @@ def test_snapshot_denied_by_auth_names_the_missing_root_role(tmp_path: Path) -> 
     with pytest.raises(
         Refused, match="only users with the role root may take a snapshot; nothing was saved"
     ) as caught:
-        operation._save_snapshot(
-            StageReporter(opened, 1), now.hosts["n2"], tmp_path / "x.db", datetime.now(UTC)
-        )
+        from_member(StageReporter(opened, 1), now, "n2", tmp_path / "x.db")
     assert caught.value.hosts == {"n2": "etcdctl-n2 does not have that role (permission denied)"}
     assert f"{GRANT.format('n2')}. Do the same for etcdctl-n1, etcdctl-n3" in caught.value.hint
     silent = {name: replace(host, endpoint=None, endpoint_error=denial) for name, host in now.hosts.items()}
@@ -150,16 +149,17 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
         pki: bytes = b"",
         version: str = "3.6.14",
         clocks: timedelta | None = None,
+        diverged: dict[str, str] | None = None,
     ) -> Saved:
         at = time.time() + clocks.total_seconds() if clocks is not None else 0.0
         seen = replace(now, hosts={name: replace(host, clock=at) for name, host in now.hosts.items()})
-        monkeypatch.setattr(Session, "observe", lambda self: running(seen, version))
+        monkeypatch.setattr(Session, "observe", lambda self, *asked: running(seen, version))
         drill = Drill(datetime(2026, 12, 20, tzinfo=UTC), "laptop", ok, 1.0, "" if ok else "n2 has 57 keys")
         restored = Restored(Content(1, 0, 2, 3), (), False, "laptop", 1.0)
         monkeypatch.setattr(operation, "compared", lambda *given: (restored, drill))
         folder = tmp_path / "run"
         folder.mkdir(exist_ok=True)
-        opened = fake_session(*(LocalHost(name) for name in now.hosts))
+        opened = fake_session(*(HashingHost(name, diverged or {}) for name in now.hosts))
         ui = UserInterface(tell=(messages if messages is not None else []).append)
         journal = Journal(beside(opened.cluster.source))
         return backup(replace(opened, ui=ui, journal=journal), stores, folder, pki=pki)
@@ -241,7 +241,11 @@ def test_backup_is_stored_unsigned_when_there_are_no_certificates(save: Back, tm
         "is not signed, so other computers cannot verify its origin: certs/demo contains no certificates"
         in messages[0]
     )
-    assert json.loads((folder.path / f"{found.manifest.name}.json").read_bytes())["format"] == 1
+    assert (
+        json.loads((folder.path / f"{found.manifest.name}.json").read_bytes())
+        .keys()
+        .isdisjoint({"signature", "pki_sha256"})
+    )
     assert look(folder, "demo", read_provenance(cluster_spec())).doubts == {}
     assert look(folder, "demo").doubts == {found.manifest.name: "it is not signed"}
 
@@ -252,6 +256,27 @@ def test_mismatching_snapshot_is_stored_but_marked_as_failed(save: Back, tmp_pat
     found = save(folder, ok=False)
     assert found.problems == ("the snapshot is stored, but does not match the data of n3: n2 has 57 keys",)
     assert [each.drilled for each in look(folder, "demo").manifests] == [False]
+
+
+@pytest.mark.parametrize(
+    ("diverged", "node", "verdict", "members", "others", "counts"),
+    [
+        ({}, "n3", "confirmed", ("n1", "n2", "n3"), (), True),
+        ({"n3": "x"}, "n2", "confirmed", ("n1", "n2"), ("n3",), True),
+        ({"n1": "x"}, "n3", "confirmed", ("n2", "n3"), ("n1",), True),
+        ({"n1": "x", "n2": "y"}, "n3", "disputed", ("n3",), ("n1", "n2"), False),
+    ],
+)
+def test_backup_counts_only_if_a_majority_holds_its_data(
+    save, tmp_path, diverged, node, verdict, members, others, counts
+):
+    folder = Folder(tmp_path / "folder")
+    found = save(folder, diverged=diverged)
+    (stored,) = look(folder, "demo").manifests
+    agreed = stored.agreement
+    assert (stored.node, agreed.verdict, agreed.members, agreed.others) == (node, verdict, members, others)
+    assert stored.counts is counts
+    assert [problem.code for problem in found.problems] == (["data-differs"] if diverged else [])
 
 
 def test_with_pki_without_recipients_is_a_usage_error() -> None:

@@ -13,9 +13,9 @@ import pytest
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.operations.compare.member_lists import refuse_list_mismatch
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.releases.steps import snapshot
-from etcdctl_remote.operations.rollout.data_checks import refuse_list_mismatch
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory
 from tests.unit.operations.releases.upgrades import (
@@ -208,7 +208,7 @@ def test_upgrade_is_refused_if_members_hold_different_data(deploy_release: Deplo
     """Before anything is stopped or told to etcd; what has begun goes on."""
     deployment = deploy_release("3.5.37")
     deployment.diverged["n3"] = "a stray key"
-    with pytest.raises(Refused, match="the members hold different data at revision") as error:
+    with pytest.raises(Refused, match="the data of n3 differs from that of the majority") as error:
         upgrade(deployment, Version(3, 6, 18))
     assert (
         "`replace-node --name n3 --confirm demo` to copy the data from the other members" in error.value.hint
@@ -218,18 +218,7 @@ def test_upgrade_is_refused_if_members_hold_different_data(deploy_release: Deplo
     deployment.diverged["n2"] = "another"
     with pytest.raises(Refused) as error:
         upgrade(deployment, Version(3, 6, 18))
-    assert "no majority agrees" in error.value.hint
-
-
-def test_the_data_of_a_big_database_is_not_compared(deploy_release: DeploymentFactory) -> None:
-    """No member takes a write while it hashes; the plan says so, and what does it by hand."""
-    deployment = deploy_release("3.5.37")
-    deployment.diverged["n3"] = "a stray key"
-    seen_as(deployment, lambda host: _seen(host, db_size=3 << 30) if host.endpoint else host)
-    todo = upgrade(deployment, Version(3, 6, 18))
-    assert any(
-        "the members' data is not compared: the database is large (3 GiB)" in note for note in todo.notes
-    )
+    assert "no majority agrees" in error.value.message
 
 
 def test_release_that_denies_status_to_non_root_users_is_refused(deploy_release: DeploymentFactory) -> None:

@@ -20,10 +20,11 @@ from etcdctl_remote.observed.file_state import Marker, PathState
 from etcdctl_remote.observed.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.observed.unit_state import UnitConfig, UnitState
+from etcdctl_remote.operations.compare import hashes
 from etcdctl_remote.operations.connect.interface_addresses import candidates
 from etcdctl_remote.operations.members import initial_cluster, readdress_rolling
 from etcdctl_remote.operations.members.target import find
-from etcdctl_remote.operations.rollout import data_checks, membership, restore_state
+from etcdctl_remote.operations.rollout import membership, restore_state
 from etcdctl_remote.operations.status import logs
 from etcdctl_remote.operations.upkeep import compact
 from etcdctl_remote.remote import fence
@@ -137,7 +138,7 @@ def test_any_hashkv_output_gives_valid_numbers_or_an_error(text: str) -> None:
     host = cast(
         Host, CannedHost("n1", {"compute the hash": command_result(text.encode("utf-8", "replace").decode())})
     )
-    found, why = untrusted_input.result_or_refusal(lambda: data_checks.hashed(host, UNIT_CONFIG, 0), Failed)
+    found, why = untrusted_input.result_or_refusal(lambda: hashes.hashed(host, UNIT_CONFIG, 0), Failed)
     if found is None:
         assert "returned no hash" in why
         return
@@ -155,8 +156,8 @@ def test_hash_of_a_never_compacted_member_is_parsed(before: str) -> None:
         '1904773793635818400,"revision":3,"raft_term":2},"hash":3628877040,"compact_revision":-1,"hash_revision":2}}]\n'
     )
     host = cast(Host, CannedHost("n1", {"compute the hash": command_result(before + text)}))
-    assert data_checks.hashed(host, UNIT_CONFIG, 2) == data_checks.Hash(2, 0, 3628877040)
-    assert data_checks.hashed(host, UNIT_CONFIG, data_checks.AT_NOW) == data_checks.Hash(3, 0, 3628877040)
+    assert hashes.hashed(host, UNIT_CONFIG, 2) == hashes.Hash(2, 0, 3628877040)
+    assert hashes.hashed(host, UNIT_CONFIG, hashes.NEWEST) == hashes.Hash(3, 0, 3628877040)
 
 
 @untrusted_input.few_examples

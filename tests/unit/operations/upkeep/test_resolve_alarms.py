@@ -120,7 +120,7 @@ def test_corrupt_alarm_is_disarmed_if_all_members_hold_the_same_data(
         world.alarms = [(accused, "CORRUPT")]
         todo = run(deployment)
         assert (kinds(todo), world.alarms) == (["DisarmAlarms", "ProveWrites"], [])
-    assert "n1, n2, n3 hold the same data: same HashKV at the same revision" in deployment.messages
+    assert "n1, n2, n3 hold the same data at revision 1000" in deployment.messages
 
 
 def test_member_with_different_data_is_named_and_the_alarm_stays(make_deployment: DeploymentFactory) -> None:
@@ -171,7 +171,9 @@ def test_leader_with_different_data_is_advised_for_replacement_first(
     world.alarms = [(0, "CORRUPT")]
     with pytest.raises(Refused) as caught:
         run(deployment)
-    assert caught.value.hint.startswith("run `replace-node --name n4 --confirm demo`")
+    assert caught.value.hint.startswith(
+        "run `move-leader --to n1`, then `replace-node --name n4 --confirm demo`"
+    )
 
 
 def test_no_member_is_blamed_if_no_majority_agrees(make_deployment: DeploymentFactory) -> None:
@@ -182,8 +184,8 @@ def test_no_member_is_blamed_if_no_majority_agrees(make_deployment: DeploymentFa
     world.alarms = [(0, "CORRUPT")]
     with pytest.raises(Refused) as caught:
         run(deployment, "demo")
-    assert caught.value.hint.startswith("check each member")
-    assert "because no majority agrees" in caught.value.hint
+    assert caught.value.hint.startswith("`compare` shows")
+    assert "no majority agrees (one against one: n1 against n2)" in caught.value.message
     assert world.alarms == [(0, "CORRUPT")]
 
 

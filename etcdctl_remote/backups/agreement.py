@@ -1,0 +1,64 @@
+"""Which members held the data of a backup when it was taken: a part of its manifest. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any
+
+from ..untrusted import MEMBER, line
+from . import fields
+
+LONGEST = 500
+"""Characters kept of a reason."""
+
+
+class Confirmation(StrEnum):
+    """Manifests store the values: never change one."""
+
+    CONFIRMED = "confirmed"
+    """A majority of the voters held this data."""
+    NOT_COMPARED = "not-compared"
+    """Too few members could be compared. None was seen to differ."""
+    DISPUTED = "disputed"
+    """The members differed, and no majority agreed."""
+    UNCONFIRMED = "unconfirmed"
+    """There was no quorum, so acknowledged writes may be missing."""
+
+
+@dataclass(frozen=True)
+class Agreement:
+    """The result of comparing a backup's member with the others."""
+
+    verdict: Confirmation
+    members: tuple[str, ...]
+    """The nodes that held this data, including the one that it came from."""
+    others: tuple[str, ...] = ()
+    """The nodes that held other data."""
+    why: str = ""
+    """Why it is not confirmed."""
+
+    @property
+    def objection(self) -> str:
+        """Say why the backup does not count; empty if it may."""
+        doubted = self.verdict in (Confirmation.DISPUTED, Confirmation.UNCONFIRMED)
+        return f"it is {self.verdict}: {self.why}" if doubted else ""
+
+    def document(self) -> dict[str, object]:
+        """Convert it to JSON values that read back unchanged."""
+        return {
+            "verdict": self.verdict.value,
+            "members": list(self.members),
+            "others": list(self.others),
+            "why": line(self.why, LONGEST),
+        }
+
+    @classmethod
+    def read(cls, found: Mapping[str, Any]) -> Agreement:
+        """Validate each value; ValueError, TypeError or LookupError if one is invalid."""
+        members, others = (
+            tuple(fields.text(key, name, MEMBER) for name in fields.several(found[key]))
+            for key in ("members", "others")
+        )
+        return cls(Confirmation(found["verdict"]), members, others, line(found["why"], LONGEST))

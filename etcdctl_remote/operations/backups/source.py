@@ -1,0 +1,112 @@
+"""Choose the member that a snapshot comes from, and check that the others hold the same data."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from ...backups.agreement import Agreement, Confirmation
+from ...backups.spool import refuse_full
+from ...desired.inventory.model import Version
+from ...desired.layout import Layout
+from ...errors import Refused
+from ...observed import auth
+from ...observed.health import LAG
+from ...observed.member_state import DENIAL
+from ...observed.state import ClusterState
+from ...plan.quorum_view import quorum_view
+from ...plan.steps import snapshot
+from ..compare.compare import compare_serving
+from ..compare.comparison import Comparison
+from ..progress import StageReporter
+
+
+@dataclass(frozen=True)
+class Taken:
+    """A snapshot that has arrived on this computer, and its member."""
+
+    node: str
+    cluster_id: int
+    member_id: int
+    version: Version
+    sums: snapshot.Sums
+    agreement: Agreement | None = None
+
+
+def from_majority(doing: StageReporter, now: ClusterState, path: Path, node: str = "") -> Taken:
+    """Save a snapshot, then compare the members. If its member is not in their majority, save from one that is.
+
+    The snapshot comes first, because the cluster may be failing.
+    """
+    taken = from_member(doing, now, choose_member(now, node), path)
+    with doing.stage("compare the members"):
+        found = compare_serving(doing.session, now, {taken.node: path})
+    if found.majority and taken.node not in found.majority:
+        path.unlink()
+        doing.total += 1
+        taken = from_member(doing, now, min(found.majority, key=lambda name: name == now.leader), path)
+    return replace(taken, agreement=agreement(found, taken.node))
+
+
+def agreement(found: Comparison, node: str) -> Agreement:
+    """Say how far a comparison confirms the data of one member."""
+    same = next((tuple(sorted(group)) for group in found.groups if node in group), (node,))
+    others = tuple(name for name in found.compared if found.differs and name not in same)
+    if node in found.majority and len(same) > 1:
+        return Agreement(Confirmation.CONFIRMED, same, others)
+    if found.differs:
+        return Agreement(Confirmation.DISPUTED, same, others, found.summary)
+    return Agreement(Confirmation.NOT_COMPARED, same, why=found.why_skipped or f"{node} is the only member")
+
+
+def choose_member(now: ClusterState, node: str = "") -> str:
+    """Choose the member to save from: the most up-to-date healthy voter, a follower if possible."""
+    sound = {
+        m.name for m in quorum_view(now).members if m.voter and m.live and m.lag <= LAG and not m.corrupt
+    }
+    able = {
+        name: -now.apart(name)
+        for name, host in now.serving.items()
+        if host.installed and host.endpoint and (name in sound or name == node)
+    }
+    if node in able:
+        return node
+    denied = [name for name in now.denied if node in ("", name)]
+    if denied and (node or not able):
+        config = now.hosts[denied[0]].installed
+        etcdctl = config.etcdctl if config else Layout().etcdctl
+        raise _denied(denied, {name: auth.denial(name, now.hosts[name]) for name in denied}, etcdctl)
+    if node or not able:
+        raise Refused(
+            f"{f'{node} is unhealthy and cannot' if node else 'no member can'} provide a snapshot; nothing was saved",
+            "`status` shows why, and what to do",
+        )
+    return max(able, key=lambda name: (name != now.leader, able[name], name))
+
+
+def _denied(nodes: Sequence[str], seen: Mapping[str, str], etcdctl: str) -> Refused:
+    """Say whose certificate needs which role."""
+    return Refused(
+        "etcd auth is enabled, and only users with the role root may take a snapshot; nothing was saved",
+        auth.advise_users(nodes, etcdctl),
+        seen,
+    )
+
+
+def from_member(doing: StageReporter, now: ClusterState, node: str, path: Path) -> Taken:
+    """Save the snapshot of a member that serves."""
+    session, config, status = doing.session, now.installed[node], now.endpoints[node]
+    refuse_full(path.parent, status.db_size)
+    with doing.stage("save a snapshot", node, status.db_size) as sent:
+        try:
+            sums = snapshot.fetch(session.fleet.hosts[node], config.argv, path, sent, status.db_size)
+        except snapshot.Incomplete as error:
+            if not (denial := DENIAL.search(error.why)):
+                raise
+            # The next backup may use another node.
+            nodes = dict.fromkeys((node, *(each.name for each in session.cluster.nodes)))
+            seen = {node: f"{auth.user(node)} does not have that role ({denial[1]})"}
+            raise _denied(tuple(nodes), seen, config.etcdctl) from error
+    version = Version.leading(status.version) if status.version else session.cluster.version
+    return Taken(node, status.cluster_id, status.member_id, version, sums)

@@ -1,0 +1,83 @@
+"""Save what the best member has, when there is no quorum. The member may run or not, and stays as it is.
+
+Its last writes are only in its log. So, as in `recover`, a temporary etcd applies the log to a copy of the data. Where that
+fails, for example on a full disk, the database file alone is saved.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+
+from ...backups.agreement import Agreement, Confirmation
+from ...backups.bbolt import Malformed
+from ...backups.differences import History
+from ...errors import Failed, Refused, Unreachable, bare
+from ...observed.state import ClusterState, Data
+from ...plan.step import silently
+from ...plan.steps import snapshot
+from ..recovery.surviving_logs import Survivor, read_logs, snapshot_step
+from ..rollout.release_checks import version_of
+from ..session import Session
+from .source import Taken
+
+
+def from_best_member(session: Session, now: ClusterState, path: Path, node: str = "") -> Taken:
+    """Save the data of `node`, or of the member that raft would elect. If that cannot be read, try the next."""
+    having = (name for name in now.installed if now.hosts[name].data in (Data.MEMBER, Data.NO_LOG))
+    now = replace(now, hosts={name: now.hosts[name] for name in having if node in ("", name)})
+    logs, failed = read_logs(session, now), dict(now.unreachable)
+    _refuse_several_clusters(logs)
+    for name in sorted(now.hosts, key=lambda name: logs[name].rank if name in logs else (0, 0), reverse=True):
+        try:
+            return _save(session, now, name, logs.get(name), path)
+        except (Failed, Unreachable) as problem:
+            failed[name] = bare(name, problem)
+        except Malformed as error:
+            failed[name] = f"its database is damaged: {error}"
+        session.ui.tell(f"the data of {name} could not be saved: {failed[name]}")
+    raise Refused(
+        f"{f'{node} cannot' if node else 'no member can'} provide a snapshot; nothing was saved",
+        "`status` shows why, and what to do",
+        failed,
+    )
+
+
+def _save(session: Session, now: ClusterState, node: str, log: Survivor | None, path: Path) -> Taken:
+    cluster, host = session.cluster, now.hosts[node]
+    if log and _save_with_log(session, now, log, path):
+        extent = f"what {node} had received by {log.written:%Y-%m-%d %H:%M:%S} UTC"
+    else:
+        snapshot.fetch_file(session.fleet.hosts[node], now.installed[node].data, path, lambda size: None)
+        extent = f"the database file of {node}, up to revision {History.read(node, path).last}"
+    why = f"there was no quorum, so it has only {extent}, and may lack acknowledged writes"
+    ids = (log.tail.cluster, log.tail.member) if log else (0, 0)
+    version = version_of(cluster.paths.etcd, host) or cluster.version
+    return Taken(
+        node, *ids, version, snapshot.read(path), Agreement(Confirmation.UNCONFIRMED, (node,), why=why)
+    )
+
+
+def _save_with_log(session: Session, now: ClusterState, log: Survivor, path: Path) -> bool:
+    # `backup` takes no lock, so its copy must not be where another run works.
+    step = replace(
+        snapshot_step(session.cluster, now, log, path), copy=f"member/backup.{secrets.token_hex(4)}"
+    )
+    try:
+        step.run(session.fleet.hosts[log.node], silently)
+    except Failed as problem:
+        session.ui.tell(f"{problem.message}; saving its database file instead")
+        return False
+    return True
+
+
+def _refuse_several_clusters(logs: Mapping[str, Survivor]) -> None:
+    """A host that was down during a restore has the old cluster's log, and that may be the longest."""
+    if len({log.tail.cluster for log in logs.values()}) > 1:
+        raise Refused(
+            "there is no quorum, and the hosts have data of different clusters; nothing was saved",
+            f"choose the data to save: {' or '.join(f'`backup --node {name}`' for name in logs)}",
+            {name: f"has a member of cluster {log.tail.cluster:x}: {log}" for name, log in logs.items()},
+        )

@@ -1,0 +1,39 @@
+"""Check that all members have the same member list. Pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Refused
+from ...observed.member_state import Member
+from ...observed.state import ClusterState
+
+
+def refuse_list_mismatch(cluster: ClusterSpec, now: ClusterState) -> None:
+    """Refuse if members have different member lists.
+
+    3.6 reads the list from a place that older patches of 3.5 did not keep up to date. A removed member may be back
+    there, and a promoted one may be a learner again (etcd-io/etcd#19557, #20793).
+    """
+    lists = {name: _listed(host.members) for name, host in now.serving.items() if host.members}
+    counts = Counter(lists.values())
+    if len(counts) < 2:
+        return
+    ((common, count),) = counts.most_common(1)
+    if 2 * count > len(lists):
+        odd = (name for name in lists if lists[name] != common)
+        commands = ", then ".join(f"`replace-node --name {name} --confirm {cluster.name}`" for name in odd)
+        fix = f"run {commands} to copy the data from the other members"
+    else:
+        fix = "check each list against the inventory before you replace a member, because no majority agrees"
+    raise Refused(
+        f"the members of {cluster.name} have different member lists",
+        f"if the difference persists, {fix}. Then run the task again",
+        {name: f"lists {listed}" for name, listed in lists.items()},
+    )
+
+
+def _listed(members: Collection[Member]) -> str:
+    return ", ".join(sorted(f"{each.id:x} (learner)" if each.learner else f"{each.id:x}" for each in members))

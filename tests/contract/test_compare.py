@@ -1,0 +1,140 @@
+"""Compare real databases. Each member is an etcd of its own on loopback, so that a test decides what it receives."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.backups.differences import Difference
+from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.observed import etcdctl
+from etcdctl_remote.observed.state import ClusterState, Data, HostState
+from etcdctl_remote.operations.compare import hashes
+from etcdctl_remote.operations.compare.compare import compare
+from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.lab.fixture_types import NEWEST
+from tests.simulation.fake_hosts import LocalHost, fake_session
+from tests.waiting import until
+
+pytestmark = pytest.mark.contract
+
+
+@dataclass
+class Member:
+    """It also stands for its unit."""
+
+    name: str
+    process: subprocess.Popen
+    argv: tuple[str, ...]
+    data: str
+    listed: tuple[str, ...] = ()
+
+    def ask(self, *words):
+        return subprocess.check_output([*self.argv, *words], text=True)
+
+    def stop(self):
+        self.process.terminate()
+        self.process.wait()
+
+    def overwrite(self, old, new):
+        path = Path(self.data, "member/snap/db")
+        until(lambda: old in path.read_bytes())
+        with path.open("r+b") as file:
+            while (at := path.read_bytes().find(old)) >= 0:
+                os.pwrite(file.fileno(), new, at)
+
+    def observed(self):
+        if self.process.poll() is not None:
+            return HostState(self.name, installed=self, data=Data.MEMBER)
+        status = etcdctl.endpoint(self.ask("endpoint", "status", "-w", "json"))
+        return HostState(self.name, installed=self, data=Data.MEMBER, endpoint=status, members=())
+
+
+@pytest.fixture
+def version():
+    return NEWEST
+
+
+@pytest.fixture
+def members(programs, version, tmp_path, monkeypatch):
+    found, folder = [], programs(version)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    with ExitStack() as stack:
+        for name in ("n1", "n2", "n3"):
+            process, address = stack.enter_context(running_etcd(folder, tmp_path / name))
+            assert wait_for_leader(process, address)
+            argv = (str(folder / "etcdctl"), f"--endpoints={address}")
+            found.append(Member(name, process, argv, str(tmp_path / name)))
+        yield found
+
+
+def write(members, *commands):
+    for member in members:
+        for command in commands:
+            member.ask(*command.split())
+
+
+def compared(members, meanwhile=lambda: None):
+    now = ClusterState({member.name: member.observed() for member in members})
+    meanwhile()
+    return compare(fake_session(*(LocalHost(member.name) for member in members)), now)
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_damage_after_a_compaction_is_found_although_etcd_saved_a_hash(members):
+    write(members, "put a 1", "put a GOOD", "compact --physical 3")
+    assert compared(members).ok
+    members[2].overwrite(b"GOOD", b"EVIL")
+    found = compared(members)
+    assert (found.odd, found.keys) == (("n3",), {"n3": (Difference(b"a", 3),)})
+
+
+def test_member_that_lost_its_last_write_differs(members):
+    write(members, "put a 1")
+    write(members[1:], "put b 2")
+    found = compared(members)
+    assert (found.odd, found.keys) == (("n1",), {"n1": (Difference(b"b", 3, "n1"),)})
+
+
+def test_large_databases_are_compared_by_snapshots_of_different_moments(members, monkeypatch):
+    monkeypatch.setattr(hashes, "SMALL", 0)
+    monkeypatch.setattr(hashes, "MOST_KEYS", 1)
+    write(members, "put kept GOOD", "put a 1", "put a 2", "put gone 1", "del gone")
+    write(members[1:2], "compact --physical 6")
+    later = ("put a 3", "compact --physical 7")
+    found = compared(members, lambda: write(members[2:], *later))
+    assert (found.ok, found.seen["n3"]) == (True, "snapshot at revision 7")
+    write(members[:2], later[0])
+    members[0].overwrite(b"GOOD", b"EVIL")
+    found = compared(members)
+    assert (found.odd, found.keys) == (("n1",), {"n1": (Difference(b"kept", 2),)})
+
+
+def test_key_that_is_missing_below_the_compaction_is_found(members):
+    write(members[:2], "put a 1", "put b 1", "put b 2")
+    write(members[2:], "put b 0", "put b 1", "put b 2", "compact --physical 4")
+    assert Difference(b"a", 2, "n3") in compared(members).keys["n3"]
+
+
+@pytest.mark.parametrize(("key", "odd"), [(b"EARLY", ("n2",)), (b"LATER", ())])
+def test_stopped_member_decides_a_tie_only_if_it_has_the_revision(members, key, odd):
+    write(members, "put a EARLY")
+    write(members[1:], "put b LATER")
+    for member in members:
+        member.stop()
+    members[1].overwrite(key, b"WRONG")
+    found = compared(members)
+    assert (found.differs, found.odd) == (True, odd)
+
+
+def test_database_with_a_damaged_structure_differs(members):
+    write(members, "put a 1", "put b 2")
+    members[0].stop()
+    members[0].overwrite((3).to_bytes(8) + b"_", (1).to_bytes(8) + b"_")
+    found = compared(members)
+    assert (found.odd, found.seen["n1"]) == (("n1",), "its database is damaged: a revision is out of order")

@@ -1,0 +1,70 @@
+"""Without a quorum, `backup` saves what the best member has."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import drive, saved_cluster
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+KILL = "systemctl kill -s KILL etcd; systemctl stop etcd"
+
+
+def unconfirmed(lab):
+    done = drive.run(lab, "backup", "-o", "json")
+    assert done.code == 1, done
+    saved = done.json()
+    assert (saved["agreement"]["verdict"], saved["problem_codes"]) == ("unconfirmed", ["backup-unconfirmed"])
+    assert saved["drilled"]
+    return saved
+
+
+def restored(lab, saved):
+    done = drive.must(lab, "restore", "--from", saved["name"], "--confirm", lab.name)
+    assert "unconfirmed" in done.out + done.err
+    return drive.get(lab.nodes[0], "last")
+
+
+def test_stopped_member_with_the_last_write_is_preferred_to_a_running_one(lab3):
+    """The write is only in the log: etcd commits it to the database an hour later."""
+    drive.edit(lab3, auth="true", settings="{backend-batch-interval: 1h}")
+    drive.deploy(lab3)
+    n1, n2, n3 = lab3.nodes
+    confirmed = drive.document(lab3, "backup")["name"]
+    execute(n3, "systemctl stop etcd")
+    drive.put(n1, "last", "acknowledged")
+    execute(n1, KILL)
+    execute(n2, KILL)
+    execute(n3, "systemctl start --no-block etcd")
+    saved = unconfirmed(lab3)
+    assert saved["node"] != "n3"
+    assert execute(lab3.node(saved["node"]), "ls /var/lib/etcd/member").split() == ["snap", "wal"]
+    planned = drive.document(lab3, "restore", "--from", "latest", "-n")
+    assert confirmed in planned["title"]
+    assert any(f"`restore --from {saved['name']}`" in note for note in planned["notes"])
+    assert restored(lab3, saved) == "acknowledged"
+
+
+def test_last_running_member_is_saved_and_keeps_running(lab3):
+    saved_cluster.restore(lab3)
+    drive.put(lab3.nodes[0], "last", "acknowledged")
+    for node in lab3.nodes[1:]:
+        execute(node, f"{KILL}; rm -r /var/lib/etcd/member")
+    before = drive.pids(lab3)
+    saved = unconfirmed(lab3)
+    assert drive.pids(lab3) == before
+    assert drive.run(lab3, "backup.list", "--check").code == 1
+    assert restored(lab3, saved) == "acknowledged"
+
+
+def test_database_file_is_saved_if_no_log_is_left(lab3):
+    saved_cluster.restore(lab3)
+    drive.put(lab3.nodes[0], "last", "acknowledged")
+    drive.must(lab3, "stop", "--confirm", lab3.name)
+    for node in lab3.nodes:
+        execute(node, "rm -r /var/lib/etcd/member/wal")
+    saved = unconfirmed(lab3)
+    assert "database file" in saved["agreement"]["why"]
+    assert restored(lab3, saved) == "acknowledged"

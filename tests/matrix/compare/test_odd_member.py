@@ -1,0 +1,138 @@
+"""One member holds a wrong value, and etcd has raised no alarm. No task may spread it, or call it good."""
+
+from __future__ import annotations
+
+import re
+import shlex
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.releases import FOR_TESTS
+from tests.cluster import damaged_value, drive, invariants, saved_cluster
+from tests.cluster.damaged_value import EVIL, GOOD, KEY, damage, values
+from tests.waiting import until
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+
+@pytest.fixture
+def lab(lab3):
+    """n1 leads."""
+    saved_cluster.restore(lab3)
+    damaged_value.put(lab3)
+    drive.must(lab3, "move-leader", "--to", "n1", "-y")
+    return lab3
+
+
+def failing(lab, code, *words):
+    done = drive.run(lab, *words, "-o", "json")
+    assert done.code == code, done
+    assert GOOD[4:] not in done.out + done.err, "a value was shown"
+    return done.json()
+
+
+def commands(hint):
+    return [shlex.split(each) for each in re.findall(r"`([^`]+)`", hint)]
+
+
+def follow(lab, hint):
+    for words in commands(hint):
+        drive.must(lab, *words)
+
+
+def assert_repaired(lab):
+    assert values(lab.nodes) == {GOOD}
+    assert drive.document(lab, "compare")["groups"] == [[node.name for node in lab.nodes]]
+
+
+def test_backup_is_taken_from_the_majority_and_names_the_odd_member(lab):
+    damage(lab.node("n3"))
+    done = drive.run(lab, "backup", "--node", "n3", "-o", "json")
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    assert_repaired(lab)
+    saved = done.json()
+    assert (done.code, saved["node"], saved["problem_codes"]) == (1, "n2", ["data-differs"])
+    assert saved["agreement"] == {
+        "verdict": "confirmed",
+        "members": ["n1", "n2"],
+        "others": ["n3"],
+        "why": "",
+    }
+    drive.assert_line(done, "the data of n3 differs", "`compare`")
+    assert drive.document(lab, "backup")["agreement"]["members"] == ["n1", "n2", "n3"]
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_compare_finds_damage_after_a_compaction_and_its_advice_repairs_it(lab_factory, version):
+    """Without a later write, etcd would answer with the hash that it saved at the compaction."""
+    lab = lab_factory(version=version)
+    drive.edit(lab, auth="true")
+    drive.deploy(lab)
+    damaged_value.put(lab)
+    revision = invariants.ask_member(lab.nodes[0], "get", KEY)["header"]["revision"]
+    execute(lab.nodes[0], 'etcdctl.sh compact --physical "$1"', str(revision))
+    assert drive.document(lab, "backup")["agreement"]["members"] == ["n1", "n2", "n3"]
+    leader = drive.document(lab, "status")["leader"]
+    damage(lab.node(leader))
+    with drive.untouched(lab, but="/var/lib/etcd/member/"):
+        found = failing(lab, 1, "compare")
+    assert (found["odd"], [each["key"] for each in found["differences"]]) == ([leader], [KEY])
+    follow(lab, found["hint"])
+    assert_repaired(lab)
+
+
+def test_sound_follower_that_cannot_start_is_not_replaced_from_the_odd_leader(lab):
+    damage(lab.node("n1"))
+    execute(lab.node("n2"), "systemctl restart --no-block etcd")
+    crashes = "journalctl -u etcd | grep -c 'data inconsistency' || true"
+    until(lambda: int(execute(lab.node("n2"), crashes)), lambda: "n2 has started")
+    for task in ("replace-node", "remove-node"):
+        refused = failing(lab, 4, task, "--name", "n2", "--confirm", lab.name)
+        assert "one against one" in refused["error"]
+    assert failing(lab, 1, "backup")["agreement"]["verdict"] == "disputed"
+    assert drive.run(lab, "backup.list", "--check").code == 1
+    found = failing(lab, 1, "compare")
+    assert (found["majority"], found["odd"]) == (["n2", "n3"], ["n1"])
+    follow(lab, found["hint"])
+    assert_repaired(lab)
+
+
+def test_one_against_one_shows_how_to_decide(lab):
+    damage(lab.node("n1"))
+    execute(lab.node("n2"), "systemctl stop etcd && rm -r /var/lib/etcd/member")
+    found = failing(lab, 1, "compare")
+    assert (found["groups"], found["odd"]) == ([["n1"], ["n3"]], [])
+    read_n1, read_n3, _, stop, _, from_n3 = commands(found["hint"])
+    assert [drive.must(lab, *read).out.split()[-1] for read in (read_n1, read_n3)] == [EVIL, GOOD]
+    drive.must(lab, *stop)
+    drive.must(lab, *from_n3)
+    assert_repaired(lab)
+
+
+def test_odd_member_that_cannot_start_is_named_by_its_database_file(lab):
+    damage(lab.node("n3"))
+    execute(lab.node("n3"), "systemctl restart etcd || true")
+    found = failing(lab, 1, "compare")
+    assert found["odd"] == ["n3"]
+    follow(lab, found["hint"])
+    assert_repaired(lab)
+
+
+def test_new_host_gets_no_data_from_the_odd_leader(lab_factory):
+    lab = lab_factory(4)
+    drive.name_only(lab, "n1", "n2", "n3")
+    drive.deploy(lab)
+    damaged_value.put(lab)
+    drive.must(lab, "move-leader", "--to", "n1", "-y")
+    damage(lab.node("n1"))
+    drive.name_only(lab, "n1", "n2", "n3", "n4")
+    for words in (
+        "add-node -n",
+        "add-node -y",
+        "replace-node --name n2 --with n4 -y",
+        "remove-node --name n3 -y",
+    ):
+        assert "the data of n1 differs" in failing(lab, 4, *words.split())["error"]
+    drive.must(lab, "replace-node", "--name", "n1", "--with", "n4", "--confirm", lab.name)
+    assert values(lab.nodes[1:]) == {GOOD}
