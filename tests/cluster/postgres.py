@@ -86,7 +86,7 @@ class Postgres:
         self.processes[0].kill()
         self.processes[0].wait()
         leads = self.log.count(_LEADS)
-        self.processes[0] = _start(self.place, self.programs / "patroni", [str(file)], "patroni.log")
+        self.processes[0] = start(self.place, self.programs / "patroni", [str(file)], "patroni.log")
         until(lambda: self.log.count(_LEADS) > leads, 60, lambda: self.log)
 
     @property
@@ -146,17 +146,17 @@ def serving(base: Path, section: dict[str, Any]) -> Iterator[Postgres]:
     found = programs()
     assert isinstance(found, Path)
     running = Postgres(base, base / "environment" / "bin", free_port())
-    (base / "patroni.yaml").write_text(yaml.safe_dump(_configuration(running, found, section)), "utf-8")
+    (base / "patroni.yaml").write_text(yaml.safe_dump(configuration(running, found, section)), "utf-8")
     (base / "sockets").mkdir()
     for path in (base, base / "sockets"):
         shutil.chown(path, USER, USER)
     _give_files(section)
     started = running.processes
-    started.append(_start(base, running.programs / "patroni", [str(base / "patroni.yaml")], "patroni.log"))
+    started.append(start(base, running.programs / "patroni", [str(base / "patroni.yaml")], "patroni.log"))
     try:
         until(lambda: _LEADS in running.log, 60, lambda: running.log)
         words = ["-c", _WRITER, str(base / "written"), running.address]
-        started.append(_start(base, running.programs / "python", words, "writer.log"))
+        started.append(start(base, running.programs / "python", words, "writer.log"))
         until(lambda: len(running.writes) > 20, 30, lambda: (base / "writer.log").read_text("utf-8"))
         yield running
     finally:
@@ -179,7 +179,7 @@ def until(true: Callable[[], object], seconds: float, log: Callable[[], str]) ->
         time.sleep(0.2)
 
 
-def _start(base: Path, program: Path, words: Sequence[str], log: str) -> subprocess.Popen[bytes]:
+def start(base: Path, program: Path, words: Sequence[str], log: str) -> subprocess.Popen[bytes]:
     with (base / log).open("ab") as said:
         return subprocess.Popen(
             [str(program), *words],
@@ -194,7 +194,7 @@ def _start(base: Path, program: Path, words: Sequence[str], log: str) -> subproc
         )
 
 
-def _configuration(running: Postgres, found: Path, section: dict[str, Any]) -> dict[str, Any]:
+def configuration(running: Postgres, found: Path, section: dict[str, Any]) -> dict[str, Any]:
     rest = f"127.0.0.1:{free_port()}"
     served = {
         "listen": f"127.0.0.1:{running.port}",

@@ -1,0 +1,168 @@
+"""A primary and a replica under Patroni on this machine, with a lab's cluster. The replica can be made to lag."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import shutil
+import subprocess
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+import yaml
+
+from tests.ports import free_port
+
+from . import declared_clients, drive, postgres
+from .postgres import USER, Postgres
+
+# Delivered files on this computer are only their owner's, so Patroni gets a copy.
+_RELOAD = """cd {base} && cp delivered/current/* given/ && sed -i s,delivered/current,given, given/patroni.yml &&
+chown -R postgres given && for file in pg?/pid; do [ ! -f "$file" ] || kill -s HUP "$(cat "$file")"; done"""
+
+
+@dataclass(frozen=True)
+class Pair:
+    base: Path
+    members: dict[str, Postgres]
+
+    @property
+    def log(self):
+        return "\n".join(f"{name}:\n{member.log[-1900:]}" for name, member in self.members.items())
+
+    def until(self, true, seconds=90):
+        def holds():
+            with suppress(subprocess.CalledProcessError):
+                return true()
+
+        postgres.until(holds, seconds, lambda: self.log)
+
+    def patronictl(self, command):
+        first = self.members["pg1"]
+        words = [first.programs / "patronictl", "-c", first.place / "config", *shlex.split(command)]
+        return subprocess.run(words, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+    @property
+    def primaries(self):
+        members = self.members.items()
+        return [name for name, member in members if member.ask("select pg_is_in_recovery()") == "False"]
+
+    @property
+    def config(self):
+        return yaml.safe_load(self.patronictl("show-config"))
+
+    def await_streaming(self):
+        def states():
+            return {row["State"] for row in json.loads(self.patronictl("list -f json"))}
+
+        self.until(lambda: states() == {"running", "streaming"})
+
+    def switch_over(self, to):
+        self.allow_replication(USER)
+        self.await_streaming()
+        self.until(lambda: "Successfully" in self.patronictl(f"switchover --candidate {to} --force"))
+        self.until(lambda: self.primaries == [to])
+        self.await_streaming()
+
+    def allow_replication(self, user):
+        (self.base / "replicating").write_text(f"{user}\n")
+        for member in self.members.values():
+            member.ask("select pg_reload_conf()")
+
+    def lag(self, primary):
+        """Cut the replica off, and commit 6 MB in 40 rows that only the primary has."""
+        member = self.members[primary]
+        self.allow_replication("nobody")
+        member.ask("select count(pg_terminate_backend(pid, 5000)) from pg_stat_replication")
+        text = "select string_agg(md5(random()::text), '') from generate_series(1, 5000)"
+        self.commit(primary, f"insert into kept select ({text}) from generate_series(1, 40)")
+        rows = sorted(int(each.ask("select count(*) from kept")) for each in self.members.values())
+        assert rows[1] - rows[0] >= 40
+
+    def commit(self, name, statement):
+        subprocess.run([postgres.programs() / "psql", "-qc", statement, self.members[name].address], check=True)
+
+    @contextmanager
+    def keeping(self, primary, *, running=True):
+        """After the block it is the primary, with all rows, and not paused. With `running`, it has never stopped."""
+        member = self.members[primary]
+        question = f"select (count(*), {'pg_postmaster_start_time()' if running else 0})::text from kept"
+        (other,) = (each for each in self.members.values() if each is not member)
+        before, promotions = member.ask(question), other.log.count("promoted self")
+        yield
+        leads = f"INFO: no action. I am ({primary}), the leader with the lock"
+        led = member.log.count(leads)
+        self.until(lambda: member.log.count(leads) > led + 1, 45)
+        assert (self.primaries, member.ask(question)) == ([primary], before), self.log
+        assert other.log.count("promoted self") == promotions, self.log
+
+    def start(self, name):
+        member = self.members[name]
+        process = postgres.start(member.place, member.programs / "patroni", ["config"], "patroni.log")
+        member.processes.append(process)
+        (member.place / "pid").write_text(str(process.pid))
+
+    def stop(self, name):
+        """As `systemctl stop patroni` does. PostgreSQL stops too, unless Patroni is paused."""
+        process = self.members[name].processes.pop()
+        (self.members[name].place / "pid").unlink()
+        process.terminate()
+        process.wait(90)
+
+
+@contextmanager
+def deployed(lab, programs, *, declared, auth=None, namespace="/service/", pace=postgres.PACE):
+    """Deploy the lab, and start pg1 as the primary and pg2 as its replica."""
+    base = postgres.place()
+    pair = Pair(base, {name: Postgres(base / name, programs, free_port()) for name in ("pg1", "pg2")})
+    try:
+        _deploy(lab, base, declared, auth)
+        (base / "replicating").write_text(f"{USER}\n")
+        for name, member in pair.members.items():
+            _configure(base, member, namespace, pace)
+            pair.start(name)
+            pair.until(lambda member=member: "no action. I am" in member.log)
+        pair.commit("pg1", "create table kept (line text)")
+        pair.await_streaming()
+        yield pair
+    finally:
+        for member in pair.members.values():
+            for process in member.processes:
+                process.kill()
+                process.wait()
+            words = [postgres.programs() / "pg_ctl", "stop", "-m", "immediate", "-D", member.place / "data"]
+            subprocess.run(words, user=USER, cwd="/", check=False, capture_output=True)
+        shutil.rmtree(base)
+
+
+def _deploy(lab, base, declared, auth):
+    given, reload = base / "given", _RELOAD.format(base=base).replace("\n", " ")
+    given.mkdir()
+    if declared:
+        client = {"kind": "patroni", "to": str(base / "delivered"), "reload": reload}
+        declared_clients.declare(lab, auth, pg=client)
+        drive.deploy(lab)
+        subprocess.run(["sh", "-c", reload], check=True)
+        return
+    drive.deploy(lab)
+    issued = drive.document(lab, "certs.issue", "--kind", "patroni", "--out", str(given))
+    (given / "patroni.yml").write_text(issued["patroni"])
+    subprocess.run(["chown", "-R", USER, given], check=True)
+
+
+def _configure(base, member, namespace, pace):
+    own = postgres.configuration(member, postgres.programs(), {})
+    del own["etcd3"]
+    own |= {"name": member.place.name, "namespace": namespace}
+    own["bootstrap"]["dcs"] = pace
+    own["postgresql"] |= {"use_unix_socket_repl": True, "basebackup": ["no-sync", {"checkpoint": "fast"}]}
+    own["postgresql"]["pg_hba"] += [
+        "local replication all trust",
+        f"host replication @{base}/replicating 127.0.0.1/32 trust",
+    ]
+    for folder in ("config", "sockets"):
+        (member.place / folder).mkdir(parents=True)
+    (member.place / "config/own.yml").write_text(yaml.safe_dump(own))
+    (member.place / "config/etcd.yml").symlink_to(base / "given/patroni.yml")
+    subprocess.run(["chown", "-R", USER, member.place], check=True)

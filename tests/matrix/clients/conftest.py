@@ -1,0 +1,13 @@
+"""One installation of Patroni for all tests of this part."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.cluster import postgres
+
+
+@pytest.fixture(scope="session")
+def programs():
+    with postgres.folder() as made:
+        yield made / "environment" / "bin"
