@@ -32,6 +32,10 @@ class Revision(NamedTuple):
     number: int
     encoded: bytes
 
+    @property
+    def leased(self) -> bool:
+        return bool(dict(protobuf.fields(self.encoded)).get(_LEASE))
+
     def content(self) -> tuple[bytes, bool]:
         """Return its value, and whether it has a lease. Damaged unless etcd would have written just these bytes."""
         fields = dict(protobuf.fields(self.encoded))
@@ -66,7 +70,8 @@ class Revisions:
             before = b""
             for entry in entries:  # of the other buckets too, so that their pages count as used
                 if name == b"key":
-                    yield _revision(entry, before)
+                    if entry[1]:  # a restore raises the revision by an empty entry
+                        yield _revision(entry, before)
                     before = entry[0]
             self.last = max(self.last, int.from_bytes(before[:8]))
         if not has_keys:
