@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import os
 import shlex
 import shutil
+import signal
 import subprocess
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -20,6 +22,16 @@ from .postgres import USER, Postgres
 # Delivered files on this computer are only their owner's, so Patroni gets a copy.
 _RELOAD = """cd {base} && cp delivered/current/* given/ && sed -i s,delivered/current,given, given/patroni.yml &&
 chown -R postgres given && for file in pg?/pid; do [ ! -f "$file" ] || kill -s HUP "$(cat "$file")"; done"""
+# Patroni waits until a stopped PostgreSQL is reaped, which a container's first process may never do.
+_SUPERVISOR = """import contextlib, ctypes, os, pathlib, sys
+ctypes.CDLL(None).prctl(36, 1, 0, 0, 0)  # PR_SET_CHILD_SUBREAPER
+patroni = os.spawnv(os.P_NOWAIT, sys.argv[1], sys.argv[1:])
+pathlib.Path("pid").write_text(str(patroni))
+with contextlib.suppress(ChildProcessError):
+    while True:
+        if os.wait()[0] == patroni:
+            os.unlink("pid")
+"""
 
 
 @dataclass(frozen=True)
@@ -76,18 +88,20 @@ class Pair:
         self.allow_replication("nobody")
         member.ask("select count(pg_terminate_backend(pid, 5000)) from pg_stat_replication")
         text = "select string_agg(md5(random()::text), '') from generate_series(1, 5000)"
-        self.commit(primary, f"insert into kept select ({text}) from generate_series(1, 40)")
+        self.commit(primary, f"insert into kept select ({text}) from generate_series(1, 40)")  # noqa: S608
         rows = sorted(int(each.ask("select count(*) from kept")) for each in self.members.values())
         assert rows[1] - rows[0] >= 40
 
     def commit(self, name, statement):
-        subprocess.run([postgres.programs() / "psql", "-qc", statement, self.members[name].address], check=True)
+        subprocess.run(
+            [postgres.programs() / "psql", "-qc", statement, self.members[name].address], check=True
+        )
 
     @contextmanager
     def keeping(self, primary, *, running=True):
         """After the block it is the primary, with all rows, and not paused. With `running`, it has never stopped."""
         member = self.members[primary]
-        question = f"select (count(*), {'pg_postmaster_start_time()' if running else 0})::text from kept"
+        question = f"select (count(*), {'pg_postmaster_start_time()' if running else 0})::text from kept"  # noqa: S608
         (other,) = (each for each in self.members.values() if each is not member)
         before, promotions = member.ask(question), other.log.count("promoted self")
         yield
@@ -99,16 +113,17 @@ class Pair:
 
     def start(self, name):
         member = self.members[name]
-        process = postgres.start(member.place, member.programs / "patroni", ["config"], "patroni.log")
-        member.processes.append(process)
-        (member.place / "pid").write_text(str(process.pid))
+        words = ["-c", _SUPERVISOR, str(member.programs / "patroni"), "config"]
+        member.processes.append(
+            postgres.start(member.place, member.programs / "python", words, "patroni.log")
+        )
 
-    def stop(self, name):
+    def stop(self, name, how=signal.SIGTERM):
         """As `systemctl stop patroni` does. PostgreSQL stops too, unless Patroni is paused."""
-        process = self.members[name].processes.pop()
-        (self.members[name].place / "pid").unlink()
-        process.terminate()
-        process.wait(90)
+        file = self.members[name].place / "pid"
+        if file.exists():
+            os.kill(int(file.read_text()), how)
+            self.until(lambda: not file.exists())
 
 
 @contextmanager
@@ -127,12 +142,12 @@ def deployed(lab, programs, *, declared, auth=None, namespace="/service/", pace=
         pair.await_streaming()
         yield pair
     finally:
-        for member in pair.members.values():
-            for process in member.processes:
-                process.kill()
-                process.wait()
+        for name, member in pair.members.items():
+            pair.stop(name, signal.SIGKILL)
             words = [postgres.programs() / "pg_ctl", "stop", "-m", "immediate", "-D", member.place / "data"]
             subprocess.run(words, user=USER, cwd="/", check=False, capture_output=True)
+            for process in member.processes:
+                process.wait(60)
         shutil.rmtree(base)
 
 
