@@ -16,7 +16,7 @@ NOSPACE = "NOSPACE"
 _FIX = {
     NOSPACE: "the cluster rejects writes. Run `alarms.resolve` to compact, defragment each member and disarm the alarm; "
     "`usage` shows what fills the database",
-    CORRUPT: "its data differs from that of the other members, and the cluster rejects writes. Run `alarms.resolve` to "
+    CORRUPT: "its data differs from that of another member, and the cluster rejects writes. Run `alarms.resolve` to "
     "compare the members and find the one with wrong data",
 }
 

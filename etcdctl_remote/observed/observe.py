@@ -13,7 +13,9 @@ from .. import scripts, untrusted
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..errors import Failed
 from ..remote.host import Command, Host
-from .host_answer import parse
+from .diagnosis.overrides import find_overrides
+from .diagnosis.start_sources import read_sources
+from .host_answer import parse, sections
 from .state import HostState
 
 ETCDCTL_TIMEOUT = 1.0
@@ -59,4 +61,6 @@ def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
             "run the task again; if it fails again, check that `sh -c true` works on that host",
         )
     output = text + "\n" + result.stderr.decode("utf-8", "replace")
-    return replace(parse(question.node.name, output), asked_at=(before + time.time()) / 2)
+    seen = replace(parse(question.node.name, output), asked_at=(before + time.time()) / 2)
+    sources = read_sources(sections(output).get("sources", []))
+    return replace(seen, overrides=find_overrides(cluster, seen, sources))

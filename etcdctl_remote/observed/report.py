@@ -32,7 +32,7 @@ class Status:
     members: tuple[StatusRow, ...]
     advice: tuple[Coded, ...] = ()
     unhealthy: tuple[str, ...] = ()
-    """The members that are unhealthy, or would not start again."""
+    """The members that are unhealthy, or would not start again, and the nodes that the cluster has lost."""
     alarms: tuple[str, ...] = ()
     """The kinds of the active alarms. Under any of them, etcd refuses writes."""
 
@@ -88,8 +88,19 @@ def _unhealthy(cluster: ClusterSpec, now: ClusterState, members: Collection[Stat
     return tuple(
         row.name
         for row in members
-        if listed(now, row) and (row.node in faulty or row.id not in serving or (row.cert_days or 0) < 0)
+        if _ejected(now, row)
+        or (listed(now, row) and (row.node in faulty or row.id not in serving or (row.cert_days or 0) < 0))
     )
+
+
+def _ejected(now: ClusterState, row: StatusRow) -> bool:
+    """Whether the member list lacks a node that was a member: by its own marker, or by the units of the others."""
+    if not (row.node and now.members) or listed(now, row):
+        return False
+    host = now.hosts.get(row.node)
+    marked = host and host.marker and host.marker.name == row.node
+    entries = (entry for each in now.serving.values() if each.installed for entry in each.installed.listed)
+    return bool(marked) or any(entry.startswith(f"{row.node}=") for entry in entries)
 
 
 def _unseen_quorum(cluster: ClusterSpec, now: ClusterState) -> bool:

@@ -14,7 +14,7 @@ from enum import StrEnum
 from functools import cached_property
 
 from .diagnosis.log_reader import Failure
-from .diagnosis.next_start import NextStart
+from .diagnosis.next_start import NextStart, Obstacle
 from .file_state import Disk, Marker, Mount, PathState
 from .foreign import Foreign
 from .health import Health
@@ -90,6 +90,8 @@ class HostState:
     inodes: Disk | None = None
     """None: unknown, or the file system has no fixed number."""
     next_start: NextStart = field(default_factory=NextStart)
+    overrides: tuple[Obstacle, ...] = ()
+    """Settings with which its next start would change the member's identity, membership or data."""
     failure: Failure | None = None
     """What the journal says about an unhealthy etcd. Only `examine` reads it."""
     own_members: tuple[Member, ...] = ()

@@ -7,8 +7,10 @@ from contextlib import ExitStack
 from dataclasses import replace
 from functools import cache
 
+from ..errors import unchanged
 from ..observed.state import ClusterState
 from ..plan.permit import refuse_closed_gates
+from ..plan.starts import unsafe_start
 from ..plan.step import Plan
 from .consent import Consent
 from .rollout.canary import with_canary
@@ -30,6 +32,8 @@ def carry_out(
     `run` is for a task that does more than execute `todo`, such as signing first or verifying afterwards. Only the
     session that it gets can execute plans. Pass `canary=False` if the cluster will not take writes anyway.
     """
+    if refusal := unsafe_start(todo.steps, now):
+        raise unchanged(refusal)
     refuse_closed_gates(todo)
     if consent.dry_run:
         return False

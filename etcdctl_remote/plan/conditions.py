@@ -74,13 +74,15 @@ def none_runs(nodes: Collection[str]) -> Gate:
 
 
 def would_start(node: str, *, gets_data: bool = False) -> Gate:
-    """Nothing would keep `node` from starting again. If it is unhealthy already, a restart takes nothing away.
+    """Nothing would keep `node` from starting again. If it is unhealthy already, only overrides count.
 
     With `gets_data`, its user has no access to the data yet, but the restart gives it.
     """
 
     def gate(now: ClusterState) -> str | None:
         host = now.hosts.get(node)
+        if host and host.overrides:
+            return Coded("needs-repair", f"{node} must not start again: {host.overrides[0]}")
         if host and gets_data and host.next_start.in_data:
             host = replace(host, next_start=replace(host.next_start, denied=""))
         found = obstacles_to_stop(host) if host else ()

@@ -22,6 +22,7 @@ from ..remote.host import Host
 from .events import Listener, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
 from .key_uploads import refuse_recorded
 from .permit import Permit, disturbance, refuse_unpermitted, stops
+from .starts import starting, unsafe_start
 from .step import Gate, Plan, Stage, Step, Transient
 from .steps.leadership import MoveLeader
 
@@ -102,6 +103,8 @@ class Executor:
             self.still_ours()
             self.tell(StageStarted(number, len(plan.stages), stage.title, stage.hosts, stage.kind))
             opened = self._check(stage, last if isinstance(stage.gate, Permit) else after)
+            if starting(stage.steps) and (refusal := unsafe_start(stage.steps, opened or self.observe(()))):
+                raise refusal
             self._run(stage, opened)
             disturbed = any(self.disturbs(step) for step in stage.steps)
             after = self._wait(stage.until, stage, whole=permit) if stage.until else None

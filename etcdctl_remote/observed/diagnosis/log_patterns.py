@@ -177,6 +177,11 @@ KNOWN: tuple[Cause, ...] = (
         "run `replace-node --name {node}` to move its data aside and add it again, or remove {node} from the inventory",
     ),
     _cause(
+        r"found data inconsistency with peers",
+        "its data differs from that of another member, and etcd does not know which of them is right",
+        "keep its data, which may be the good copy. Run `compare` to see which member differs",
+    ),
+    _cause(
         r"cluster ID mismatch",
         "this member and the others were started as different clusters (with a different token or different peer URLs)",
         "run `status` to see which member differs; if {node} never held data that you need, `replace-node --name {node}` "
@@ -300,6 +305,12 @@ KNOWN: tuple[Cause, ...] = (
         "remove TimeoutStartSec from `service` in the inventory, or from the drop-in that sets it; the default is infinity",
     ),
     # -- no quorum ----------------------------------------------------------------------------------
+    _cause(
+        r"dial tcp: lookup (?P<peers>[^\s:]+)",
+        "its host cannot resolve {peers}",
+        "correct DNS, or /etc/hosts on {node}; `check` tests the names on every host",
+        Topic.PEERS,
+    ),
     _cause(
         r"dial tcp (?P<peers>\S+): (?:i/o timeout|connect: no route to host|connect: connection timed out)",
         "packets to {peers} are lost or rejected: a firewall blocks them, or the address is wrong",

@@ -13,7 +13,8 @@ from ..state import ClusterState
 from ..unit_state import YOUNG
 from . import data_loss
 from .log_patterns import Topic
-from .obstacles import Obstacle, current_obstacle, missing_files, obstacles
+from .next_start import Obstacle
+from .obstacles import current_obstacle, missing_files, obstacles
 
 EARLY_EXITS = 2
 """How often etcd may exit during startup and still come up, for example after a briefly full disk."""
@@ -47,13 +48,15 @@ def describe_cause(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
         return ""
     if host.unit.frozen:
         return f"does not respond: {found}"
+    if found in host.overrides:
+        return f"{'is running but must not be restarted' if host.unit.running else 'must not be started'}: {found}"
     if host.unit.running and host.unit.active == "active" and not obstacles(host):
         return f"is running, but {found}"
     if host.unit.running and host.unit.active == "active":
         return f"is running but would not start again: {found.seen}. Do not restart it; {found.fix}"
     if host.unit.active == "activating":
         return f"keeps crashing: {found}"
-    return f"is down{' and cannot start' * bool(obstacles(host))}: {found}"
+    return f"is down{' and cannot start' if obstacles(host) else ''}: {found}"
 
 
 def describe_unhealthy(cluster: ClusterSpec, now: ClusterState, name: str) -> str:

@@ -14,6 +14,19 @@ _AMOUNT = re.compile(r"([0-9]{1,18}(?:\.[0-9]{1,9})?) ?([KMGT]?)")
 
 
 @dataclass(frozen=True)
+class Obstacle:
+    """One thing in the way of a member."""
+
+    seen: str
+    fix: str
+    by_deploy: bool = False
+    """Whether writing the member's files removes it."""
+
+    def __str__(self) -> str:
+        return f"{self.seen}; {self.fix}"
+
+
+@dataclass(frozen=True)
 class Limit:
     """A limit on etcd's memory, files or threads, and where it is set."""
 

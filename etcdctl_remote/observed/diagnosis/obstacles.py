@@ -1,14 +1,14 @@
 """What would keep a host's etcd from starting, whether or not it runs now. Pure.
 
 This is the one list of them. `status` and `check` show it, a failed start is explained by it, and no task stops a
-member that has one. Lost data is in `data_loss`, because its fix depends on the other members.
+member that has one. One with `overrides` is not started either.
+Lost data is in `data_loss`, because its fix depends on the other members.
 """
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from ...desired.etcd import settings
 from ...desired.layout import Layout
@@ -17,7 +17,7 @@ from ..disk import FEWEST_INODES, SEGMENT, full
 from ..state import Data, HostState
 from .log_patterns import Topic
 from .log_reader import RECENT
-from .next_start import Limit
+from .next_start import Limit, Obstacle
 
 LEAST = {"MemoryMax": (32 << 20, "memory"), "LimitNOFILE": (151, "open files"), "TasksMax": (5, "threads")}
 """Below these, etcd does not run. An empty one takes 30 to 60 MiB, and reserves 150 file descriptors."""
@@ -30,22 +30,9 @@ MASKED = f"etcd.service is masked: {UNMASK}"
 _THAW = {"signal": ("the signal STOP", "kill -s CONT"), "freezer": ("the cgroup freezer", "thaw")}
 
 
-@dataclass(frozen=True)
-class Obstacle:
-    """One thing in the way of a member."""
-
-    seen: str
-    fix: str
-    by_deploy: bool = False
-    """Whether writing the member's files removes it."""
-
-    def __str__(self) -> str:
-        return f"{self.seen}; {self.fix}"
-
-
 def obstacles(host: HostState) -> tuple[Obstacle, ...]:
     """List them, a cause before its effects: on a read-only disk, no file is writable."""
-    found = (*(each for check in _CHECKS for each in check(host)), damaged_database(host))
+    found = (*host.overrides, *(each for check in _CHECKS for each in check(host)), damaged_database(host))
     return tuple(filter(None, found))
 
 

@@ -154,6 +154,8 @@ def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str
         return clone
     if host.unit.enabled == "masked":
         return MASKED
+    if host.overrides and not host.unit.running:
+        return str(host.overrides[0])
     if fix := unmounted(host):
         return fix
     if what := data_loss.describe_missing(cluster, host):

@@ -5,6 +5,7 @@ Each check returns a sentence for every host that fails it.
 
 from __future__ import annotations
 
+from ...codes import reports
 from ...desired.etcd import logs
 from ...desired.host.render import ASSERTS
 from ...desired.inventory.words import SYSTEM
@@ -95,6 +96,16 @@ def _take_out(lines: list[ClearedKey]) -> str:
     return f"remove the empty setting {' and '.join(map(str, lines))} (it is not needed for adding lines)"
 
 
+@reports("needs-repair")
+def overridden(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Settings outside our unit outlast a deploy, and would change the member at its next start."""
+    return {
+        name: "; ".join(left)
+        for name, host in now.hosts.items()
+        if (left := [str(each) for each in host.overrides if not each.by_deploy])
+    }
+
+
 def masked(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """etcd was masked on purpose, and writing the unit would silently undo that."""
     return {name: MASKED for name, host in now.hosts.items() if host.unit.enabled == "masked"}
@@ -147,5 +158,13 @@ def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, s
     }
 
 
-SETUP = (unfit_link, digest_cleared, guard_cleared, masked, log_directory_unwritable, shared_directory_unfit)
+SETUP = (
+    overridden,
+    unfit_link,
+    digest_cleared,
+    guard_cleared,
+    masked,
+    log_directory_unwritable,
+    shared_directory_unfit,
+)
 """What every host has to pass before etcd is installed or started there."""

@@ -96,7 +96,8 @@ def refuse_obstacles(
     }
     if found:
         hint = ". ".join(filter(None, ("follow the advice for each host above", anyway)))
-        said = Coded("needs-repair", f"{', '.join(found)} would not start again after a stop")
+        verb = "must" if any(now.hosts[name].overrides for name in found) else "would"
+        said = Coded("needs-repair", f"{', '.join(found)} {verb} not start again after a stop")
         raise unchanged(Refused(said, hint, found))
 
 

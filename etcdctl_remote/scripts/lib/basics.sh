@@ -28,13 +28,13 @@ ask_systemd() {
   unit=$(systemctl show "${service:-etcd.service}" -p ActiveState -p SubState -p MainPID -p UnitFileState \
     -p FragmentPath -p DropInPaths -p NeedDaemonReload -p Result -p Job -p NRestarts -p ExecMainStartTimestampMonotonic \
     -p LoadState -p FreezerState -p User -p Group -p SupplementaryGroups -p AmbientCapabilities -p EnvironmentFiles \
-    -p ExecStartPre -p ExecStartPost)
+    -p ExecStartPre -p ExecStartPost -p ExecStart -p Environment -p UnsetEnvironment)
   after "$unit" MainPID=; pid=${rest:-0} program='' digest=''
   [ "$pid" != 0 ] || return 0
   program=$(readlink "/proc/$pid/exe")
   after "$(tr '\0' '\n' <"/proc/$pid/environ")" ETCDCTL_REMOTE_DIGEST=; digest=$rest
 }
-property() { case $1 in ExecStart*) ;; *) printf '%s\n' "$1" ;; esac; }
+property() { case $1 in ExecStart*|Environment=*|UnsetEnvironment=*) ;; *) printf '%s\n' "$1" ;; esac; }
 # The sections that `host_answer.basics` reads; after `ask_systemd`.
 basics() {
   section host; uname -m; date +%s.%N

@@ -6,11 +6,16 @@
 # does not see. An inode number in /proc/locks may belong to another file system, so the process must have this
 # very file open.
 
+# Sets `manager` to what systemd says of itself.
 host_activity() {
   read -r up _ </proc/uptime && printf 'uptime=%s\n' "$up"
   read -r stat </proc/1/stat && printf 'stat=%s\n' "${stat##*) }"
-  manager=$(systemctl show -p SystemState -p UserspaceTimestampMonotonic -p Version)
-  printf '%s\n' "$manager"
+  manager=$(systemctl show -p SystemState -p UserspaceTimestampMonotonic -p Version -p UnitPath -p Environment)
+  while IFS= read -r line; do
+    case $line in UnitPath=*|Environment=*) ;; *) printf '%s\n' "$line" ;; esac
+  done <<EOF
+$manager
+EOF
   case $manager in *SystemState=starting*|*SystemState=initializing*)
     systemctl list-jobs --plain --no-legend 2>/dev/null | sed 's/^/job=/' ;;
   esac

@@ -44,7 +44,7 @@ EOF
 needed() {
   case $1 in
     EnvironmentFiles=/*' (ignore_errors=no)') f=${1#*=} f=${f% (*} ;;
-    ExecStart*'={ path=/'*' ; ignore_errors=no ; '*) f=${1#*path=} f=${f%% ; *} ;;
+    ExecStartP*'={ path=/'*' ; ignore_errors=no ; '*) f=${1#*path=} f=${f%% ; *} ;;
     *) return ;;
   esac
   case $f in *[*?]*|/run/*) return ;; esac

@@ -29,6 +29,7 @@
 . lib/login.sh
 . lib/next_start.sh
 . lib/places.sh
+. lib/start_sources.sh
 . lib/layout.sh
 
 trap - HUP INT TERM PIPE
@@ -100,6 +101,8 @@ case $installed in '') section foreign; others_etcd 2>/dev/null ;; *)
   if [ -n "$service" ]; then section 'old unit'; print_safe "$service"; else section start; next_start 2>/dev/null; fi ;;
 esac
 section around; host_activity 2>/dev/null
+section sources
+start_sources 2>/dev/null
 [ -z "$places" ] || (number=0; each_line "$places" place_holds)
 disks
 section unmounted; unmounted

@@ -1,0 +1,162 @@
+"""The flags and variables that systemd would give etcd, from what `scripts/lib/start_sources.sh` prints. Pure.
+
+There are two answers. A restart uses what systemd has loaded; after a reload or a reboot, the files on disk count.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from functools import cached_property
+from itertools import zip_longest
+from posixpath import basename
+
+from ... import untrusted
+
+_ASSIGNMENT = re.compile(r"""^[ \t]*(\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|(.*))""", re.M)
+_VARIABLE = re.compile(r"\$+\{?(\w+)\}?")
+
+
+class Origin(StrEnum):
+    """The kinds of sources."""
+
+    UNIT = "unit"
+    OTHER_UNIT = "other-unit"
+    """An etcd.service in a directory that systemd prefers to ours."""
+    DROP_IN = "drop-in"
+    LOADED = "loaded"
+    VARIABLES = "variables"
+    MANAGER = "manager"
+    DEFAULTS = "defaults"
+    """The manager's configuration."""
+
+
+@dataclass(frozen=True)
+class Source:
+    """A file, or what systemd has in memory."""
+
+    origin: Origin
+    file: str = ""
+    text: str = field(default="", repr=False)
+    named: str = ""
+    """For a file of variables: how `EnvironmentFile=` names it."""
+
+    @cached_property
+    def options(self) -> list[tuple[str, str]]:
+        """Its lines as keys and values."""
+        pairs = (line.partition("=") for line in re.sub(r"\\\r?\n", " ", self.text).split("\n"))
+        return [(key.strip(), value.strip()) for key, equals, value in pairs if equals]
+
+
+@dataclass(frozen=True)
+class Given:
+    """A value, and where it comes from."""
+
+    value: str = field(repr=False)
+    source: Source
+    variable: str = ""
+    """The variable that holds it, if one does."""
+
+
+@dataclass(frozen=True)
+class Launch:
+    """What one start would give etcd. Both maps are by the name of the flag."""
+
+    command: Source | None
+    """What gives the command line; None if nothing does yet."""
+    runs_etcd: bool
+    flags: Mapping[str, Given]
+    variables: Mapping[str, Given]
+
+
+def read_sources(lines: Sequence[str]) -> tuple[Source, ...]:
+    """Read the section. What is not understood is left out."""
+    found = []
+    for block in re.split(r"\n(?!\|)", "\n".join(lines)):
+        head, *text = block.split("\n|")
+        kind, _, name = head.partition("=")
+        named, _, file = name.rpartition("|")
+        if kind in set(Origin):
+            found.append(Source(Origin(kind), untrusted.clean(file), "\n".join(text), named))
+    return tuple(found)
+
+
+def in_order(sources: Sequence[Source], *origins: Origin) -> list[Source]:
+    """Select files in the order in which systemd applies them: drop-ins last and by name, each name once."""
+    named = {basename(each.file): each for each in reversed(sources) if each.origin in origins}
+    return sorted(named.values(), key=lambda each: (".d/" in each.file, basename(each.file)))
+
+
+def option(files: Iterable[Source], *keys: str) -> list[Given]:
+    """Collect the lines of an option that may be repeated. An empty one drops those before it."""
+    found: list[Given] = []
+    for file in files:
+        for value in (value for key, value in file.options if key in keys):
+            found = [*found, Given(value, file)] if value else []
+    return found
+
+
+def launch(units: Sequence[Source], sources: Sequence[Source]) -> Launch:
+    """Work out a start from these unit files, with the environment that `sources` add."""
+    environment, commands = _environment(units, sources), option(units, "ExecStart")
+    words = [word for command in commands for word in _expanded(command, environment)]
+    for word in words:  # as in `env NAME=value etcd`
+        name, _, value = word.value.partition("=")
+        environment[name] = Given(value, word.source, name)
+    variables = {
+        name.removeprefix("ETCD_").lower().replace("_", "-"): given
+        for name, given in environment.items()
+        if re.fullmatch("ETCD_[A-Z0-9_]{1,80}", name)
+    }
+    runs_etcd = any(basename(word.value) == "etcd" and "=" not in word.value for word in words)
+    return Launch(commands[-1].source if commands else None, runs_etcd, dict(_flags(words)), variables)
+
+
+def _environment(units: Sequence[Source], sources: Sequence[Source]) -> dict[str, Given]:
+    """Later ones win: the manager's variables, `Environment=`, `EnvironmentFile=`, `UnsetEnvironment=`."""
+    lines = [Given(each.text, each) for each in sources if each.origin is Origin.MANAGER]
+    lines += option(in_order(sources, Origin.DEFAULTS), "DefaultEnvironment")
+    found = {}
+    for line in (*lines, *option(units, "Environment")):
+        for name, _, value in (word.partition("=") for word in _words(line.value)):
+            found[name] = Given(value, line.source, name)
+    for line in option(units, "EnvironmentFile", "EnvironmentFiles"):
+        named = line.value.removeprefix("-").partition(" (ignore_errors=")[0]
+        for file in (each for each in sources if each.origin is Origin.VARIABLES and each.named == named):
+            for name, *value in _ASSIGNMENT.findall(file.text.replace("\\\n", "")):
+                found[name] = Given("".join(value).strip(), file, name)
+    unset = {word for line in option(units, "UnsetEnvironment") for word in _words(line.value)}
+    return {name: given for name, given in found.items() if not unset & {name, f"{name}={given.value}"}}
+
+
+def _words(line: str) -> list[str]:
+    try:
+        return shlex.split(line)
+    except ValueError:
+        return line.split()
+
+
+def _expanded(command: Given, environment: Mapping[str, Given]) -> Iterator[Given]:
+    """Split a command line, and fill in its variables. Quotes are ignored, so that `sh -c '…'` hides nothing."""
+
+    def value(match: re.Match[str]) -> str:
+        return environment[match[1]].value if match[1] in environment else ""
+
+    for word in command.value.rpartition("argv[]=")[2].partition(" ; ignore_errors=")[0].split():
+        used = _VARIABLE.search(word)
+        by = environment.get(used[1], command) if used else command
+        for part in re.sub("[\"';]", "", _VARIABLE.sub(value, word)).split():
+            yield Given(part, by.source, by.variable)
+
+
+def _flags(words: Sequence[Given]) -> Iterator[tuple[str, Given]]:
+    """Go takes one dash or two, and the value after `=` or from the next word."""
+    for word, following in zip_longest(words, words[1:]):
+        if word.value.startswith("-"):
+            name, equals, value = word.value.lstrip("-").partition("=")
+            if not equals:
+                value = following.value if following and not following.value.startswith("-") else "true"
+            yield name, Given(value, word.source, word.variable)

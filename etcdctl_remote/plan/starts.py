@@ -1,0 +1,33 @@
+"""Refuse to start a member whose next start would change its identity, membership or data. Pure.
+
+`carry_out` asks before a plan is confirmed, and the executor again right before each stage that starts a member.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from ..codes import Coded
+from ..errors import Refused
+from ..observed.state import ClusterState
+from .step import Step
+from .steps.adoption import TakeOver
+from .steps.node import InstallUnit, LoadUnit, RestartEtcd, StartEtcd
+from .steps.reboot import Reboot
+
+
+def starting(steps: Iterable[Step]) -> set[str]:
+    """Name the hosts on which these steps start etcd from our unit."""
+    return {step.host for step in steps if isinstance(step, StartEtcd | RestartEtcd | Reboot | TakeOver)}
+
+
+def unsafe_start(steps: Sequence[Step], now: ClusterState) -> Refused | None:
+    """Return a refusal if the steps start a member with an override that they do not remove."""
+    rewritten = {step.host for step in steps if isinstance(step, InstallUnit | LoadUnit | TakeOver)}
+    found = {}
+    for name in sorted(starting(steps) & now.hosts.keys()):
+        overrides = now.hosts[name].overrides
+        if left := [each for each in overrides if not (each.by_deploy and name in rewritten)]:
+            found[name] = "; ".join(map(str, left))
+    said = Coded("needs-repair", f"{', '.join(found)} must not be started")
+    return Refused(said, "follow the advice for each host above", found) if found else None
