@@ -85,7 +85,11 @@ def find_overrides(cluster: ClusterSpec, host: HostState, sources: Sequence[Sour
 def _expected(cluster: ClusterSpec, host: HostState, unit: Sequence[Source]) -> dict[str, str]:
     """Return the flags of our unit, without edits by hand; before there is a unit, those of the inventory."""
     node = cluster.node(host.node)
-    wanted = flags(cluster, node, Membership("", "existing", {}, node.name)) if node.address else {}
+    wanted = (
+        flags(cluster, node, Membership("", "existing", {}, initial_cluster=node.name))
+        if node.address
+        else {}
+    )
     if not unit:
         return wanted
     found = {name: given.value for name, given in launch(unit, ()).flags.items() if name not in NEVER}

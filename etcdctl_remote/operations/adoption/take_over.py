@@ -39,6 +39,7 @@ from ..rollout.restart_member import order
 from ..rollout.safety_checks import refuse_unreachable
 from ..session import Session, resolved
 from . import certificates, login, notes, refusals, state
+from .forced_start import refuse_forced_start
 from .installation import Installation
 from .restarts import give_back_stage, take_over_stage
 from .survey import Found, root_login, survey
@@ -61,6 +62,7 @@ def take_over(
     found = survey(session.fleet, old, root_password)
     first = _with_old_members(session, first, found)
     refusals.refuse(cluster, first, found)
+    refuse_forced_start(session.fleet, first, found)
 
     auth = any(each.auth for each in found.values())
     held = certificates.certificates(session, first, found, imports).with_shared(*[Layout.LOGIN] * auth)

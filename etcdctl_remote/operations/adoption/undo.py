@@ -25,6 +25,7 @@ from ..rollout.restart_member import order
 from ..rollout.safety_checks import refuse_unreachable
 from ..session import Session
 from . import login, state
+from .forced_start import refuse_forced_start
 from .restarts import give_back_stage
 
 
@@ -33,6 +34,7 @@ def undo(session: Session, consent: Consent) -> Plan:
     cluster, now = session.cluster, state.observe(session)
     refuse_unreachable(now)
     _refuse_changed(session, now)
+    refuse_forced_start(session.fleet, now, {})
     turns = _turns(now)
     removal = tuple(
         step

@@ -27,7 +27,7 @@ from ...plan.permit import planned
 from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Fact, PlainLines, Plan, Stage
 from ...plan.steps.node import StartEtcd
-from ...plan.steps.reboot import Reboot, RunCommand, StopForReboot
+from ...plan.steps.reboot import Reboot, RunCommand, StopForReboot, stay_stopped
 from ..auth import tokens
 from ..carry_out import carry_out
 from ..consent import Consent
@@ -68,7 +68,8 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
         try:
             session.execute(todo, now)
         except Problem as problem:
-            problem.hint, problem.rerun = "; ".join(filter(None, (problem.hint, _AFTERWARDS))), True
+            afterwards = _keep_stopped(session) or _AFTERWARDS
+            problem.hint, problem.rerun = "; ".join(filter(None, (problem.hint, afterwards))), True
             raise
         except KeyboardInterrupt as interrupt:
             raise KeyboardInterrupt(_AFTERWARDS) from interrupt
@@ -77,6 +78,16 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
         todo = todo.with_notes(tokens.restart_notes(session))
         carry_out(session, consent, todo, now, run)
     return todo
+
+
+def _keep_stopped(session: Session) -> str:
+    """If the operator's command has left an override, keep its host from starting the member, and say so."""
+    with suppress(Problem):
+        for name, host in session.observe().hosts.items():
+            if host.overrides and host.unit.stopped:
+                stay_stopped(session.fleet.hosts[name])
+                return f"{name} stays stopped, because {host.overrides[0].seen}. Once that is corrected, run `start`"
+    return ""
 
 
 def plan(

@@ -32,6 +32,11 @@ class StopForReboot:
         host.run(Command(scripts.load("reboot/stop"), (Layout.LOCK,), about=str(self), timeout=180))
 
 
+def stay_stopped(host: Host) -> None:
+    """Keep the host from starting etcd when the run ends."""
+    host.run(Command(scripts.load("reboot/stay_stopped"), about="keep etcd stopped"))
+
+
 @dataclass(frozen=True)
 class RunCommand:
     """Run the operator's command as root, and pass on its output."""

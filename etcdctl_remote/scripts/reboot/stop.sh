@@ -5,6 +5,6 @@
 #
 # That unit waits for the lock, then for the commands under way (`lock/under.sh`). A reboot ends it.
 
-systemd-run --quiet --collect --description='Start etcd when etcdctl-remote has ended' \
+systemd-run --quiet --collect --unit="etcdctl-remote-start-$$" --description='Start etcd when etcdctl-remote has ended' \
   /bin/sh -c "flock $1 true && flock ${1%.lock}.busy systemctl start --no-block etcd.service" || exit
 exec systemctl stop etcd.service

@@ -219,7 +219,7 @@ def test_a_running_cluster_passes_its_own_check(lab3: labs.Lab) -> None:
 BROKEN = {
     "flag": (
         "d=/etc/systemd/system/etcd.service.d; mkdir -p $d; "
-        "printf '[Service]\\nExecStart=\\nExecStart=/usr/local/bin/etcd --no-such=1\\n' >$d/z.conf",
+        "printf '[Service]\\nExecStartPre=/usr/local/bin/etcd --no-such=1\\n' >$d/z.conf",
         "does not support the flag --no-such",
         "remove `no-such` from `settings`",
     ),

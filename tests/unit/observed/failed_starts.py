@@ -33,6 +33,18 @@ def zap(level: str, message: str, error: str = "", **fields: str) -> str:
 # What etcd 3.4 to 3.7 wrote when it was made to fail, shortened by nothing but time and caller.
 ETCD: list[tuple[str, Sequence[str], str, str]] = [
     (
+        "data differs",
+        [zap("fatal", "discovery failed", "59e7bf76d80cba0f found data inconsistency with peers")],
+        "etcd does not know which of them is right",
+        "`compare`",
+    ),
+    (
+        "name",
+        [zap("warn", PROBER, "dial tcp: lookup etcd1.lab.test on 127.0.0.11:53: server misbehaving")],
+        "cannot resolve etcd1.lab.test",
+        "/etc/hosts on n1",
+    ),
+    (
         "retention",
         [
             zap(

@@ -512,3 +512,15 @@ def test_a_member_between_two_crashes_is_not_called_activating():
         "n3", unit=UnitState("activating", "auto-restart", result="exit-code"), data=Data.MEMBER
     )
     assert status_of({**healthy_hosts(), "n3": crashed}).members[2].error == "etcd is crashing (exit-code)"
+
+
+@pytest.mark.parametrize("known_by", ["its marker", "the units of the others"])
+def test_a_cluster_that_has_lost_a_member_of_its_inventory_is_degraded(known_by):
+    hosts = {name: serving_host(name, LIST[:2]) for name in ("n1", "n2")}
+    assert status_of(hosts, n3="no route").state == "healthy"
+    if known_by == "its marker":
+        found = status_of(hosts | {"n3": stopped_host("n3")})
+    else:
+        hosts["n1"] = replace(hosts["n1"], installed=replace(UNIT_CONFIG, listed=("n1=", "n2=", "n3=")))
+        found = status_of(hosts, n3="no route")
+    assert (found.state, found.unhealthy) == ("degraded", ("n3",))

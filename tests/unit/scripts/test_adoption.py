@@ -182,3 +182,19 @@ def test_packets_show_whether_a_connection_uses_tls(host, data, found):
                 with suppress(subprocess.TimeoutExpired):
                     process.wait(0.01)
             assert plain_clients.read(process.stdout.read(), port, 0) == {("127.0.0.1", found)}
+
+
+@runs("adoption/forced")
+def test_force_new_cluster_is_found_in_every_spelling_unless_it_is_off(host, tmp_path):
+    on = [
+        'ETCD_FORCE_NEW_CLUSTER="true"',
+        "  --force-new-cluster \\",
+        "force-new-cluster: true",
+        "-force-new-cluster=1",
+    ]
+    off = ["#ETCD_FORCE_NEW_CLUSTER=true", "--force-new-cluster=false", "force-new-cluster: false"]
+    (old := tmp_path / "old").mkdir()
+    for number, line in enumerate((*on, *off)):
+        (old / str(number)).write_text(f"{line}\n")
+    code, said, *_ = host.run("adoption/forced", old, "", tmp_path / "absent")
+    assert (code, sorted(said.split())) == (0, [f"{old}/{number}" for number in range(len(on))])

@@ -46,3 +46,13 @@ def test_the_reboot_does_not_wait(host):
     stub = host.add("stub")
     assert host.run("reboot/reboot", swapped={"systemctl": stub})[0] == 0
     assert host.calls == ["stub --no-block reboot"]
+
+
+@runs("reboot/stay_stopped")
+def test_the_arranged_start_is_cancelled_by_the_name_of_its_unit(host):
+    host.add("systemd-run")
+    host.add("systemctl")
+    host.run("reboot/stop", "/run/a.lock")
+    assert host.run("reboot/stay_stopped")[0] == 0
+    assert "--unit=etcdctl-remote-start-" in host.calls[0]
+    assert host.calls[-1] == "systemctl stop etcdctl-remote-start-*.service"

@@ -1,0 +1,130 @@
+"""A setting that waits for the next start is named with its file, and no task starts that member."""
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.releases import BUILT_WITH_GO
+from tests.cluster import adopting, drive, follow_advice, saved_cluster
+from tests.cluster.installers import INSTALLERS, installed
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+UNIT = "/etc/systemd/system/etcd.service"
+DROP_IN = f"{UNIT}.d/mine.conf"
+FORCE = "ETCD_FORCE_NEW_CLUSTER=true"
+RELOAD = "systemctl daemon-reload\n"
+MANAGER = "/etc/systemd/system.conf.d/mine.conf"
+FOR_ALL = "/run/systemd/system.control/service.d/mine.conf"
+
+
+def written(path, line, section="Service"):
+    return f"mkdir -p $(dirname {path}); printf '%s\\n' '[{section}]' '{line}' >{path}\n"
+
+
+FORGOTTEN = written(DROP_IN, f"Environment={FORCE}")
+OWN_COMMAND = written(DROP_IN, "ExecStart=") + f"sed -n '/^ExecStart=/,/[^\\\\]$/p' {UNIT} >>{DROP_IN}\n"
+SOURCES = (
+    (written(FOR_ALL, f"Environment={FORCE}"), FOR_ALL),
+    (FORGOTTEN + RELOAD + f"rm {DROP_IN}", DROP_IN),
+    (written(DROP_IN, "EnvironmentFile=-/etc/default/%p") + f"echo {FORCE} >/etc/default/etcd", "/etc/default/etcd"),
+    (OWN_COMMAND + f"sed -i 's/--name=n2/--name other/' {DROP_IN}\n" + RELOAD, "--name=other"),
+    (written(DROP_IN, "Environment=ETCD_CONFIG_FILE=/etc/mine.yml") + RELOAD, "/etc/mine.yml"),
+    (f"systemctl set-environment {FORCE}", "systemd's environment"),
+    (written(MANAGER, f"DefaultEnvironment={FORCE}", "Manager") + RELOAD, MANAGER),
+    (f"cp -a /var/lib/etcd /srv/old; sed -i 's#--data-dir=[^ ]*#--data-dir=/srv/old#' {UNIT}", "--data-dir=/srv/old"),
+)  # fmt: skip
+
+
+@pytest.fixture
+def lab(lab3):
+    saved_cluster.restore(lab3)
+    drive.put(lab3.node("n1"), "precious", "kept")
+    yield lab3
+    clean = f"rm -rf {FOR_ALL}* {MANAGER} /srv/old; systemctl unset-environment {FORCE}"
+    execute(lab3.node("n2"), clean)
+
+
+def refused(lab, *words, code=4, file=DROP_IN):
+    done = drive.run(lab, *words)
+    assert (done.code, file in done.out + done.err) == (code, True), str(done)
+
+
+@pytest.mark.preinstalled
+def test_every_source_is_named_and_its_advice_takes_the_setting_away(lab):
+    for plant, named in SOURCES:
+        execute(lab.node("n2"), plant)
+        found = drive.document(lab, "status")
+        assert (found["state"], len(found["advice"])) == ("degraded", 1), (plant, found)
+        assert named in found["advice"][0]
+        execute(lab.node("n2"), follow_advice.next_command(found["advice"], lab).text)
+        assert drive.document(lab, "status")["advice"] == [], plant
+    execute(lab.node("n2"), f"sed -i 's/--name=n2/& --force-new-cluster/' {UNIT}\n{RELOAD}")
+    refused(lab, "restart", "-y", file=UNIT)
+    assert follow_advice.follow(lab) == ["deploy"]
+    execute(lab.node("n2"), OWN_COMMAND + RELOAD)
+    drive.must(lab, "restart", "-y", "--node", "n2")
+    assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
+
+
+@pytest.mark.preinstalled
+def test_no_task_starts_or_restarts_the_member(lab):
+    drive.must(lab, "backup")
+    execute(lab.node("n2"), FORGOTTEN + RELOAD)
+    before, confirm = drive.pids(lab), ("--confirm", lab.name)
+    refused(lab, "check", code=1)
+    refused(lab, "may", "--node", "n2")
+    refused(lab, "plan")
+    for task in (
+        "restart",
+        "reboot",
+        "deploy",
+        "stop",
+        "rotate-certs --ca",
+        f"upgrade --to {BUILT_WITH_GO[-1]}",
+    ):
+        refused(lab, *task.split(), *confirm)
+    refused(lab, "restore", "--from", "latest", *confirm)
+    refused(lab, "replace-node", "--name", "n2", *confirm)
+    assert drive.pids(lab) == before
+    for node in lab.nodes[1:]:
+        execute(node, "systemctl stop etcd")
+    refused(lab, "start", "-y", code=1)
+    assert [name for name, pid in drive.pids(lab).items() if pid] == ["n1", "n3"]
+    for name in ("n1", "n3"):
+        execute(lab.node(name), "systemctl stop etcd; rm -r /var/lib/etcd/member")
+    refused(lab, "recover", *confirm)
+
+
+@pytest.mark.preinstalled
+def test_a_member_stays_stopped_if_the_command_of_a_reboot_leaves_the_setting(lab):
+    refused(lab, "reboot", "-y", "--node", "n2", "--run", FORGOTTEN + RELOAD)
+    assert execute(lab.node("n2"), "systemctl list-units --no-legend 'etcdctl-remote-start-*'") == ""
+    assert drive.pids(lab)["n2"] == 0
+    follow_advice.follow(lab)
+    assert drive.get(lab.node("n2"), "precious") == "kept"
+
+
+@pytest.mark.preinstalled
+def test_a_cluster_whose_members_were_ejected_is_degraded(lab):
+    execute(lab.node("n2"), FORGOTTEN + RELOAD + f"systemctl restart etcd; rm {DROP_IN}\n" + RELOAD)
+    until(lambda: sum(map(bool, drive.pids(lab).values())) == 1, pause=0.5)
+    assert drive.must(lab, "status").out.startswith(f"{lab.name} is degraded: see n1, n3")
+
+
+def test_a_first_deploy_refuses_a_setting_that_an_earlier_cluster_has_left(lab3):
+    execute(lab3.node("n2"), FORGOTTEN)
+    with drive.untouched(lab3):
+        refused(lab3, "deploy", "-y")
+
+
+def test_an_old_unit_with_the_setting_is_neither_taken_over_nor_given_back(lab3, tmp_path):
+    installer, node = INSTALLERS["kubespray"], lab3.node("n2")
+    with installed(lab3, installer, tmp_path):
+        adopting.written(lab3)
+        execute(node, f"printf '\\n{FORCE}\\n' >>{installer.config}")
+        refused(lab3, "adopt", "-y", file=installer.config)
+        execute(node, f"sed -i /{FORCE}/d {installer.config}")
+        drive.must(lab3, "adopt", "-y")
+        execute(node, f"echo {FORCE} >>{installer.config}")
+        refused(lab3, "adopt", "--undo", "-y", file=installer.config)
