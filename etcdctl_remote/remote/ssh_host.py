@@ -15,6 +15,7 @@ from ..errors import CommandFailed, ConnectionLost, Failed, LoginFailed, Refused
 from .exchange import Channel, Feed, Late, feed, hang_up
 from .host import Command, Held, Listener, Result, Tunnel
 from .privilege import NO_MORE, NOT_ALLOWED, Mode, SudoPassword, line, piece, refused, script, streaming
+from .resolver import Resolver
 from .running_command import RunningCommand
 from .sudo_log import LOOK, recording
 from .tunnels import SshListener, SshTunnel
@@ -41,6 +42,7 @@ class SshHost:
     read_only: bool = False
     sudo: bool = True
     """Whether root needs sudo here; False for a login as root."""
+    _resolver: Resolver = field(default_factory=Resolver)
     _mode: Mode | None = None
     _unrecorded: bool = False
     """Whether sudo was seen not to record its input."""
@@ -141,7 +143,7 @@ class SshHost:
 
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
         """Open a TCP connection from this host; see `Host.dial`."""
-        return SshTunnel(self.link.dial(address, port, timeout))
+        return SshTunnel(self.link.dial(self._resolver.target(self, address), port, timeout))
 
     def relay(self, address: str, port: int) -> Tunnel:
         """Have this host's bash carry a TCP connection; see `Host.relay`.

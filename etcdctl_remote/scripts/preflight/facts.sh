@@ -95,7 +95,11 @@ else
     echo "$name $(echo "$a" | sed 's/..../&:/g;s/:$//')"
   done </proc/net/if_inet6 2>/dev/null
 fi
-section names; for n in $names; do echo "$n $(getent ahosts "$n" | while read -r a _; do printf '%s ' "$a"; done)"; done
+section names
+# All at once: a name server that is down takes seconds for each.
+[ -z "$names" ] || for n in $names; do
+  echo "$n $(timeout 8 getent ahosts "$n" | while read -r a _; do printf '%s ' "$a"; done)" &
+done | sort
 section hosts; for n in $names; do grep -niwF -e "$n" /etc/hosts 2>/dev/null; done | sort -un
 [ -z "$names" ] || sed -n 's/^#.* \(\/etc\/cloud\/templates\/[a-z.]*\).*/0:\1/p' /etc/hosts
 section firewalls

@@ -3,5 +3,5 @@
 # Arguments: the names.
 # Writes: nothing.
 
-for name do getent ahosts "$name"; done
+for name do timeout 8 getent ahosts "$name"; done
 exit 0

@@ -1,0 +1,47 @@
+"""Resolve a name on a host before its sshd connects to it.
+
+sshd serves no channel while it waits for a name server. With one that is down, the whole connection would be lost.
+"""
+
+from __future__ import annotations
+
+import errno
+import ipaddress
+import time
+from dataclasses import dataclass, field
+
+from .. import scripts
+from .host import Command, Host
+
+KEPT = 30.0
+"""Seconds for which an answer is used again."""
+
+
+@dataclass(frozen=True)
+class Resolver:
+    """One host's recent answers, each with its time."""
+
+    answers: dict[str, tuple[float, set[str]]] = field(default_factory=dict)
+
+    def target(self, host: Host, name: str) -> str:
+        """Return the name's address, or the name if it has several for sshd to try; OSError if it has none."""
+        if _is_address(name):
+            return name
+        if name not in self.answers or time.monotonic() - self.answers[name][0] > KEPT:
+            command = Command(
+                scripts.load("preflight/resolve"), (name,), f"resolve {name}", root=False, writes=False
+            )
+            found = set(filter(_is_address, host.run(command).text.split()))
+            self.answers[name] = time.monotonic(), found
+        _, found = self.answers[name]
+        if not found:
+            raise OSError(errno.EHOSTUNREACH, f"{name} does not resolve")
+        return name if len(found) > 1 else min(found)
+
+
+def _is_address(text: str) -> bool:
+    try:
+        ipaddress.ip_address(text)
+    except ValueError:
+        return False
+    return True
