@@ -19,6 +19,8 @@ class Member:
     learner: bool = False
     odd: bool = False
     """Whether one of its peer URLs is invalid. That URL is left out of `peer_urls`."""
+    listed_as: str = ""
+    """The name of another node, if that has run a copy of this member's data and left its name in etcd's list."""
 
     @property
     def started(self) -> bool:

@@ -65,6 +65,7 @@ def status(
     cert_days: Mapping[str, int | None],
     served: str = "",
     pending: Collection[str] = (),
+    explained: Collection[str] = (),
 ) -> Status:
     """Compute the whole report. `cert_days` is by node; None or absent means not seen. The rest: see `advise`."""
     members = rows(cluster, now, cert_days)
@@ -75,7 +76,7 @@ def status(
         leader=_leader(now),
         tolerates=None if _unseen_quorum(cluster, now) else now.tolerates,
         members=members,
-        advice=advise(cluster, now, members, served, pending),
+        advice=advise(cluster, now, members, served, pending, explained),
         unhealthy=_unhealthy(cluster, now, members),
         alarms=tuple(sorted({kind for kinds in raised(now).values() for kind in kinds})),
     )

@@ -102,7 +102,9 @@ class HostState:
     """Bytes of its largest snapshot or database during startup. A joining member receives it all before it responds."""
     marker: Marker | None = None
     written_by: tuple[int, int] | None = None
-    """The ids of cluster and member that its log names; only looked for where no marker has them, or no etcd runs."""
+    """The ids of cluster and member that its log names; only looked for where no marker has them, or no etcd is ready."""
+    copy_of: str = ""
+    """The node of whose data this host runs a copy. Its answers are then left out."""
     endpoint: Endpoint | None = None
     endpoint_error: str = ""
     members: tuple[Member, ...] | None = None

@@ -28,6 +28,7 @@ from ..errors import (
     bare,
     none_reached,
 )
+from ..observed.diagnosis.copied_data import without_copies
 from ..observed.diagnosis.other_clusters import inventory_cluster_id
 from ..observed.matching import case_matched
 from ..observed.observe import Question, observe
@@ -236,6 +237,7 @@ class Session:
         return now if held is None else self._links_tried(held, now)
 
     def _with_markers(self, now: ClusterState) -> ClusterState:
+        now = without_copies(self.cluster, now)
         if len(now.cluster_ids) > 1:
             now = replace(now, own=inventory_cluster_id(now, len(self.cluster.nodes)))
         if not any(host.written_by for host in now.hosts.values()):

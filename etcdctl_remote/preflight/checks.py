@@ -88,7 +88,7 @@ def run(
     elif scope.cache:
         found += obtainable(cluster, hosts.facts.values(), scope.cache)
     order = {node.name: number for number, node in enumerate(cluster.nodes)}
-    return tuple(sorted(found, key=lambda finding: order.get(finding.node, len(order))))
+    return tuple(sorted(dict.fromkeys(found), key=lambda finding: order.get(finding.node, len(order))))
 
 
 def _untrusted(cluster: ClusterSpec, generation: Generation, facts: Iterable[Facts]) -> bool:
@@ -156,6 +156,11 @@ def cut_off(
     ]
     facts = _with_rules(fleet, facts, theirs)
     return (*blocked(cluster, facts, theirs), *(mistaken(theirs) if leaves else ()))
+
+
+def explain_blocked(cluster: ClusterSpec, fleet: Fleet, trials: Collection[Trial]) -> tuple[Finding, ...]:
+    """Say why these connections failed, by the names and firewall rules of their hosts."""
+    return tuple(blocked(cluster, _with_rules(fleet, _facts(cluster, fleet).facts, trials), trials))
 
 
 def _with_rules(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:

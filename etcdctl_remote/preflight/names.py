@@ -10,10 +10,12 @@ from collections.abc import Iterable, Iterator, Mapping
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.findings import Finding, Grade
 from ..pki.profiles import Address
+from .connections import Connection
 from .facts import Facts
 from .facts_command import host_names
 from .sockets import as_address
 
+NAMES = "names"
 Found = frozenset[Address]
 
 
@@ -26,10 +28,30 @@ def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]
         odd = [*_unresolved(host, taken), *(one for node in members for one in _loopback(seen, node))]
         yield from odd
         if not wanted:
-            yield Finding(host, "names", Grade.PASS, "not needed: all URLs use IP addresses")
+            yield Finding(host, NAMES, Grade.PASS, "not needed: all URLs use IP addresses")
         elif not odd:
             text = "; ".join(f"{name} resolves to {_listed(found)}" for name, found in taken.items())
-            yield Finding(host, "names", Grade.PASS, text)
+            yield Finding(host, NAMES, Grade.PASS, text)
+
+
+def misled(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection) -> Finding | None:
+    """Explain a failed connection by the name that it used; None if that leads to the right host."""
+    seen, node = facts.get(conn.source), cluster.node(conn.target)
+    if seen is None or conn.host not in seen.names:
+        return None
+    taken = {name: addresses(seen.names.get(name, ())) for name in host_names(cluster)}
+    found = addresses(seen.names[conn.host])
+    if not found:
+        return next(_unresolved(seen.node, taken), None)
+    if loopback := next(_loopback(seen, node), None):
+        return loopback
+    if found & addresses([node.bind, *node.names]):
+        return None
+    text = (
+        f"{conn.host} resolves to {_listed(found)} on this host{_line(seen, conn.host, found)}, where nothing responds, but "
+        f"{node.name} has {node.bind}: fix DNS or /etc/hosts. Behind NAT, open etcd's ports on the way"
+    )
+    return Finding(seen.node, NAMES, Grade.FAIL, text)
 
 
 def addresses(texts: Iterable[str]) -> Found:
@@ -40,7 +62,7 @@ def addresses(texts: Iterable[str]) -> Found:
 def _unresolved(host: str, taken: Mapping[str, Found]) -> Iterator[Finding]:
     if lost := [name for name, found in taken.items() if not found]:
         fix = "fix DNS or /etc/hosts, or advertise an IP address"
-        yield Finding(host, "names", Grade.FAIL, f"this host cannot resolve {', '.join(lost)}: {fix}")
+        yield Finding(host, NAMES, Grade.FAIL, f"this host cannot resolve {', '.join(lost)}: {fix}")
 
 
 def _loopback(seen: Facts, node: NodeSpec) -> Iterator[Finding]:
@@ -53,10 +75,10 @@ def _loopback(seen: Facts, node: NodeSpec) -> Iterator[Finding]:
     fix = f"change the address to {node.bind}{_template(seen)}"
     if seen.node == node.name:
         effect = "where etcd does not listen, so `etcdctl endpoint health --cluster` fails here"
-        yield Finding(seen.node, "names", Grade.WARN, f"{where}, {effect}; {fix}")
+        yield Finding(seen.node, NAMES, Grade.WARN, f"{where}, {effect}; {fix}")
     else:
         effect = f"a loopback address, so this host cannot reach {node.name}"
-        yield Finding(seen.node, "names", Grade.FAIL, f"{where}, {effect}; {fix}")
+        yield Finding(seen.node, NAMES, Grade.FAIL, f"{where}, {effect}; {fix}")
 
 
 def _listed(found: Found) -> str:

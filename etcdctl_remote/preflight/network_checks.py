@@ -11,6 +11,7 @@ from ..pki.profiles import Kind
 from .connections import Connection, Trial
 from .facts import Facts
 from .firewall import HostRules, opening
+from .names import misled
 from .network import Probe
 from .sockets import Source, admitted
 
@@ -65,9 +66,13 @@ def _as(seen: list[str]) -> str:
 
 
 def blocked(cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> Iterator[Finding]:
-    """Group by the port that is not reached: one rule on its host opens it to all."""
+    """Group by the port that is not reached: one rule on its host opens it to all. A wrong name comes first."""
     groups: dict[tuple[str, int, str, str], list[Connection]] = {}
-    closed = [trial for trial in trials if trial.outcome in ("refused", "lost")]
+    failed = {
+        trial: misled(cluster, facts, trial.conn) for trial in trials if trial.outcome in ("refused", "lost")
+    }
+    yield from dict.fromkeys(filter(None, failed.values()))
+    closed = [trial for trial, by_name in failed.items() if not by_name]
     commands = _commands(cluster, facts, [trial.conn for trial in closed])
     for trial in closed:
         key = (trial.conn.target, trial.conn.port, trial.outcome, trial.seen)

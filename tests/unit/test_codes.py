@@ -36,7 +36,8 @@ no-terminal, not-ours, overdue, refused, sudo, timed-out, unreachable, usage
 SENTENCES = """
 adoption-unfinished, alarm, already-voter, apiserver, auth-denied, backup-damaged, backup-differs,
 backup-not-stored, backup-unconfirmed, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished,
-certificate-expired, certificate-expiring, cloned-host, corrupt, data-differs,
+certificate-expired, certificate-expiring, client-port-closed,
+cloned-host, corrupt, data-differs,
 data-lost, destroyed, destroys, disk-unmounted,
 downgrade-unfinished, etcd-error, even-voters, existing-user, few-inodes, frozen, healthy-voter, host-busy, hosts-blank,
 just-booted, known-bugs, learner, locks-out, loses-writes, masked, member-change-unfinished, members-differ,
@@ -46,7 +47,7 @@ not-installed, not-ours, not-running, only-voter, other-version, outage, plain-c
 quota-nearly-full, rebuilds, replaceable, restarting, restore-unfinished, revisions-go-back, security-holes,
 several-clusters, spare-in-use, start-unguarded, store-missing, tls-differs, too-few-voters, too-slow,
 unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreachable, unsigned-backup, unverified-backup,
-wrong-data, wrong-name
+wrong-certificate, wrong-data, wrong-name
 """
 CHECKS = """
 access, address, architecture, certificates, clock, commands, config, data, disk, facts, firewall, fsync,

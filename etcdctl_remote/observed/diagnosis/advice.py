@@ -13,6 +13,7 @@ from ..quota import NEARLY, quota_of
 from ..state import ClusterState, quorum
 from . import data_loss
 from .faults import Diagnosis, Fault, diagnose
+from .obstacles import obstacles
 from .other_clusters import advise_other_clusters, several_clusters
 
 LAG = 1000
@@ -29,23 +30,31 @@ def advise(
     rows: Sequence[StatusRow],
     served: str = "",
     pending: Collection[str] = (),
+    explained: Collection[str] = (),
 ) -> tuple[Coded, ...]:
     """Return the lines of advice; none for a healthy cluster.
 
     `served` is what this computer remembers of the cluster when no host does. Members with expired certificates look
     dead but are not: they keep working over their open connections until they are restarted.
     `pending` are the nodes of an unfinished removal or replacement. Any other task for them could undo it.
+    `explained` are the nodes whose connections fail for a cause that the caller names. Its effects are left out.
     """
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
-    skipped = {row.node for row in expired} & {*now.stalled}
+    cut_off = {*explained, *(row.node for row in expired)} & {*now.stalled}
     answers = now.has_quorum or now.denied
+    skipped = {*now.stalled} if cut_off and not answers else cut_off
+    skipped -= {name for name, host in now.hosts.items() if obstacles(host)}
     found = [each for each in diagnose(cluster, now) if each.row.node not in pending]
     return (
-        *coded("certificate-expired", _certificates(expired)),
+        *coded("certificate-expired", _certificates([row for row in expired if row.node not in explained])),
         *_advice_for(found, Fault.COPY),
         *_advice_for(found, Fault.DATA_GONE),
         *coded("several-clusters", _clusters(now)),
-        *(() if answers or data_loss.unasked(cluster, now) else _quorum(cluster, now, served)),
+        *(
+            ()
+            if answers or (explained and cut_off) or data_loss.unasked(cluster, now)
+            else _quorum(cluster, now, served)
+        ),
         *coded("not-in-inventory", _unlisted(now, rows)),
         *coded("auth-denied", _denied(cluster, now)),
         *_advice_for([each for each in found if each.row.node not in skipped], Fault.DOWN),

@@ -16,6 +16,7 @@ from ..member_state import Member
 from ..rows import rows
 from ..state import ClusterState, Data, HostState
 from . import data_loss
+from .copied_data import describe_copy
 from .member import describe_cause, describe_unhealthy
 from .obstacles import obstacles
 from .other_clusters import describe_clone, describe_other_data
@@ -26,7 +27,7 @@ class Fault(enum.Enum):
     """The kinds of trouble that a member can have."""
 
     COPY = enum.auto()
-    """Its host is a clone of another member's."""
+    """Its host is a clone of another member's, or runs a copy of its data."""
     DATA_GONE = enum.auto()
     MEMBERSHIP = enum.auto()
     """The member list and the inventory disagree about it, or it never started."""
@@ -117,6 +118,8 @@ def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRo
             yield row, Coded("never-started", f"{name} is in the member list but never started: {fix}")
         elif row.role == "not a member":
             fix = f"run `{data_loss.task_to_join(now.hosts.get(name))} --name {name}` to add it"
+            if name in now.hosts and now.hosts[name].data is Data.MEMBER:
+                fix += ". Keep the data that this moves aside: an ejected member may have writes that the cluster lacks"
             yield row, Coded("not-a-member", f"{name} is in the inventory but not in the member list: {fix}")
 
 
@@ -169,7 +172,8 @@ def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) ->
 def _why_down(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostState) -> Coded | None:
     """Explain why a member on a reachable host is unhealthy or would not start again; None if it is fine."""
     name, fix = host.node, data_loss.advise_start(cluster, now)
-    if data_loss.describe_loss(cluster, now, row):
+    disturbed = name in now.stalled and any(each.copy_of for each in now.hosts.values())
+    if disturbed or data_loss.describe_loss(cluster, now, row):
         return None
     if found := describe_other_data(now, host):
         return Coded("wrong-data", f"{name} {found}")
@@ -198,12 +202,17 @@ def _risks(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -
             if host.health.ok and host.unit.enabled == "disabled":
                 said = f"{host.node} would not start after a reboot, because etcd.service is disabled"
                 yield row, Coded("unit-disabled", f"{said}: run `deploy`")
+            if (member := listed(now, row)) and member.listed_as and len(now.serving) == len(now.voters):
+                said = f"{host.node} is listed with the name and client URL of its copy on {member.listed_as}"
+                yield row, Coded("wrong-name", f"{said}: run `restart --node {host.node}`")
 
 
 def _copies(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
         if copy := describe_clone(now, row.node or ""):
             yield row, Coded("cloned-host", f"{row.node} {copy}")
+        elif (host := now.hosts.get(row.node or "")) and host.copy_of:
+            yield row, Coded("wrong-data", f"{row.node} {describe_copy(now, host)}")
 
 
 def _learners(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:

@@ -6,6 +6,7 @@ from collections import Counter
 
 from ...desired.layout import Layout
 from ..state import ClusterState, Data, HostState, quorum
+from .copied_data import describe_copy
 
 
 def inventory_cluster_id(now: ClusterState, nodes: int) -> int | None:
@@ -87,7 +88,9 @@ def describe_clone(now: ClusterState, name: str) -> str:
 
 
 def describe_other_data(now: ClusterState, host: HostState) -> str:
-    """Warn if a stopped host has the data of another member or cluster: starting it would make two of them."""
+    """Warn if a host has the data of another member or cluster: with it, there would be two of them."""
+    if host.copy_of:
+        return describe_copy(now, host)
     serving = {each.cluster_id for each in now.serving.values()}
     if host.unit.running or host.installed is None or host.data is not Data.MEMBER or host.written_by is None:
         return ""

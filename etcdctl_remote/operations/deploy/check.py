@@ -6,10 +6,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
+from ...desired.inventory.model import ClusterSpec
 from ...errors import NotOurs, Problem, Unreachable, bare
 from ...observed.diagnosis.member import describe_cause, find_cause
-from ...observed.diagnosis.other_clusters import describe_clone
+from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
 from ...observed.findings import Finding, Grade
+from ...observed.state import ClusterState
 from ...plan.journal import operator
 from ...preflight import checks
 from ...preflight.release import LAPTOP
@@ -17,6 +19,7 @@ from ...remote.lock import beside
 from ..progress import StageReporter
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session, cache_dir
+from ..status.connections import wrong_certificates
 
 PARTS = 4
 """The slow parts of a check: the hosts, the unit, the connections and the disks."""
@@ -38,20 +41,28 @@ def check(session: Session) -> tuple[Finding, ...]:
     scope = checks.Scope(
         disk=True, units=tuple(fleet.hosts), cache=cache_dir(), part=lambda what, size: part(what, size=size)
     )
-    return (*said, *lost, *checks.run(seen.cluster, seen.prepare(), fleet, scope), *_members(seen))
-
-
-def _members(session: Session) -> Iterator[Finding]:
-    """Report what `status` finds on the host of an installed member. What a deploy mends is only a warning."""
-    cluster, now = (
-        session.cluster,
-        session.with_unusable(session.examined(settled(session, within=SHORT_SETTLE))),
+    found = checks.run(seen.cluster, seen.prepare(), fleet, scope)
+    on_disk = seen.certificates()
+    causes = [
+        Finding(name, "member", Grade.FAIL, why) for name, why in wrong_certificates(seen, on_disk).items()
+    ]
+    now = seen.with_unusable(seen.examined(settled(seen, within=SHORT_SETTLE)), on_disk)
+    return (
+        *said,
+        *lost,
+        *causes,
+        *(each for each in found if not (causes and each.tls)),
+        *_members(seen.cluster, now),
     )
+
+
+def _members(cluster: ClusterSpec, now: ClusterState) -> Iterator[Finding]:
+    """Report what `status` finds on the host of an installed member. A failure that a deploy prevents is a warning."""
     for name in now.hosts:
-        if copy := describe_clone(now, name):
+        if copy := describe_clone(now, name) or describe_other_data(now, now.hosts[name]):
             yield Finding(name, "member", Grade.FAIL, f"this host {copy}")
         elif found := find_cause(cluster, now, name):
-            result = Grade.WARN if found.by_deploy else Grade.FAIL
+            result = Grade.WARN if found.by_deploy and not now.hosts[name].overrides else Grade.FAIL
             yield Finding(name, "member", result, f"{name} {describe_cause(cluster, now, name)}")
 
 

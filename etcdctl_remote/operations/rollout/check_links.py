@@ -84,7 +84,7 @@ def judge(before: ClusterState, found: Iterable[Finding], after: ClusterState) -
         Refused(
             f"{', '.join(names)} {'is' if one else 'are'} running but disconnected from "
             f"{'its' if one else 'their'} peers, and a restart would not fix that",
-            "open the ports between them, then run the task again",
+            "fix the problem shown for each host, then run the task again",
             _by_node(found),
         )
     )

@@ -71,7 +71,7 @@ def refuse_unsafe(want: DesiredState, now: ClusterState, *, any_release: bool = 
 
 def refuse_non_members(want: DesiredState, now: ClusterState) -> None:
     """Refuse to give certificates to a host that is not, or not yet, a member of this cluster."""
-    checks = (undeployed, foreign_process, other_cluster, two_clusters, misplaced)
+    checks = (undeployed, foreign_process, other_cluster, two_clusters, other_members_data, misplaced)
     _refuse(f"not every host is a member of {want.cluster.name}", checks, want, now)
 
 

@@ -35,7 +35,7 @@ def health(session: Session) -> HealthReport:
     said = {name: status for name, (_, status) in asked.items() if status}
     different = _clusters(said)
     endpoints = tuple(
-        asked[node.name][0].with_status(said.get(node.name), different)
+        asked[node.name][0].with_status(said.get(node.name), different or _twice(said, node.name))
         if node.name in asked
         else _lost(session, node, lost.get(node.name))
         for node in session.cluster.nodes
@@ -50,6 +50,12 @@ def _clusters(said: Mapping[str, Endpoint]) -> str:
         members.setdefault(status.cluster_id, []).append(name)
     shown = "; ".join(f"{id:x}: {', '.join(sorted(names))}" for id, names in sorted(members.items()))
     return f"the members are in different clusters ({shown})" if len(members) > 1 else ""
+
+
+def _twice(said: Mapping[str, Endpoint], node: str) -> str:
+    """Say which nodes answer as the same member as this one; "" if no other does."""
+    same = [name for name in sorted(said) if node in said and said[name].member_id == said[node].member_id]
+    return f"{' and '.join(same)} answer as the same member; see `status`" if len(same) > 1 else ""
 
 
 def _ask(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]:

@@ -16,17 +16,16 @@ from ...observed.certificates.fitness import bundle
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.unusable import with_unusable
 from ...observed.diagnosis.data_loss import never_deployed
-from ...observed.diagnosis.member import find_cause
 from ...observed.diagnosis.other_clusters import describe_clone
 from ...observed.log_events import SLOW, Log
 from ...observed.report import Status
 from ...observed.report import status as report
-from ...observed.state import ClusterState, quorum
+from ...observed.state import ClusterState
 from ...pki.generation import Generation, State
 from ...pki.profiles import Kind
 from ...pki.rotation import title, waits
 from ...plan import fault_tolerance
-from ...preflight import checks
+from ...preflight import client_port
 from ..deploy.destroyed import destroyed_note
 from ..deploy.former_backups import backups_note
 from ..rollout import lost_certificates, pending_change, restore_state
@@ -35,6 +34,7 @@ from ..rollout.identity_checks import CONTINUE, describe_adoption
 from ..rollout.membership_checks import misnamed
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
+from .connections import connection_faults
 
 SLOW_EVENTS = 10
 """In a minute. A few are normal, for example after a start."""
@@ -49,15 +49,19 @@ def status(session: Session) -> Status:
     held = session.readable()
     dials = tuple(session.fleet.hosts) if held else ()
     slow, on_disk = started(_slow_members, session), started(session.certificates)
+    suspects = started(client_port.suspects, cluster, session.fleet)
     now = session.examined(settled(session, paths, dials, within=SHORT_SETTLE))
     certificates = on_disk.result()
     now = with_unusable(now, held, certificates)
     days = {name: days_left(seen) for name, seen in certificates.items()}
     pending = pending_change.advice(cluster, now)
-    found = report(cluster, now, days, _served(held, now), pending)
+    network = connection_faults(
+        session, now, certificates, expired=any((left or 0) < 0 for left in days.values())
+    )
+    found = report(cluster, now, days, _served(held, now), pending, network.explained)
     if found.tolerates is not None:
         cut = (name for link in fault_tolerance.broken_links(now) for name in (link.one, link.other))
-        unhealthy = tuple(dict.fromkeys((*found.unhealthy, *cut)))
+        unhealthy = tuple(dict.fromkeys((*found.unhealthy, *cut, *network.explained)))
         found = replace(found, tolerates=fault_tolerance.tolerates(now), unhealthy=unhealthy)
     advice = () if restore_state.unfinished(cluster, now) else found.advice
     if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
@@ -69,12 +73,16 @@ def status(session: Session) -> Status:
         session.ui.tell(
             f"note: {', '.join(names)} logged slow work in the last minute: `diagnose` looks for the cause"
         )
-    network = coded("no-peer-link", (*_apart(session, now), *_blocked(session, held, now)))
+    closed = coded(
+        "client-port-closed", client_port.unreached(cluster, session.fleet, now, suspects.result())
+    )
     waiting = coded("ca-replacement-unfinished", _waiting(held))
     first = tuple(_first(session, now))
     if any(each.code == "destroyed" for each in first):  # it also says what `deploy` would do
         advice = tuple(each for each in advice if each.code != "not-installed")
-    return replace(found, advice=(*first, *network, *advice, *waiting, *_without_tls(session.cluster)))
+    return replace(
+        found, advice=(*first, *network.advice, *advice, *closed, *waiting, *_without_tls(session.cluster))
+    )
 
 
 def _slow_members(session: Session) -> list[str]:
@@ -110,38 +118,6 @@ def _mention_old_ca(session: Session, held: Generation | None) -> None:
             f"note: a CA is being replaced ({title(State.NEW_LEAVES)}), and the old CA is still trusted. When every "
             "client has a certificate from the new CA, run `rotate-certs --ca`"
         )
-
-
-def _apart(session: Session, now: ClusterState) -> Iterator[str]:
-    """Say which healthy members cannot reach each other. Test the port between them, and say how to open it."""
-    said, held = fault_tolerance.describe(now), session.held() if fault_tolerance.broken_links(now) else None
-    if not said or held is None:
-        return
-    nodes = {
-        name
-        for cut in fault_tolerance.broken_links(now)
-        for name in (cut.one, cut.other)
-        if name in now.hosts
-    }
-    serving = list(now.serving)
-    found = checks.cut_off(session.cluster, held, session.fleet, nodes, serving, leaves=True)
-    yield f"{said}: {'open that port' if found else f'see `logs --node {min(nodes)}`'}"
-    yield from (f"{finding.node}: {finding.message}" for finding in found)
-
-
-def _blocked(session: Session, held: Generation | None, now: ClusterState) -> Iterator[str]:
-    """Test the peer connections of members that run, are unhealthy, and have no fault on their own host."""
-    running = [
-        name
-        for name, host in now.hosts.items()
-        if host.unit.running and not find_cause(session.cluster, now, name)
-    ]
-    unhealthy = [name for name in now.stalled if name in running]
-    if held and unhealthy and len(running) >= quorum(now.size(len(session.cluster.nodes))):
-        fleet = replace(session.fleet, hosts={name: session.fleet.hosts[name] for name in running})
-        found = checks.cut_off(session.cluster, held, fleet, unhealthy, leaves=True)
-        # Every finding of a host has all of that host's firewall commands.
-        yield from {finding.node: f"{finding.node}: {finding.message}" for finding in found}.values()
 
 
 def _first(session: Session, now: ClusterState) -> Iterator[Coded]:

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Functions that print what `$data`, and `$wal` if it is set, hold.
 #
-# What cannot be read is unknown, never empty. The log's first bytes are sent only where no etcd runs, or `$config`
+# What cannot be read is unknown, never empty. The log's first bytes are sent only where no etcd is ready, or `$config`
 # does not say which member it is. Root reads, since an etcd that ran as root may have left the files; `read_bytes`
 # follows no link and waits for no pipe. Every gate runs this, so it starts few programs.
 
@@ -38,6 +38,7 @@ data_holds() {
   if [ $# = 1 ] && [ "$1" = "$log/$first" ] && { records=$(read_bytes "$1" 80 4016); } 2>/dev/null && [ -z "$records" ]
   then echo "log bare"; return 0; fi
   echo "log -"
-  if [ -n "${places-}" ] || [ "${pid:-0}" = 0 ] || [ ! -L "${config-}/${marker-}" ] || [ ! -s "$config/$marker" ]
+  case ${unit-} in *ActiveState=activating*) starting=yes ;; *) starting= ;; esac
+  if [ -n "${places-}$starting" ] || [ "${pid:-0}" = 0 ] || [ ! -L "${config-}/${marker-}" ] || [ ! -s "$config/$marker" ]
   then shift $(($# - 1)); echo "begins $(read_bytes "$1" 0 256 2>/dev/null | base64 -w0)"; fi
 }

@@ -195,9 +195,9 @@ def test_a_masked_unit_is_called_masked(lab):
 
 
 def test_an_unknown_cause_is_called_unknown_and_its_line_is_quoted(lab):
-    execute(lab.node("n2"), drop_in("Environment=ETCD_NAME=other") + RESTART)
+    execute(lab.node("n2"), drop_in("Environment=GOMEMLIMIT=plenty") + RESTART)
     crashes(lab.node("n2"))
-    says(lab, "degraded", "n2", "cause is not known", "ETCD_NAME")
+    says(lab, "degraded", "n2", "cause is not known", "GOMEMLIMIT")
 
 
 def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
@@ -221,3 +221,56 @@ def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
     with pytest.raises(AssertionError, match="add another node"):  # four voters: the only advice that is left
         follow_advice.follow(lab, limit=2)
     assert drive.get(lab.node("n4"), "precious") == "kept"
+
+
+def copy_files(source, target, folder):
+    packed = execute(source, 'tar -C "$1" -czS . | base64', folder)
+    execute(target, 'rm -r "$1"/*; echo "$2" | base64 -d | tar -C "$1" -xzp', folder, packed)
+
+
+def test_a_host_that_runs_a_copy_of_other_data_is_named_and_replaced(lab):
+    _, copy, original = lab.nodes
+    each([copy, original], lambda node: execute(node, "systemctl stop etcd"))
+    copy_files(original, copy, "/var/lib/etcd")
+    execute(copy, "timeout 60 systemctl start etcd")
+    says(lab, "degraded", "n2 runs a copy of n3's data", "`backup`")
+    execute(original, "systemctl start --no-block etcd")
+    for task in ("status", "members", "check", "plan", "restart"):
+        done = drive.run(lab, task)
+        assert "runs a copy of n3's data" in done.out + done.err, str(done)
+        assert "not in the inventory" not in done.out + done.err, str(done)
+    assert ends_well(lab)[:2] == ["sudo systemctl stop etcd", "replace-node --name n2"]
+
+
+def test_a_member_that_is_listed_under_the_name_of_its_copy_gets_its_own_back(lab):
+    _, copy, original = lab.nodes
+    if drive.document(lab, "status")["leader"] != "n1":
+        drive.must(lab, "move-leader", "--to", "n1", "-y")
+    execute(copy, "systemctl stop etcd")
+    execute(original, "systemctl kill -s STOP etcd")
+    copy_files(original, copy, "/var/lib/etcd")
+    execute(copy, "timeout 60 systemctl start etcd; systemctl stop etcd")
+    execute(
+        lab.node("n1"), "systemctl restart --no-block etcd"
+    )  # a new term forgets what the copy acknowledged
+    execute(original, "systemctl kill -s CONT etcd")
+    execute(lab.node("n1"), "timeout 60 systemctl start etcd")
+    assert ends_well(lab) == ["replace-node --name n2", "restart --node n3"]
+
+
+@pytest.mark.parametrize("then", [":", RESTART], ids=["running", "restarted"])
+def test_copied_certificates_are_one_cause_with_one_command(lab, then):
+    for node in lab.nodes[1:]:
+        copy_files(lab.node("n1"), node, f"{drive.PKI}/")
+        execute(node, then)
+    (advice,) = drive.document(lab, "status")["advice"]
+    assert advice.startswith("n2 has n1's certificates and n3 has n1's certificates")
+    assert "nother machine" not in says(lab, "", "fail", "n1's certificates", task="check")
+    assert ends_well(lab) == ["rotate-certs"]
+
+
+@pytest.mark.parametrize("rule", ["DROP", "REJECT"])
+def test_a_client_port_that_no_other_host_reaches_is_a_warning(lab, rule):
+    each(lab.nodes, lambda node: execute(node, f"iptables -A INPUT ! -i lo -p tcp --dport 2379 -j {rule}"))
+    says(lab, "healthy", "no other host", "port 2379 of n1, n2, n3")
+    ends_well(lab)

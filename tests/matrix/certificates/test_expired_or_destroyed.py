@@ -90,6 +90,9 @@ def test_expired_ca_is_replaced_after_confirming_the_cluster_name(lab3: Lab) -> 
     while time.time() < end:
         time.sleep(0.5)
     assert verdicts(lab3) >= {"expired"}
+    (advice,) = drive.document(lab3, "status")["advice"]
+    assert advice.startswith("the CA has expired")
+    assert f"`rotate-certs --confirm {lab3.name}`" in advice
     done = drive.run(lab3, "rotate-certs", "-y")
     assert done.code == 2, done
     assert drive.pids(lab3) == pids

@@ -29,11 +29,12 @@ def named(lab3: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterato
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     drive.edit(lab3, nodes="".join(f"\n  - {{name: {name}, ip: {dns}}}" for name, dns in NAMES.items()))
     for node in lab3.nodes:
-        execute(node, "cp /etc/hosts /run/hosts.before")
+        execute(node, "cp /etc/hosts /run/hosts.before; cp /etc/resolv.conf /run/resolv.before")
+        execute(node, "echo nameserver 127.0.0.1 >/etc/resolv.conf")  # no query leaves the node
         _resolve(lab3, node, {})
     yield lab3
     for node in lab3.nodes:
-        execute(node, "cat /run/hosts.before >/etc/hosts")
+        execute(node, "cat /run/hosts.before >/etc/hosts; cat /run/resolv.before >/etc/resolv.conf")
 
 
 def _resolve(lab: Lab, host: LabNode, otherwise: Mapping[str, list[str]]) -> None:
@@ -92,3 +93,23 @@ def test_a_name_that_gives_no_address_of_its_host_is_refused_before_a_change(nam
     with drive.untouched(named):
         done = drive.fails(named, 2, "etcd1.lab.test does not resolve", "resolves to 192.0.2.9")
     drive.assert_line(done, f"{{address: {n2.address}, advertise: {NAMES['n2']}")
+
+
+def test_names_that_no_longer_resolve_are_blamed_and_no_firewall(named: Lab) -> None:
+    def blames(what: str, *task: str) -> None:
+        done = drive.run(named, *task)
+        assert what in done.out + done.err, str(done)
+        assert not re.search("a firewall|open that port", done.out + done.err), str(done)
+
+    drive.deploy(named)
+    _resolve(named, named.node("n1"), {"n3": ["127.0.1.1"]})
+    blames(f"{NAMES['n3']} resolves to", "status")
+    for node in named.nodes:
+        _resolve(named, node, {name: [] for name in NAMES})
+    for task in (["status"], ["check"], ["restart", "-y"]):
+        blames("cannot resolve", *task)
+    execute(named.node("n2"), "systemctl restart --no-block etcd")
+    blames("cannot resolve", "status")
+    for node in named.nodes:  # the name server no longer even refuses
+        execute(node, "iptables -A INPUT -p udp --dport 53 -j DROP")
+    blames("cannot resolve", "status")

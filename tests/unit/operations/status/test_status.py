@@ -118,9 +118,11 @@ def test_health_only_reads() -> None:
     assert asked.args[-3:] == ("-w", "json", "endpoint")
 
 
-def answering(cluster_id: int, *errors: str) -> CannedHost:
+def answering(cluster_id: int, *errors: str, member: int = 1) -> CannedHost:
     """A member that answers a read, and tells its status."""
-    statuses = [{"Status": {"header": {"cluster_id": cluster_id, "member_id": 1}, "errors": list(errors)}}]
+    statuses = [
+        {"Status": {"header": {"cluster_id": cluster_id, "member_id": member}, "errors": list(errors)}}
+    ]
     return CannedHost(
         "n1", {"health": command_result(f"{HEALTHY.text}\n\n@@status\n{json.dumps(statuses)}\n")}
     )
@@ -141,8 +143,13 @@ def test_members_of_different_clusters_are_unhealthy() -> None:
     assert [endpoint.healthy for endpoint in found.endpoints] == [False, False]
     assert found.endpoints[0].error == "the members are in different clusters (a: n1; b: n2)"
     assert health(
-        fake_session(answering(0xA), replace(answering(0xA), name="n2"), spec=cluster_spec(2))
+        fake_session(answering(0xA), replace(answering(0xA, member=2), name="n2"), spec=cluster_spec(2))
     ).healthy
+
+
+def test_two_hosts_that_answer_as_one_member_are_unhealthy() -> None:
+    found = health(fake_session(answering(0xA), replace(answering(0xA), name="n2"), spec=cluster_spec(2)))
+    assert {each.error for each in found.endpoints} == {"n1 and n2 answer as the same member; see `status`"}
 
 
 @runs("etcdctl/health")

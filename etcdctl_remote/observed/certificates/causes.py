@@ -1,0 +1,68 @@
+"""Find certificates on the hosts with which no new connection can succeed. Pure.
+
+Every handshake that fails then is an effect, so `status` and `check` name the cause instead.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...codes import Coded
+from ...pki import chain, rotation
+from ...pki.profiles import Kind
+from . import fitness
+from .fitness import BUNDLES, bundle
+from .on_node import NodeCertificates
+from .verdicts import CLIENT_CA, PEER_CA, Survey
+
+_EFFECT = "so new connections fail. Do not restart any member"
+
+
+def certificate_causes(survey: Survey) -> dict[str, Coded]:
+    """Return the advice for each affected node. Nodes with the same cause share one sentence."""
+    nodes = {name: seen for name, seen in survey.nodes.items() if seen.files}
+    if not survey.held or not any(_in_use(survey)):
+        return {}
+    if rotation.expired(survey.held.authorities, survey.now):
+        end = min(ca.not_after for ca in survey.held.authorities.by_port.values())
+        said = (
+            f"the CA has expired ({end:%Y-%m-%d %H:%M} UTC), {_EFFECT}: run "
+            f"`rotate-certs --confirm {survey.cluster.name}`, which creates a new CA and restarts all members together"
+        )
+        trusting = [name for name, seen in nodes.items() if _ca_expired(survey, seen)]
+        return dict.fromkeys(trusting, Coded("certificate-expired", said))
+    wrong = {name: what for name, seen in nodes.items() if (what := next(_not_its_own(survey, seen), ""))}
+    seen = " and ".join(f"{name} has {what}" for name, what in sorted(wrong.items()))
+    fix = "run `rotate-certs`, which gives each node its own again"
+    return dict.fromkeys(wrong, Coded("wrong-certificate", f"{seen}, {_EFFECT}: {fix}"))
+
+
+def _in_use(survey: Survey) -> Iterator[Kind]:
+    if not survey.cluster.tls.plain_peers:
+        yield Kind.PEER
+    if not survey.cluster.tls.plain_clients:
+        yield Kind.SERVER
+
+
+def _ca_expired(survey: Survey, seen: NodeCertificates) -> bool:
+    """By the host's own bundles and clock: this computer may have an old store, or a wrong clock."""
+    there = survey.now + seen.ahead if seen.ahead else survey.now
+    bundles = filter(None, (bundle(seen.pem(name)) for name in BUNDLES.values()))
+    return any(all(ca.not_after <= there for ca in cas) for cas in bundles)
+
+
+def _not_its_own(survey: Survey, seen: NodeCertificates) -> Iterator[str]:
+    """Describe leaves that differ from the store's, and are for another node or from a CA that the host does not trust."""
+    for kind in _in_use(survey):
+        own, leaves = fitness.held(survey, seen.node, kind), bundle(seen.pem(f"{kind.stem}.crt"))
+        if not (own and leaves) or leaves[0].fingerprint == own.fingerprint:
+            continue
+        for node in survey.cluster.nodes:
+            other = fitness.held(survey, node.name, kind)
+            if other and leaves[0].names == other.names != own.names:
+                yield f"{node.name}'s certificates"
+        cas = [
+            ca.certificate for ca in bundle(seen.pem(BUNDLES[PEER_CA if kind is Kind.PEER else CLIENT_CA]))
+        ]
+        if cas and not chain.leads_to(leaves[0].certificate, [each.certificate for each in leaves[1:]], cas):
+            yield "a certificate from another CA"

@@ -1,0 +1,58 @@
+"""Recognise a host that runs a copy of another member's data directory. Pure.
+
+The id is in the data, so the copy answers as that member, and writes its own name into that member's entry in the
+list. Taken at their word, these answers would make every task mistake one member for the other.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...desired.inventory.model import ClusterSpec
+from ..matching import at, peer_url
+from ..member_state import Member
+from ..state import ClusterState, HostState
+
+
+def without_copies(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
+    """Drop the answers of copies, and give the members whose data was copied their own names back."""
+    nodes = {node.name for node in cluster.nodes}
+    owners = {
+        member.id: node.name
+        for node in cluster.nodes
+        if node.name in now.unreachable and (member := at(now.members, peer_url(cluster, node)))
+    }
+    marked = {
+        host.marker.member_id: name
+        for name, host in now.hosts.items()
+        if host.marker and host.marker.name == name
+    }
+    owners |= marked
+
+    def named(member: Member) -> Member:
+        name = marked.get(member.id, member.name)
+        return replace(member, name=name, listed_as=member.name) if member.name in nodes - {name} else member
+
+    def corrected(host: HostState) -> HostState:
+        owner = owners.get(host.holds or 0, host.node)
+        if owner == host.node or not host.unit.running or host.node not in marked.values():
+            return replace(host, members=host.members and tuple(map(named, host.members)))
+        said = f"it runs a copy of {owner}'s data"
+        return replace(host, copy_of=owner, endpoint=None, endpoint_error=said, members=None, listed_by=None)
+
+    return replace(now, hosts={name: corrected(host) for name, host in now.hosts.items()})
+
+
+def describe_copy(now: ClusterState, host: HostState) -> str:
+    """Say what a running copy does, and the way out. Without the original, the quorum may depend on the copy."""
+    name, owner = host.node, host.copy_of
+    runs = owner in now.hosts and now.hosts[owner].unit.running
+    first = (
+        "Run"
+        if runs
+        else f"The quorum may depend on the copy: run `backup`, and be ready to start {owner}. Then run"
+    )
+    return (
+        f"runs a copy of {owner}'s data, so it takes the place of {owner}, and its own member is down. {first} "
+        f"`sudo systemctl stop etcd` on {name}, then `replace-node --name {name}`"
+    )

@@ -1,0 +1,58 @@
+"""Find healthy members whose client port no other host reaches. Tasks ask a member on its own host, and would not notice."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from contextlib import ExitStack
+from urllib.parse import urlsplit
+
+from ..desired.inventory.model import ClusterSpec
+from ..observed.certificates.wire import LINK_SECONDS
+from ..observed.state import ClusterState
+from ..remote.fleet import Fleet
+from .bash_dial import connected, dial
+from .checks import explain_blocked
+from .connections import Connection
+from .network_checks import CHECK
+
+
+def suspects(cluster: ClusterSpec, fleet: Fleet) -> list[str]:
+    """Name the nodes whose port the next host does not reach at once. That takes one round trip, and no command."""
+    names = list(fleet.hosts)
+    following = dict(zip(names, (*names[1:], *names[:1]), strict=True))
+
+    def connect(name: str) -> None:
+        source = fleet.hosts[following[name]]
+        source.dial(cluster.node(name).advertised, cluster.ports.client, LINK_SECONDS).close()
+
+    answers = fleet.spread({name: name for name in names}, connect)
+    return [name for name, answer in answers.items() if isinstance(answer, Exception)]
+
+
+def unreached(cluster: ClusterSpec, fleet: Fleet, now: ClusterState, names: Collection[str]) -> Iterator[str]:
+    """Try these members from all other healthy ones. Warn of those that none reaches, and say what helps."""
+    urls = {
+        now.node_of(member): urlsplit(member.client_urls[0])
+        for member in now.members
+        if member.started and not member.listed_as
+    }
+    conns = [
+        Connection(source, name, "client", url.hostname, url.port)
+        for name in names
+        if name in now.serving and (url := urls.get(name)) and url.hostname and url.port
+        for source in now.serving
+        if source != name
+    ]
+    with ExitStack() as stack:
+        said = dial(fleet, fleet.hosts, conns, stack)
+    trials = [connected(conn, said.get(conn)) for conn in conns]
+    reached = {trial.conn.target for trial in trials if trial.outcome not in ("refused", "lost")}
+    closed = [trial for trial in trials if trial.conn.target not in reached]
+    found = explain_blocked(cluster, fleet, closed) if closed else ()
+    if fixes := {each.node: f"{each.node}: {each.message}" for each in found if each.check == CHECK}:
+        targets = ", ".join(dict.fromkeys(trial.conn.target for trial in closed))
+        yield (
+            f"no other host of the cluster reaches port {closed[0].conn.port} of {targets}, so clients may not reach it "
+            "either. Open it for their addresses too"
+        )
+        yield from fixes.values()
