@@ -16,7 +16,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ..state import Data, HostState
 from .next_start import Obstacle
-from .start_sources import Given, Launch, Origin, Source, in_order, launch, option
+from .start_sources import Given, Launch, SourceKind, StartSource, in_order, launch, option
 
 NEVER = {
     "force-new-cluster": "would eject all other members, and lose the writes that this one lacks",
@@ -65,24 +65,26 @@ class _Change:
     does: str
 
 
-def find_overrides(cluster: ClusterSpec, host: HostState, sources: Sequence[Source]) -> tuple[Obstacle, ...]:
+def find_overrides(
+    cluster: ClusterSpec, host: HostState, sources: Sequence[StartSource]
+) -> tuple[Obstacle, ...]:
     """Judge the start from the files on disk, and the start from what systemd has loaded. One for each file."""
     if host.old_unit or (host.unit.running and not host.installed):
         sources = [each for each in sources if not each.file.startswith(_MOVED_BY_ADOPTION)]
-    expected = _expected(cluster, host, in_order(sources, Origin.UNIT))
-    on_disk = launch(in_order(sources, Origin.UNIT, Origin.DROP_IN), sources)
+    expected = _expected(cluster, host, in_order(sources, SourceKind.UNIT))
+    on_disk = launch(in_order(sources, SourceKind.UNIT, SourceKind.DROP_IN), sources)
     changes = [*_changes(host, on_disk, expected), *_replacements(cluster, sources)]
-    if units := in_order(sources, Origin.LOADED):
-        loaded = launch(units, [each for each in sources if each.origin is not Origin.DEFAULTS])
+    if units := in_order(sources, SourceKind.LOADED):
+        loaded = launch(units, [each for each in sources if each.kind is not SourceKind.DEFAULTS])
         known = {each.setting for each in changes}
         changes += [each for each in _changes(host, loaded, expected) if each.setting not in known]
-    found: dict[Source, Obstacle] = {}
+    found: dict[StartSource, Obstacle] = {}
     for change in changes:
         found.setdefault(change.given.source, _override(host.node, change, expected))
     return tuple(found.values())
 
 
-def _expected(cluster: ClusterSpec, host: HostState, unit: Sequence[Source]) -> dict[str, str]:
+def _expected(cluster: ClusterSpec, host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
     """Return the flags of our unit, without edits by hand; before there is a unit, those of the inventory."""
     node = cluster.node(host.node)
     wanted = (
@@ -99,7 +101,7 @@ def _expected(cluster: ClusterSpec, host: HostState, unit: Sequence[Source]) -> 
     return found
 
 
-def _so_far(host: HostState, unit: Sequence[Source]) -> dict[str, str]:
+def _so_far(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
     """Return what the unit said when we wrote it: by a process with its digest, or else by its guard and the marker."""
     if host.unit.flags and host.unit.digest and host.unit.digest in unit[0].text:
         running = dict(flag.lstrip("-").partition("=")[::2] for flag in host.unit.flags)
@@ -137,12 +139,12 @@ def _meaning(value: str) -> set[str]:
     return {each.rstrip("/") for each in value.split(",") if each.lower() not in _OFF}
 
 
-def _replacements(cluster: ClusterSpec, sources: Sequence[Source]) -> Iterator[_Change]:
+def _replacements(cluster: ClusterSpec, sources: Sequence[StartSource]) -> Iterator[_Change]:
     """Find what replaces the whole unit, or shows etcd another directory in the place of its data."""
-    for other in in_order(sources, Origin.OTHER_UNIT):
+    for other in in_order(sources, SourceKind.OTHER_UNIT):
         yield _Change("unit", Given("", other), f"would be used instead of {Layout.UNIT}")
     for key in ("BindPaths", "TemporaryFileSystem"):
-        for line in option(in_order(sources, Origin.DROP_IN), key):
+        for line in option(in_order(sources, SourceKind.DROP_IN), key):
             for mount in line.value.split():
                 paths = [path.rstrip("/") for path in mount.lstrip("-").split(":") if path.startswith("/")]
                 replaces = len(set(paths)) == (2 if key == "BindPaths" else 1)
@@ -155,25 +157,25 @@ def _override(node: str, change: _Change, expected: Mapping[str, str]) -> Obstac
     source, variable = change.given.source, shlex.quote(change.given.variable)
     seen, file = f"{source.file} {change.does}", shlex.quote(source.file)
     edit = "sudo sed -i --follow-symlinks"
-    match source.origin:
-        case Origin.UNIT if (
+    match source.kind:
+        case SourceKind.UNIT if (
             change.setting in PLACES and expected.get(change.setting) and not change.given.variable
         ):
             back = shlex.quote(
                 f"s#--{change.setting}=[^ ]*#--{change.setting}={untrusted.line(expected[change.setting])}#"
             )
             fix = f"unless etcd has run with that, undo the edit: run `{edit} {back} {file} && {_RELOAD}` on {node}"
-        case Origin.UNIT:
+        case SourceKind.UNIT:
             fix = "run `deploy` to fix the unit"
-        case Origin.LOADED:
+        case SourceKind.LOADED:
             files = [Layout.UNIT, *(untrusted.line(each.value) for each in option([source], "DropInPaths"))]
             seen = f"what systemd loaded earlier from {' '.join(files)} {change.does}"
             fix = f"run `{_RELOAD}` on {node}"
-        case Origin.MANAGER:
+        case SourceKind.MANAGER:
             seen = f"systemd's environment for all services {change.does}"
             fix = f"run `sudo systemctl unset-environment {variable} && {_RELOAD}` on {node}"
-        case Origin.VARIABLES | Origin.DEFAULTS:
+        case SourceKind.VARIABLES | SourceKind.DEFAULTS:
             fix = f"remove it there, or disable its line with `{edit} '/{variable} *=/s/^/#/' {file} && {_RELOAD}` on {node}"
         case _:
             fix = f"correct that file, or disable it with `sudo mv {file} {file}.off && {_RELOAD}` on {node}"
-    return Obstacle(seen, fix, by_deploy=source.origin in (Origin.UNIT, Origin.LOADED))
+    return Obstacle(seen, fix, by_deploy=source.kind in (SourceKind.UNIT, SourceKind.LOADED))

@@ -20,7 +20,7 @@ _ASSIGNMENT = re.compile(r"""^[ \t]*(\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|(.*
 _VARIABLE = re.compile(r"\$+\{?(\w+)\}?")
 
 
-class Origin(StrEnum):
+class SourceKind(StrEnum):
     """The kinds of sources."""
 
     UNIT = "unit"
@@ -35,10 +35,10 @@ class Origin(StrEnum):
 
 
 @dataclass(frozen=True)
-class Source:
+class StartSource:
     """A file, or what systemd has in memory."""
 
-    origin: Origin
+    kind: SourceKind
     file: str = ""
     text: str = field(default="", repr=False)
     named: str = ""
@@ -56,7 +56,7 @@ class Given:
     """A value, and where it comes from."""
 
     value: str = field(repr=False)
-    source: Source
+    source: StartSource
     variable: str = ""
     """The variable that holds it, if one does."""
 
@@ -65,32 +65,32 @@ class Given:
 class Launch:
     """What one start would give etcd. Both maps are by the name of the flag."""
 
-    command: Source | None
+    command: StartSource | None
     """What gives the command line; None if nothing does yet."""
     runs_etcd: bool
     flags: Mapping[str, Given]
     variables: Mapping[str, Given]
 
 
-def read_sources(lines: Sequence[str]) -> tuple[Source, ...]:
+def read_sources(lines: Sequence[str]) -> tuple[StartSource, ...]:
     """Read the section. What is not understood is left out."""
     found = []
     for block in re.split(r"\n(?!\|)", "\n".join(lines)):
         head, *text = block.split("\n|")
         kind, _, name = head.partition("=")
         named, _, file = name.rpartition("|")
-        if kind in set(Origin):
-            found.append(Source(Origin(kind), untrusted.clean(file), "\n".join(text), named))
+        if kind in set(SourceKind):
+            found.append(StartSource(SourceKind(kind), untrusted.clean(file), "\n".join(text), named))
     return tuple(found)
 
 
-def in_order(sources: Sequence[Source], *origins: Origin) -> list[Source]:
+def in_order(sources: Sequence[StartSource], *kinds: SourceKind) -> list[StartSource]:
     """Select files in the order in which systemd applies them: drop-ins last and by name, each name once."""
-    named = {basename(each.file): each for each in reversed(sources) if each.origin in origins}
+    named = {basename(each.file): each for each in reversed(sources) if each.kind in kinds}
     return sorted(named.values(), key=lambda each: (".d/" in each.file, basename(each.file)))
 
 
-def option(files: Iterable[Source], *keys: str) -> list[Given]:
+def option(files: Iterable[StartSource], *keys: str) -> list[Given]:
     """Collect the lines of an option that may be repeated. An empty one drops those before it."""
     found: list[Given] = []
     for file in files:
@@ -99,7 +99,7 @@ def option(files: Iterable[Source], *keys: str) -> list[Given]:
     return found
 
 
-def launch(units: Sequence[Source], sources: Sequence[Source]) -> Launch:
+def launch(units: Sequence[StartSource], sources: Sequence[StartSource]) -> Launch:
     """Work out a start from these unit files, with the environment that `sources` add."""
     environment, commands = _environment(units, sources), option(units, "ExecStart")
     words = [word for command in commands for word in _expanded(command, environment)]
@@ -115,17 +115,17 @@ def launch(units: Sequence[Source], sources: Sequence[Source]) -> Launch:
     return Launch(commands[-1].source if commands else None, runs_etcd, dict(_flags(words)), variables)
 
 
-def _environment(units: Sequence[Source], sources: Sequence[Source]) -> dict[str, Given]:
+def _environment(units: Sequence[StartSource], sources: Sequence[StartSource]) -> dict[str, Given]:
     """Later ones win: the manager's variables, `Environment=`, `EnvironmentFile=`, `UnsetEnvironment=`."""
-    lines = [Given(each.text, each) for each in sources if each.origin is Origin.MANAGER]
-    lines += option(in_order(sources, Origin.DEFAULTS), "DefaultEnvironment")
+    lines = [Given(each.text, each) for each in sources if each.kind is SourceKind.MANAGER]
+    lines += option(in_order(sources, SourceKind.DEFAULTS), "DefaultEnvironment")
     found = {}
     for line in (*lines, *option(units, "Environment")):
         for name, _, value in (word.partition("=") for word in _words(line.value)):
             found[name] = Given(value, line.source, name)
     for line in option(units, "EnvironmentFile", "EnvironmentFiles"):
         named = line.value.removeprefix("-").partition(" (ignore_errors=")[0]
-        for file in (each for each in sources if each.origin is Origin.VARIABLES and each.named == named):
+        for file in (each for each in sources if each.kind is SourceKind.VARIABLES and each.named == named):
             for name, *value in _ASSIGNMENT.findall(file.text.replace("\\\n", "")):
                 found[name] = Given("".join(value).strip(), file, name)
     unset = {word for line in option(units, "UnsetEnvironment") for word in _words(line.value)}

@@ -17,9 +17,9 @@ from ...preflight import checks
 from ...preflight.release import LAPTOP
 from ...remote.lock import beside
 from ..progress import StageReporter
+from ..rollout.connection_faults import wrong_certificates
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session, cache_dir
-from ..status.connections import wrong_certificates
 
 PARTS = 4
 """The slow parts of a check: the hosts, the unit, the connections and the disks."""

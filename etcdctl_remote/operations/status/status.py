@@ -29,12 +29,12 @@ from ...preflight import client_port
 from ..deploy.destroyed import destroyed_note
 from ..deploy.former_backups import backups_note
 from ..rollout import lost_certificates, pending_change, restore_state
+from ..rollout.connection_faults import connection_faults
 from ..rollout.host_checks import unguarded
 from ..rollout.identity_checks import CONTINUE, describe_adoption
 from ..rollout.membership_checks import misnamed
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
-from .connections import connection_faults
 
 SLOW_EVENTS = 10
 """In a minute. A few are normal, for example after a start."""

@@ -1,0 +1,29 @@
+"""A host that answers as another member is not taken for it."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.observed.diagnosis.copied_data import without_copies
+from etcdctl_remote.observed.file_state import Marker
+from etcdctl_remote.observed.report import status
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.plan.quorum_view import quorum_view
+from tests.unit.observed.host_states import IDS, LIST, cluster_spec, serving_host
+
+
+@pytest.mark.parametrize("unreachable", [{}, {"n3": "no route"}])
+def test_a_running_copy_is_named_first_and_counts_for_no_member(unreachable):
+    members = (*LIST[:2], replace(LIST[2], name="n2"))
+    hosts = {
+        name: replace(
+            serving_host(name, members, member_id=IDS[runs]), marker=Marker("demo", 0xC1, IDS[name], name)
+        )
+        for name, runs in {"n1": "n1", "n2": "n3", "n3": "n3"}.items()
+        if name not in unreachable
+    }
+    now = without_copies(cluster_spec(), ClusterState(hosts, unreachable))
+    found = status(cluster_spec(), now, {})
+    assert found.advice[0].startswith("n2 runs a copy of n3's data")
+    assert [row.node for row in found.members] == ["n1", "n2", "n3"]
+    assert not quorum_view(now).find("n2").counts_for_quorum
