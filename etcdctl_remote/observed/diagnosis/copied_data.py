@@ -46,10 +46,9 @@ def without_copies(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
 def describe_copy(now: ClusterState, host: HostState) -> str:
     """Say what a running copy does, and the way out. Without the original, the quorum may depend on the copy."""
     name, owner = host.node, host.copy_of
-    runs = owner in now.hosts and now.hosts[owner].unit.running
     first = (
         "Run"
-        if runs
+        if owner in now.serving
         else f"The quorum may depend on the copy: run `backup`, and be ready to start {owner}. Then run"
     )
     return (

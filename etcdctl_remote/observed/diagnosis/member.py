@@ -25,6 +25,10 @@ def find_cause(cluster: ClusterSpec, now: ClusterState, name: str) -> Obstacle |
     host = now.hosts[name]
     if host.health.ok or "member list" in host.denied:
         return next(iter(obstacles(host)), missing_files(host) if host.missing else None)
+    if copies := [each.node for each in now.hosts.values() if each.copy_of == name]:
+        return Obstacle(
+            f"{copies[0]} has taken its place", f"keep its data, and stop etcd on {copies[0]} first"
+        )
     if damage := data_loss.describe_damage(host):
         return Obstacle(
             damage, f"do not repair or delete it by hand: {data_loss.advise_replacement(cluster, now, name)}"

@@ -225,7 +225,8 @@ def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
 
 def copy_files(source, target, folder):
     packed = execute(source, 'tar -C "$1" -czS . | base64', folder)
-    execute(target, 'rm -r "$1"/*; echo "$2" | base64 -d | tar -C "$1" -xzp', folder, packed)
+    script = 'cd "$1" && shift && rm -r ./* && printf %s "$@" | base64 -d | tar -xzp'
+    execute(target, script, folder, *packed.split())
 
 
 def test_a_host_that_runs_a_copy_of_other_data_is_named_and_replaced(lab):
@@ -239,7 +240,8 @@ def test_a_host_that_runs_a_copy_of_other_data_is_named_and_replaced(lab):
         done = drive.run(lab, task)
         assert "runs a copy of n3's data" in done.out + done.err, str(done)
         assert "not in the inventory" not in done.out + done.err, str(done)
-    assert ends_well(lab)[:2] == ["sudo systemctl stop etcd", "replace-node --name n2"]
+        assert "replace-node --name n3" not in done.out + done.err, str(done)
+    assert ends_well(lab)[-2:] == ["sudo systemctl stop etcd", "replace-node --name n2"]
 
 
 def test_a_member_that_is_listed_under_the_name_of_its_copy_gets_its_own_back(lab):
