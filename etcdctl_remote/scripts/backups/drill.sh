@@ -76,7 +76,9 @@ done
 revision=$(ask endpoint status -w json | tr ',{}' '\n' | sed -n 's/^"revision"://p')
 [ "$compact" = 0 ] || ask compact --physical "$compact" >/dev/null || exit
 echo "$revision"
-holds "$revision" yes ask || exit
+# Older versions hash the revision of a compaction only as "the newest".
+content=$(holds "$revision" yes ask 2>/dev/null) || content=$(holds 0 yes ask) || exit
+printf '%s\n' "$content"
 ask alarm list || exit
 ! ask --user=etcdctl-remote-probe:none get x 2>&1 | grep -q 'authentication failed' || echo 'Authentication Status: true'
 exit 0
