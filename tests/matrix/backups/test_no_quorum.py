@@ -41,9 +41,9 @@ def test_stopped_member_with_the_last_write_is_preferred_to_a_running_one(lab3):
     saved = unconfirmed(lab3)
     assert saved["node"] != "n3"
     assert execute(lab3.node(saved["node"]), "ls /var/lib/etcd/member").split() == ["snap", "wal"]
-    planned = drive.document(lab3, "restore", "--from", "latest", "-n")
-    assert confirmed in planned["title"]
-    assert any(f"`restore --from {saved['name']}`" in note for note in planned["notes"])
+    planned = drive.must(lab3, "restore", "--from", "latest", "-n").out
+    assert confirmed in planned
+    assert f"`restore --from {saved['name']}`" in planned
     assert restored(lab3, saved) == "acknowledged"
 
 
