@@ -9,9 +9,10 @@ from functools import cache
 
 from ..errors import unchanged
 from ..observed.state import ClusterState
+from ..plan.agreement import Agreement
 from ..plan.permit import refuse_closed_gates
 from ..plan.starts import unsafe_start
-from ..plan.step import Plan
+from ..plan.step import Plan, Step
 from .consent import Consent
 from .rollout.canary import with_canary
 from .rollout.check_links import refuse_unreachable_peers
@@ -30,7 +31,8 @@ def carry_out(
     """Refuse a plan that cannot finish, have it confirmed, and run it. False in a dry run; Declined after a no.
 
     `run` is for a task that does more than execute `todo`, such as signing first or verifying afterwards. Only the
-    session that it gets can execute plans. Pass `canary=False` if the cluster will not take writes anyway.
+    session that it gets can execute plans, and only the steps of `todo`. Pass `canary=False` if the cluster will not
+    take writes anyway.
     """
     if refusal := unsafe_start(todo.steps, now):
         raise unchanged(refusal)
@@ -43,7 +45,7 @@ def carry_out(
     with ExitStack() as stack:
         # The canary starts with the first change, so that it does not run while a passphrase is typed.
         begin = cache(lambda: stack.enter_context(with_canary(session, todo, on=canary and now.has_quorum)))
-        ready = replace(session, begin=begin)
+        ready = replace(session, begin=begin, agreement=Agreement(todo))
         if run:
             run(ready)
         else:
@@ -51,6 +53,17 @@ def carry_out(
     return True
 
 
-def confirmed(session: Session) -> Session:
-    """Return a session without the canary, for a part of a confirmed plan that disturbs no member."""
-    return replace(session, begin=lambda: None)
+def confirmed(session: Session, part: Plan) -> Session:
+    """Return a session without the canary, for a `part` of a confirmed plan that disturbs no member."""
+    return replace(session, begin=lambda: None, agreement=Agreement(part))
+
+
+def announced(session: Session, *kinds: type[Step]) -> Session:
+    """Also allow these kinds of steps. A note in the plan must announce them: they depend on how its steps turn out."""
+    agreed = session.agreement
+    return replace(session, agreement=agreed and replace(agreed, announced=(*agreed.announced, *kinds)))
+
+
+def take_back(session: Session, undo: Plan) -> None:
+    """Undo a confirmed step that has failed, within the accepted risks. To confirm a step is to confirm its way back."""
+    announced(session, *map(type, undo.steps)).execute(undo)

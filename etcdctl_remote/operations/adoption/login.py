@@ -9,9 +9,11 @@ from ...errors import Failed
 from ...observed.accounts import MARK
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
+from ...plan.steps.auth import ChangeAuth
 from ...secret import Login
 from ..auth import admin
 from ..auth.changes import Account, Change, granting
+from ..carry_out import announced
 from ..session import Session
 
 
@@ -23,7 +25,7 @@ def create(session: Session, now: ClusterState, ours: Login, root: Login) -> Non
             f"the etcd user {ours.user} was not created, because no member serves", "run the task again"
         )
     changes = granting([Account(ours.user, password=ours.password)], found.accounts)
-    session.execute(Plan("adopt", found.stages("Create our user in etcd", changes)))
+    announced(session, ChangeAuth).execute(Plan("adopt", found.stages("Create our user in etcd", changes)))
 
 
 def deletion(session: Session, now: ClusterState) -> tuple[Stage, ...]:

@@ -49,11 +49,13 @@ def _findings(found: Installation) -> Iterator[str]:
 
 
 def additions(want: DesiredState) -> Iterator[str]:
-    """Say what an adoption creates on this computer, and replaces on the hosts."""
+    """Say what an adoption creates on this computer and in etcd, and replaces on the hosts."""
     cluster = want.cluster
     if want.generation.issued:
         new = ", and new CAs for the ports without TLS" * (cluster.tls != TlsSpec())
         yield f"certs/{cluster.name} gets the members' certificates{new}; older copies of that folder no longer work"
+    if login := want.generation.login:
+        yield f"our tasks get the etcd user {login.user}, with the role root"
     yield f"etcd's programs in {cluster.paths.bin} become links to their copies in {Layout.RELEASES}; the old files are kept"
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from ... import scripts, untrusted
@@ -15,6 +16,8 @@ from ...plan.execute import AllLinks
 from ...remote.host import Command, Host
 from ..rollout import verify
 from ..rollout.desired_state import DesiredState
+from ..rollout.restart_member import order
+from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.stability import settled
 from ..session import Session
 
@@ -33,6 +36,19 @@ def observe(session: Session, want: DesiredState | None = None) -> ClusterState:
     ours, release = verify.paths(want) if want else {}, Layout.release(session.cluster.version)
     asked = {name: (*RECORD, release, *ours.get(name, ())) for name in session.fleet.hosts}
     return session.examined(settled(session, asked, AllLinks(session.fleet.hosts)))
+
+
+def in_turn(
+    session: Session, names: Iterable[str], want: DesiredState | None = None
+) -> Iterator[tuple[str, ClusterState]]:
+    """Yield each of these nodes once, with a new observation. Whichever leads by then comes last."""
+    left = set(names)
+    while left:
+        now = observe(session, want)
+        refuse_unreachable(now)
+        name = order(left, now)[0]
+        left.remove(name)
+        yield name, now
 
 
 def text(host: HostState, path: str) -> str:

@@ -22,14 +22,13 @@ from ...errors import Failed, Problem
 from ...observed.state import ClusterState, HostState
 from ...observed.unit_state import UnitConfig
 from ...pki.keyring import Passphrase
-from ...plan.permit import ROUTINE, risks, within
 from ...plan.reconcile import writing
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import BeginRecord, CopyRelease
 from ...plan.steps.node import CreateUser
 from ...preflight.packages import with_package_warnings
 from ...quantities import counted
-from ..carry_out import carry_out, confirmed
+from ..carry_out import carry_out, confirmed, take_back
 from ..certificates.init import Imports
 from ..consent import Consent
 from ..rollout import apply
@@ -77,14 +76,14 @@ def take_over(
         certificates.save(session, held)
         session.remember(held, now)
         if auth and held.login:  # before the canary starts, which logs in as that user
-            login.create(confirmed(session), now, held.login, root_login(root_password))
+            login.create(confirmed(session, todo), now, held.login, root_login(root_password))
         session.execute(Plan(todo.title, tuple(_preparation(want, now, found))))
         backup(session)
         prepared = state.observe(session, want)
-        refuse_unstartable(session, want, prepared, _pending(want, prepared))
-        for _ in cluster.nodes:
-            _next_member(session, want, todo)
-        apply.verify(session, want, todo)
+        refuse_unstartable(session, want, prepared, _pending(want, now))
+        for name, seen in state.in_turn(session, _pending(want, now), want):
+            _take_member(session, want, seen, name)
+        apply.verify(session, want)
 
     if todo and carry_out(session, consent, todo, now, run):
         for line in (WARNING, *notes.next_steps(cluster, held)):
@@ -126,12 +125,16 @@ def _runs_old(host: HostState) -> bool:
 
 
 def _pending(want: DesiredState, now: ClusterState) -> list[str]:
-    """Name the members that do not run from our unit yet. One that was adopted and has changed since is `deploy`'s."""
+    """Name the members that do not run from our unit yet. One that was adopted and has changed since is `deploy`'s.
+
+    Once systemd has seen a member ready, it is adopted, however slowly it answers now.
+    """
 
     def done(host: HostState) -> bool:
         spec = _spec(want, host)
         as_staged = state.digest(host, Layout.ADOPTED_UNIT) == spec.digest
-        return state.taken_over(host) and not (as_staged and (stale(spec, host.unit) or not host.health.ok))
+        ready = host.health.ok or host.unit.active == "active"
+        return state.taken_over(host) and not (as_staged and (stale(spec, host.unit) or not ready))
 
     return [name for name, host in now.hosts.items() if not done(host)]
 
@@ -196,24 +199,21 @@ def _obsolete(found: Installation, ours: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(path for path in files if "etcd" in path and path not in ours)
 
 
-def _next_member(session: Session, want: DesiredState, agreed: Plan) -> None:
-    """Take over the next member, if one is left. If it does not come back, give it back and raise."""
-    now = state.observe(session, want)
-    refuse_unreachable(now)
-    for name in order(_pending(want, now), now)[:1]:
-        host, accepted = now.hosts[name], (*risks(agreed), *ROUTINE)
-        stages = (*_preparation(want, now, {}), take_over_stage(_spec(want, host), state.old_unit(host), now))
-        try:
-            session.execute(within(Plan(agreed.title, stages), accepted), now)
-        except Problem as problem:
-            now = state.observe(session, want)
-            if name not in now.hosts or not state.taken_over(now.hosts[name]) or now.hosts[name].health.ok:
-                raise
-            session.execute(
-                within(Plan(agreed.title, (give_back_stage(name, state.old_unit(host), now),)), accepted)
-            )
-            raise Failed(
-                f"{name} did not come back from our unit, so it runs from its old unit again: {problem.message}",
-                f"see `logs --node {name}`. Fix the cause and run `adopt` again, or run `adopt --undo`",
-                problem.hosts,
-            ) from problem
+def _take_member(session: Session, want: DesiredState, now: ClusterState, name: str) -> None:
+    """Take over one member. If it does not come back, give it back and raise."""
+    if name not in _pending(want, now):  # a start that an interrupted run began has succeeded
+        return
+    host = now.hosts[name]
+    stages = (*_preparation(want, now, {}), take_over_stage(_spec(want, host), state.old_unit(host), now))
+    try:
+        session.execute(Plan(f"take over {name}", stages), now)
+    except Problem as problem:
+        now = state.observe(session, want)
+        if name not in now.hosts or not state.taken_over(now.hosts[name]) or now.hosts[name].health.ok:
+            raise
+        take_back(session, Plan(f"give {name} back", (give_back_stage(name, state.old_unit(host), now),)))
+        raise Failed(
+            f"{name} did not come back from our unit, so it runs from its old unit again: {problem.message}",
+            f"see `logs --node {name}`. Fix the cause and run `adopt` again, or run `adopt --undo`",
+            problem.hosts,
+        ) from problem

@@ -15,7 +15,6 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...errors import Refused
 from ...observed.state import ClusterState, HostState
-from ...plan.permit import ROUTINE, risks, within
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import RestorePrograms
 from ...plan.steps.node import Remove
@@ -46,10 +45,9 @@ def undo(session: Session, consent: Consent) -> Plan:
     todo = Plan(f"undo the adoption of {cluster.name}", (*turns, *cleaning))
 
     def run(session: Session) -> None:
-        for _ in turns:
-            seen = state.observe(session)
-            refuse_unreachable(seen)
-            session.execute(within(Plan(todo.title, _turns(seen)[:1]), (*risks(todo), *ROUTINE)), seen)
+        for name, seen in state.in_turn(session, Plan("", turns).hosts):
+            turn = tuple(stage for stage in _turns(seen) if name in stage.hosts)
+            session.execute(Plan(todo.title, turn), seen)
         session.execute(Plan(todo.title, cleaning))
 
     if todo:

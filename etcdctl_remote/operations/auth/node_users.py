@@ -16,7 +16,8 @@ from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.step import Plan
-from ..carry_out import carry_out
+from ...plan.steps.auth import ChangeAuth
+from ..carry_out import announced, carry_out
 from ..consent import Consent
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
@@ -78,7 +79,7 @@ def after_rebuild(session: Session, now: ClusterState) -> ClusterState:
         return now
     if not todo:
         return now
-    session.execute(todo)
+    announced(session, ChangeAuth).execute(todo)
     return settled(session)
 
 

@@ -25,7 +25,6 @@ from ...observed.state import ClusterState
 from ...pki import rotation
 from ...pki.generation import Generation, State, renewed
 from ...pki.rotation import Which
-from ...plan.permit import ROUTINE, risks, within
 from ...plan.step import Plan, Stage
 from ..carry_out import carry_out
 from ..clients import ca_replacement
@@ -78,10 +77,10 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
 
     def run(session: Session) -> None:
         nonlocal reached
-        reached = _enter(session, route.states[0], todo)
+        reached = _enter(session, route.states[0])
         for _ in route.states[1:]:
             applications.refuse_lockout(reached)  # the register may have changed since the plan was made
-            reached = _enter(session, renewed(rotation.advanced(reached), cluster, clock), todo)
+            reached = _enter(session, renewed(rotation.advanced(reached), cluster, clock))
 
     asker = _AdvisePause(consent.asker) if route.waits else consent.asker
     carry_out(session, replace(consent, asker=asker), todo, now, run)
@@ -91,15 +90,15 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     return todo
 
 
-def _enter(session: Session, state: Generation, agreed: Plan) -> Generation:
-    """Bring the cluster to one state, with a fresh plan within the agreed risks; return the saved state."""
+def _enter(session: Session, state: Generation) -> Generation:
+    """Bring the cluster to one state, with a fresh plan; return the saved state."""
     want = apply.signed(session, DesiredState(session.cluster, state))
     now = apply.observe(session, want)
     _refuse(session, want, now)
     todo = planner.plan(want, now)
     apply.check_leaves(session, want, now, todo)
-    apply.execute(session, want, now, within(todo, (*risks(agreed), *ROUTINE)))
-    _verify(session, want, agreed)
+    apply.execute(session, want, now, todo)
+    _verify(session, want)
     reached = require_certificates(session)
     ca_replacement.follow(session, reached)
     return reached
@@ -196,9 +195,9 @@ class _AdvisePause:
             raise
 
 
-def _verify(session: Session, want: DesiredState, agreed: Plan) -> None:
+def _verify(session: Session, want: DesiredState) -> None:
     """Observe again: nothing may be left to do for this state, and no member shows an old leaf."""
-    apply.verify(session, want, agreed)
+    apply.verify(session, want)
 
     def not_shown() -> dict[str, str]:
         now = session.observe(dials=tuple(session.fleet.hosts))

@@ -51,7 +51,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     def run(session: Session) -> None:
         apply.execute(session, want, now, todo)
         if restarts:
-            apply.verify(session, want, todo)
+            apply.verify(session, want)
         else:
             rotate.verify(session, want, clock)
 

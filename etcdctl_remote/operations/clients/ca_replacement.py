@@ -8,8 +8,9 @@ from ...errors import Failed
 from ...pki import rotation
 from ...pki.generation import Generation, State
 from ...plan.step import Plan
+from ..carry_out import announced
 from ..session import Session
-from .deliver import deliver
+from .deliver import STEPS, deliver
 from .desired import Job
 
 
@@ -39,6 +40,7 @@ def follow(session: Session, reached: Generation) -> None:
     """Give the clients the files of this state. Failed unless all are seen to have them: the next state needs that."""
     if not session.cluster.clients or "client" not in rotation.under_way(reached):
         return
+    session = announced(session, *STEPS)
     if rotation.of(reached).state is not State.TRUST_NEW and (behind := deliver(session, Job())):
         raise Failed(
             f"paused after {rotation.reached(reached)}; the cluster keeps working. The next state would lock out clients",

@@ -20,6 +20,9 @@ from ...pki import client_certificates
 from ...pki.generation import EXPIRED
 from ...pki.issued import issued
 from ...plan.step import Plan
+from ...plan.steps.auth import ChangeAuth
+from ...plan.steps.clients import Reload, WriteFolder
+from ...plan.steps.node import WriteFiles
 from ...remote.host import Host
 from ...remote.local import ThisComputer
 from ..auth.admin import Admin
@@ -31,6 +34,8 @@ from .desired import DesiredClients, Job
 from .state import ClientState, Place
 
 GRANT, RESTRICT = "Give the clients access in etcd", "Limit access to etcd"
+STEPS = (ChangeAuth, WriteFiles, WriteFolder, Reload)
+"""The kinds of steps that `deliver` runs."""
 
 
 def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredClients, ClientState]:

@@ -6,18 +6,19 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from ...errors import Failed, Problem, Refused
-from ...plan.step import Plan
+from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..auth import tokens
-from ..carry_out import confirmed
+from ..carry_out import announced, confirmed
 from ..consent import Consent
 from ..session import Session
 from . import patroni
-from .deliver import deliver, departed, forecast, survey
+from .deliver import STEPS, deliver, departed, forecast, survey
 from .desired import Job
 from .state import Place
 
 Operation = Callable[[Session, Consent], Plan]
+AFTERWARDS = Fact("at the end, any client whose files or user are out of date is updated and reloaded")
 
 
 def with_clients(operation: Operation, job: Job) -> Operation:
@@ -38,7 +39,9 @@ def with_clients(operation: Operation, job: Job) -> Operation:
         if not asked:
             replace(consent, extend=lambda plan: plan).given(todo)
         planned = shown[0] if shown[0].left_out else replace(shown[0], incomplete=False)
-        return _with_result(own.then(planned), planned, _finish(session, job), job)
+        ready = confirmed(session, planned)
+        behind = _finish(announced(ready, *STEPS) if asked else ready, job)
+        return _with_result(own.then(planned), planned, behind, job)
 
     return run
 
@@ -74,13 +77,15 @@ def _forecast(session: Session, job: Job, own: Plan) -> Plan:
         if job.sets_auth and not job.rebuilds:
             raise
         todo = Plan("", notes=(f"the clients' part cannot be planned now: {problem.what}",), incomplete=True)
+    if own and session.cluster.clients:
+        todo = todo.with_notes([AFTERWARDS])
     return todo.with_notes(departed(session))
 
 
 def _finish(session: Session, job: Job) -> Mapping[Place, str]:
     """A failure here must not advise the task itself again: a second restore would cost the undo."""
     try:
-        return deliver(confirmed(session), job)
+        return deliver(session, job)
     except Problem as problem:
         raise Failed(
             problem.what, "; then ".join(filter(None, (problem.hint, _again(job)))), problem.hosts, rerun=True

@@ -57,7 +57,7 @@ def deploy(session: Session, consent: Consent) -> Plan:
             apply.check_leaves(session, first, now, steps)
         apply.execute_and_verify(session, first, now, steps)
         if first is not signed:
-            enable_tls.second_restart(session, replace(signed, generation=session.prepare()), todo)
+            enable_tls.second_restart(session, replace(signed, generation=session.prepare()))
 
     apply.check(session, enable_tls.first_state(want, now), now, todo)
     if not consent.confirm:

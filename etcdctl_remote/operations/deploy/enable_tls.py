@@ -20,7 +20,6 @@ from ...errors import Refused
 from ...observed.plain_clients import SECONDS, Seen, plain_clients, watch
 from ...observed.ports import ports_of, running_tls
 from ...observed.state import ClusterState
-from ...plan.permit import ROUTINE, risks, within
 from ...plan.step import Plan
 from ...remote.host import Host
 from ..rollout import apply, planner
@@ -48,10 +47,10 @@ def with_second_restart(todo: Plan, first: DesiredState, want: DesiredState, now
     )
 
 
-def second_restart(session: Session, want: DesiredState, agreed: Plan) -> None:
-    """Move the peers to https, by a fresh plan within the agreed risks."""
+def second_restart(session: Session, want: DesiredState) -> None:
+    """Move the peers to https, by a fresh plan."""
     now = apply.observe(session, want)
-    apply.execute_and_verify(session, want, now, within(planner.plan(want, now), (*risks(agreed), *ROUTINE)))
+    apply.execute_and_verify(session, want, now, planner.plan(want, now))
 
 
 def ending_http(want: DesiredState, now: ClusterState) -> list[str]:

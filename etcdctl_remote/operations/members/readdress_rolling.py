@@ -30,9 +30,10 @@ from ...pki.profiles import Kind, node_profiles
 from ...plan.permit import ROUTINE, risks, within
 from ...plan.quorum_gate import Risk
 from ...plan.step import Fact, Plan
+from ...plan.steps.node import WriteFiles
 from ...preflight.packages import with_package_warnings
 from ...remote.host import Command, Host
-from ..carry_out import carry_out
+from ..carry_out import announced, carry_out
 from ..consent import Consent
 from ..deploy.deploy import deploy
 from ..rollout import apply, membership, planner
@@ -161,7 +162,7 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
             editing.set_address(*edit)
         apply.execute_and_verify(session, signed, now, agreed)
         if move.during != move.after:
-            _drop_former_addresses(replace(session, cluster=move.after))
+            _drop_former_addresses(announced(replace(session, cluster=move.after), WriteFiles))
 
     if todo and not consent.dry_run:
         apply.check(moving, want, now, todo)
@@ -173,6 +174,8 @@ def _plan(session: Session, want: DesiredState, now: ClusterState, move: Move) -
     todo = with_unsigned(planner.plan(want, now), want)
     if todo:
         todo = membership.with_risks(replace(todo, notes=(*todo.notes, *move.notes)))
+    if todo and move.during != move.after:
+        todo = todo.with_notes([Fact("then the moved members get certificates without their old addresses")])
     moves = ", ".join(f"{name} to {want.cluster.node(name).advertised}" for name in sorted(move.going))
     return with_package_warnings(replace(todo, title=f"move {moves}"), want.cluster, session.fleet)
 

@@ -24,6 +24,7 @@ from ...plan.step import Gate, Plan, Stage, Step
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import CreateUser, InstallUnit, Remove
 from ...plan.steps.restore import Places, PrepareData, SwapData
+from ..carry_out import take_back
 from ..deploy.start_stop import DEADLINE
 from ..rollout import pending_change
 from ..rollout.check_settings import trial_starts
@@ -179,7 +180,7 @@ def cleanup_on_failure(session: Session) -> Iterator[None]:
         prepared = tuple(f"{place}/restored" for place in cluster.paths.directories)
         steps = tuple(Remove(node.name, "remove the prepared data", prepared) for node in cluster.nodes)
         with suppress(Problem):
-            session.execute(Plan(f"restore {cluster.name}", (Stage("Clean up", steps),)))
+            take_back(session, Plan(f"restore {cluster.name}", (Stage("Clean up", steps),)))
         raise
 
 

@@ -13,8 +13,9 @@ from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...plan.steps.data import ASIDE
+from ...plan.steps.node import StartEtcd
 from ...plan.steps.restore import Places, PutBack
-from ..carry_out import carry_out
+from ..carry_out import announced, carry_out
 from ..consent import Consent
 from ..deploy.start_stop import plan_start
 from ..rollout import apply, restore_state
@@ -56,7 +57,7 @@ def _execute(session: Session, want: DesiredState, todo: Plan, why: str) -> None
     now = apply.observe(session, want)
     members = [name for name, host in now.hosts.items() if host.data is Data.MEMBER]
     if serves := len(members) >= quorum(len(now.hosts)):
-        session.execute(plan_start(cluster, now, want.generation))
+        announced(session, StartEtcd).execute(plan_start(cluster, now, want.generation))
     session.execute(replace(todo, stages=(forget,)))
     if why:
         session.ui.tell(WATCHERS)

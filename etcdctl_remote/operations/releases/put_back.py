@@ -24,7 +24,7 @@ from ...plan import conditions, version_conditions
 from ...plan.permit import risks, within
 from ...plan.reconcile import files
 from ...plan.step import Plan
-from ..carry_out import carry_out
+from ..carry_out import carry_out, take_back
 from ..consent import Consent
 from ..rollout.check_links import refuse_partitioned
 from ..rollout.data_stayed import data_stayed
@@ -137,7 +137,7 @@ def _start_old(
     node, new, old = back.node, back.new, back.old
     session.ui.tell(f"{node} did not come back with etcd {new}; rolling it back to {old}")
     try:
-        session.execute(within(plan(change, back, now), change.agreed))
+        take_back(session, within(plan(change, back, now), change.agreed))
     except Interrupted:
         raise
     except Problem as second:
@@ -168,7 +168,7 @@ def _start_new(session: Session, change: ReleaseChange, back: Fallback) -> bool:
         if back.node not in now.hosts:
             return False
         forward = Fallback(back.old, back.new, change.spec(back.new, now, back.node))
-        session.execute(plan(change, forward, now))
+        take_back(session, plan(change, forward, now))
     except Interrupted:
         raise
     except Problem:

@@ -16,7 +16,7 @@ from ...plan.steps.node import RestartEtcd
 from ..rollout import apply
 from ..rollout.rolling import rolling
 from ..rollout.stability import awaited
-from ..rollout.verify import converge, refuse_stalled
+from ..rollout.verify import converged, refuse_stalled
 from ..session import Session
 from .put_back import fallback, put_back
 from .steps import RERUN, ReleaseChange, installed, refuse_unsafe_change, running_releases
@@ -70,7 +70,7 @@ def await_cluster_version(session: Session, change: ReleaseChange, version: Vers
 def verify(session: Session, change: ReleaseChange, version: Version) -> None:
     """Verify that the cluster runs this version, every member is healthy, and a deploy has nothing to do."""
     await_cluster_version(session, change, version)
-    refuse_stalled(session, converge(change.desired(version), session, change.agreed))
+    refuse_stalled(session, converged(change.desired(version), session))
 
 
 def _next_restart(change: ReleaseChange, version: Version, now: ClusterState) -> Plan:

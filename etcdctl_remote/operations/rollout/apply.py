@@ -15,7 +15,6 @@ from ...errors import Problem, UsageError, refuse_mistakes
 from ...observed.state import ClusterState
 from ...plan.execute import AllLinks
 from ...plan.key_uploads import refuse_recorded
-from ...plan.permit import risks
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ..session import Session, cache_dir
@@ -26,7 +25,7 @@ from .membership_checks import moving
 from .safety_checks import refuse_unsafe
 from .stability import settled
 from .switch_certificates import refuse_lost_revocations, restarting, switching
-from .verify import converge, paths, refuse_stalled
+from .verify import converged, paths, refuse_stalled
 
 
 def observe(
@@ -81,9 +80,9 @@ def execute(session: Session, want: DesiredState, now: ClusterState, todo: Plan)
         session.execute(todo)
 
 
-def verify(session: Session, want: DesiredState, todo: Plan) -> ClusterState:
-    """Observe again and apply what has changed meanwhile. Fail if steps remain or a member is unhealthy."""
-    now = converge(want, session, risks(todo))
+def verify(session: Session, want: DesiredState) -> ClusterState:
+    """Observe again. Fail if steps remain or a member is unhealthy."""
+    now = converged(want, session)
     session.remember(want.generation, now)
     refuse_stalled(session, now)
     return now
@@ -92,7 +91,7 @@ def verify(session: Session, want: DesiredState, todo: Plan) -> ClusterState:
 def execute_and_verify(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Run the plan, and see that the hosts have reached `want`."""
     execute(session, want, now, todo)
-    verify(session, want, todo)
+    verify(session, want)
 
 
 def _refuse_unready(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:

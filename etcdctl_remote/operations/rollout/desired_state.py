@@ -111,7 +111,8 @@ def as_deployed(want: DesiredState, now: ClusterState) -> ClusterState:
     hosts = {}
     for name, host in now.hosts.items():
         spec = want.spec(want.cluster.node(name), host, formed=True)
-        restarted = replace(host.unit, digest=spec.digest, flags=tuple(spec.flags))
+        pid = host.unit.pid or 1  # a member that is down will have been started
+        restarted = replace(host.unit, pid=pid, digest=spec.digest, flags=tuple(spec.flags))
         builds = (
             {**host.builds, str(want.cluster.version): build}
             if (build := want.package(host))

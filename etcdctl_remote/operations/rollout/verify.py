@@ -2,26 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from dataclasses import replace
 
+from ...codes import Coded
 from ...desired.host import schedule
 from ...desired.host.hostspec import LISTS
 from ...desired.layout import Layout
 from ...errors import Failed, Refused
 from ...observed.diagnosis.member import describe_unhealthy
 from ...observed.state import ClusterState, HostState
-from ...plan.permit import ROUTINE, within
-from ...plan.quorum_gate import Risk
 from ...plan.step import Plan
 from ..session import Session
 from .desired_state import DesiredState
 from .planner import plan
-from .stability import settled
+from .stability import look_again, settled
 from .switch_certificates import bundle_paths, list_path
-
-ROUNDS = 2
-"""How many extra rounds may apply what is left after a run, before that is an error."""
 
 
 def paths(want: DesiredState) -> dict[str, tuple[str, ...]]:
@@ -41,26 +36,19 @@ def paths(want: DesiredState) -> dict[str, tuple[str, ...]]:
     }
 
 
-def converge(want: DesiredState, session: Session, agreed: Collection[Risk] = ()) -> ClusterState:
+def converged(want: DesiredState, session: Session) -> ClusterState:
     """Observe again and return the observation. Success is reported only when nothing is left to do.
 
-    Events during the run may leave work behind, for example if systemd restarted a crashed member just before its
-    new unit was loaded. That work is done too, behind the same gates. A risk that needs the cluster's name typed is
-    taken only if it was `agreed` to.
+    Events during the run may leave work behind, for example if someone stopped a member. Nobody has confirmed that
+    work, so it is left to the next run.
     """
-    taken = (*agreed, *ROUTINE)
     want = replace(want, generation=session.prepare())
-    for _ in range(ROUNDS):
-        now, left = _left(want, session)
-        if not left:
-            return now
-        session.ui.tell(f"the hosts changed during the run: {left.changes} more steps")
-        session.execute(within(left, taken))
-    now, left = _left(want, session)
+    now, left = look_again(lambda: _left(want, session), lambda found: found[1])
     if left:
         raise Failed(
-            "the deploy ran, but some hosts still differ from the inventory",
-            "run the task again to continue",
+            Coded("not-in-plan", "the plan ran, but some hosts still differ from the inventory"),
+            "these steps were not confirmed, so they were not run. See `status`, then run the task again; "
+            "if it has nothing to do, run `deploy`",
             left.by_host,
             rerun=True,
         )

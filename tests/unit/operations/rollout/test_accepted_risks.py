@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
-from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.errors import Failed
 from etcdctl_remote.operations.releases import put_back
 from etcdctl_remote.operations.releases.steps import ReleaseChange
-from etcdctl_remote.operations.rollout import stability, verify
-from etcdctl_remote.operations.rollout.desired_state import DesiredState
+from etcdctl_remote.operations.rollout import stability
 from etcdctl_remote.plan.permit import permit, risks, within
 from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Plan, Stage
@@ -35,25 +33,8 @@ def two(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
     return release_deployment(tmp_path, "3.6.14", size=2)
 
 
-def slower(deployment: Deployment) -> DesiredState:
-    """What is left after a run: one member has another setting."""
-    first, *others = deployment.cluster.nodes
-    nodes = (replace(first, settings={**first.settings, "heartbeat-interval": "200"}), *others)
-    return DesiredState(replace(deployment.cluster, nodes=nodes), deployment.session().prepare(), {})
-
-
 def test_plan_allows_only_the_risks_that_were_confirmed() -> None:
     assert risks(within(Plan("a", (THIN,)), [Risk.SPARE, Risk.OUTAGE])) == (Risk.SPARE,)
-
-
-def test_follow_up_changes_are_refused_if_they_need_an_unconfirmed_outage(two: Deployment) -> None:
-    """It says so, and restarts nobody; where that was agreed to, it is done."""
-    before = two.starts()
-    with pytest.raises(Refused, match="this risk was not in the confirmed plan"):
-        verify.converge(slower(two), two.session())
-    assert two.starts() == before
-    verify.converge(slower(two), two.session(), (Risk.OUTAGE,))
-    assert two.starts()["n1"] == before["n1"] + 1
 
 
 def test_rollback_takes_only_the_confirmed_risks(two: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:

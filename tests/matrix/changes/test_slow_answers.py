@@ -1,0 +1,83 @@
+"""One slow answer is no verdict, and what happens during a run adds no step to its plan."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.operations.rollout.stability import SETTLE
+from etcdctl_remote.plan.journal import beside
+from tests.cluster import adopting, drive, saved_cluster
+from tests.cluster.installers import INSTALLERS, installed
+from tests.cluster.killing import CUT, KILLED
+from tests.journals import read
+from tests.lab import faults
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+# A member that missed a direct question is asked by etcdctl. This one wakes it, after that too has got no answer.
+WAKE_AFTER_ONE_MISS = """until pgrep -x etcdctl; do sleep 0.05; done; sleep 0.5
+while pgrep -x etcdctl; do sleep 0.05; done; systemctl kill -s CONT etcd"""
+
+
+def runs_so_far(lab):
+    journal = beside(lab.inventory)
+    return len({entry["run"] for entry in read(journal)}) if journal.exists() else 0
+
+
+def miss_one_answer(node):
+    faults.freeze(node, "etcd.service")
+    execute(node, 'systemd-run -q --collect -p RuntimeMaxSec=60 sh -c "$1"', WAKE_AFTER_ONE_MISS)
+
+
+@pytest.mark.preinstalled
+@pytest.mark.parametrize("task", ["members", "alarms", "usage", "backup"])
+def test_task_succeeds_although_every_member_misses_one_answer(lab3, task):
+    saved_cluster.restore(lab3)
+    for node in lab3.nodes:
+        miss_one_answer(node)
+    done = drive.run(lab3, task)
+    assert done.code == 0, done
+
+
+@pytest.mark.preinstalled
+def test_deploy_does_not_restart_a_member_that_its_plan_left_alone(lab3):
+    saved_cluster.restore(lab3)
+    n1, n2, _ = lab3.nodes
+    drive.edit_node(lab3, "n1", f"{{host: {n1.address}, settings: {{snapshot-count: 5000}}}}")
+    pid, runs = drive.pids(lab3)["n2"], runs_so_far(lab3)
+    process = drive.start(lab3, "deploy", "-y")
+    drive.await_event(lab3, process, "stage", runs=runs)
+    dropin = "/etc/systemd/system/etcd.service.d"
+    execute(n2, r'mkdir -p "$1"; printf "[Service]\nNice=1\n" >"$1/nice.conf"', dropin)
+    done = drive.finish(process)
+    assert (done.code, drive.pids(lab3)["n2"]) == (1, pid), done
+    assert "n2: restart etcd" in done.err
+    drive.deploy(lab3)
+    assert drive.pids(lab3)["n2"] != pid
+
+
+def test_adopt_waits_for_an_adopted_member_that_falls_silent_during_the_run(lab3, tmp_path):
+    installer = INSTALLERS["kubespray"]
+    with installed(lab3, installer, tmp_path):
+        adopting.written(lab3)
+        step = f"move the old {installer.unit} aside, and restart etcd from our unit"
+        assert drive.run(lab3, "all", step, "after", "adopt", "-y", program=CUT).code == KILLED
+        until(lambda: "ours" in adopting.managers(lab3, installer))
+        adopted = lab3.nodes[adopting.managers(lab3, installer).index("ours")]
+        execute(adopted, "systemctl start etcd")  # returns once it is ready
+        pid, runs = drive.pids(lab3)[adopted.name], runs_so_far(lab3)
+        process = drive.start(lab3, "adopt", "-y")
+        drive.await_event(lab3, process, "stage", "Store the backup", runs)
+        with faults.frozen(adopted, "etcd.service"):
+            time.sleep(2.5 * SETTLE)  # outlasts the two observations before the next turn
+        done = drive.finish(process)
+        assert (done.code, drive.pids(lab3)[adopted.name]) == (0, pid), done
+        assert adopting.managers(lab3, installer) == ["ours"] * 3
+
+        with faults.frozen(adopted, "etcd.service"):
+            again = drive.run(lab3, "adopt", "--dry-run")
+        assert step not in again.out + again.err, again

@@ -1,0 +1,74 @@
+"""Which steps of a part that was planned again count as confirmed."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.plan.agreement import Agreement
+from etcdctl_remote.plan.permit import over, risks
+from etcdctl_remote.plan.quorum_gate import Risk
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.adoption import GiveBack, TakeOver
+from etcdctl_remote.plan.steps.leadership import MoveLeader
+from etcdctl_remote.plan.steps.membership import RemoveMember
+from etcdctl_remote.plan.steps.node import LoadUnit, RestartEtcd, StartEtcd
+from etcdctl_remote.plan.steps.release import RewriteMembers
+
+
+def plan(*steps, accepted=()):
+    return Plan("a task", (Stage("A stage", steps, gate=over(steps, accepted=accepted)),))
+
+
+@pytest.mark.parametrize(
+    ("shown", "step"),
+    [
+        (TakeOver("n1", "etcd.service"), TakeOver("n2", "etcd.service")),
+        (TakeOver("n1", "etcd.service"), GiveBack("n1", "etcd.service")),
+        (LoadUnit("n1"), LoadUnit("n2")),
+        (RestartEtcd("n1"), StartEtcd("n1")),
+        (RestartEtcd("n1"), MoveLeader("n2", "n3", 3, ())),
+        (RemoveMember("n1", "n2", 2, ()), RemoveMember("n1", "n3", 3, ())),
+    ],
+    ids=str,
+)
+def test_step_of_another_kind_or_for_another_node_is_refused(shown, step):
+    with pytest.raises(Refused) as refused:
+        Agreement(plan(shown)).admit(plan(shown, step))
+    assert (refused.value.code, refused.value.hosts) == ("not-in-plan", {step.host: str(step)})
+
+
+@pytest.mark.parametrize(
+    ("shown", "step"),
+    [
+        (RestartEtcd("n1"), MoveLeader("n1", "n3", 3, ())),
+        (RemoveMember("n1", "n2", 2, ()), RemoveMember("n3", "n2", 2, ())),
+        (RewriteMembers("n1", ()), RewriteMembers("n2", ())),
+    ],
+    ids=str,
+)
+def test_new_leader_needs_no_new_confirmation(shown, step):
+    assert Agreement(plan(shown)).admit(plan(step)).steps == (step,)
+
+
+def test_member_is_disturbed_only_as_often_as_was_shown():
+    once = plan(RestartEtcd("n1"))
+    agreement = Agreement(once.then(once))
+    agreement.admit(once)
+    agreement.admit(once)
+    with pytest.raises(Refused) as refused:
+        agreement.admit(once)
+    assert refused.value.hosts == {"n1": "restart etcd (once more)"}
+
+
+def test_announced_kind_allows_no_other():
+    with pytest.raises(Refused) as refused:
+        Agreement(plan(), (StartEtcd,)).admit(plan(StartEtcd("n1"), RestartEtcd("n2")))
+    assert list(refused.value.hosts) == ["n2"]
+
+
+@pytest.mark.parametrize("shown", [(), (Risk.THIN,), (Risk.OUTAGE,)])
+def test_severe_risk_is_taken_only_if_it_was_shown(shown):
+    later = plan(RestartEtcd("n1"), accepted=(Risk.SPARE, Risk.THIN, Risk.OUTAGE))
+    admitted = Agreement(plan(RestartEtcd("n1"), accepted=shown)).admit(later)
+    assert set(risks(admitted)) == {Risk.SPARE, *shown}
