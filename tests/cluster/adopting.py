@@ -17,11 +17,11 @@ from . import drive, installers
 ELECTION_TIMEOUT = 1.0
 
 
-def look(lab, *more, nodes=None):
+def look(lab, *more, nodes=None, program=drive.PROGRAM):
     """Run the first step."""
     hosts = [word for node in nodes or lab.nodes for word in ("--host", node.address)]
     login = ("--user", "ops", "--key", str(lab.key), "--known-hosts", str(lab.known_hosts))
-    return drive.run(lab, "adopt", "--cluster", lab.name, *login, *hosts, *more)
+    return drive.run(lab, "adopt", "--cluster", lab.name, *login, *hosts, *more, program=program)
 
 
 def written(lab):

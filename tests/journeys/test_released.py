@@ -1,6 +1,6 @@
 """An operator deployed with a released version, and goes on with this one.
 
-`tests/matrix/deploy/test_released.py` adds exit codes and backups, and compares the JSON of every version.
+Here, the oldest and the latest. `tests/matrix/deploy/test_released.py` has every version, with exit codes and backups.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from tests.cluster.compatibility import MAIN
 
 pytestmark = pytest.mark.cluster
 
-*_, LATEST = released.COMMITS
+OLDEST, *_, LATEST = released.COMMITS
 OFFERED = """
 import json, etcdctl_remote
 from etcdctl_remote.tasks import namespace
@@ -35,7 +35,7 @@ print(json.dumps({"package": etcdctl_remote.__file__, "flags": flags}))
 """
 
 
-@pytest.mark.parametrize("former", released.COMMITS, indirect=True)
+@pytest.mark.parametrize("former", [OLDEST, LATEST], indirect=True)
 def test_every_task_flag_and_key_is_still_offered(former: released.Installed) -> None:
     """By the same names, and of the same types."""
     pythons = former.python, (sys.executable,)
@@ -50,7 +50,7 @@ def test_every_task_flag_and_key_is_still_offered(former: released.Installed) ->
 
 
 @pytest.mark.preinstalled
-@pytest.mark.parametrize("former", released.COMMITS, indirect=True)
+@pytest.mark.parametrize("former", [OLDEST, LATEST], indirect=True)
 def test_cluster_deployed_by_the_released_commit_needs_no_restart(
     lab_factory: drive.Factory, former: released.Installed, tmp_path: Path
 ) -> None:

@@ -6,10 +6,15 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.lab.hosts import execute
 from tests import released
-from tests.cluster import compatibility, drive
+from tests.cluster import adopting, compatibility, drive
+from tests.cluster import declared_clients as clients
+from tests.cluster.installers import INSTALLERS, installed
 
 pytestmark = pytest.mark.cluster
+
+SINCE_0_3 = pytest.mark.parametrize("former", list(released.COMMITS)[2:], indirect=True)
 
 
 @pytest.mark.parametrize("former", released.COMMITS, indirect=True)
@@ -31,3 +36,48 @@ def test_json_exit_codes_and_backups_of_a_released_version_still_work(
     drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
     assert {drive.get(node, "before") for node in lab3.nodes} == {"kept"}
     drive.assert_converged(lab3)
+
+
+@pytest.mark.preinstalled
+@SINCE_0_3
+def test_clients_and_auth_of_a_released_version_stay_as_they_are(lab_factory, former, tmp_path):
+    lab = lab_factory(version=compatibility.ETCD)
+    n1, program = lab.nodes[0], compatibility.program(former)
+    app = {"hosts": ["n1"], "prefix": "/app/", "reload": "echo reloaded >>/srv/reloads"}
+    clients.declare(lab, True, app=app, web={**app, "kind": "gateway"})
+    drive.must(lab, "deploy", "-y", program=program)
+    drive.put(n1, "/app/before", "kept")
+    drive.must(lab, "backup", program=program)
+    documents = compatibility.documents(lab, former)
+    documents["usage"] = drive.must(lab, "usage", "-o", "json", program=program).json()
+    before = clients.auth_state(n1), execute(n1, "cat /srv/reloads")
+
+    compatibility.deploy_without_restart(lab, former, tmp_path)
+    compatibility.assert_fields_remain(lab, documents)
+    assert (clients.auth_state(n1), execute(n1, "cat /srv/reloads")) == before
+
+    drive.must(lab, "rotate-certs", "--passwords", "-y")
+    drive.put(n1, "/app/before", "overwritten")
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    for name in ("app", "web"):
+        assert clients.ask(lab, n1, name, "get", "/app/before") == "kept"
+        assert "permission denied" in clients.ask(lab, n1, name, "get", "/other")
+    drive.assert_converged(lab)
+
+
+@SINCE_0_3
+def test_cluster_adopted_by_a_released_version_needs_no_restart_and_can_be_given_back(lab3, former, tmp_path):
+    installer, program = INSTALLERS["kubespray"], compatibility.program(former)
+    with installed(lab3, installer, tmp_path):
+        assert adopting.look(lab3, program=program).code == 0
+        before = adopting.files(lab3)
+        drive.must(lab3, "adopt", "-y", program=program)
+        documents = compatibility.documents(lab3, former)
+
+        assert "nothing to do" in drive.must(lab3, "adopt", "-y").out
+        compatibility.deploy_without_restart(lab3, former, tmp_path)
+        compatibility.assert_fields_remain(lab3, documents)
+
+        drive.must(lab3, "adopt", "--undo", "-y")
+        assert adopting.managers(lab3, installer) == ["theirs"] * 3
+        assert adopting.files(lab3) == before
