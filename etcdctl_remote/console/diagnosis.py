@@ -34,9 +34,7 @@ class DiagnosisView:
         title += "" if moments else ": no election, restart or slow period was seen"
         table = Table(("UTC", "NODE", "EVENT"), rows, (Cell(title, "bold"),)).text(paint, width)
         gaps = "\n".join(paint(f"not seen: {one_line(gap)}", "dim") for gap in self.found.gaps)
-        down = ", ".join(self.found.down)
-        down = down and paint(f"etcd does not run on {down}: `status` says why, and what to do", "red")
-        return "\n\n".join(filter(None, (table, gaps, *self._causes(paint), down)))
+        return "\n\n".join(filter(None, (table, gaps, *self._causes(paint))))
 
     def _causes(self, paint: Paint) -> Iterator[str]:
         evidence = self.found.evidence

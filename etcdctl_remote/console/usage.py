@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from .. import untrusted
+from ..observed.wal_size import SHRINK
 from ..operations.keys.usage import Share, Usage
 from ..quantities import size
 from .style import Paint
@@ -41,7 +42,8 @@ class UsageView:
 
     @property
     def _head(self) -> str:
-        return f"{self.title}: {size(self.usage.size)}"
+        wal = f"; its write-ahead log takes another {size(self.usage.wal.size)}" if self.usage.wal else ""
+        return f"{self.title}: {size(self.usage.size)}{wal}"
 
 
 def _parts(found: Usage) -> Iterator[tuple[Cell | str, ...]]:
@@ -62,6 +64,8 @@ def _advice(found: Usage) -> Iterator[str]:
         yield f"history: `compact --revision {found.revision}` turns it into free pages; deleted keys are then gone for good"
     if found.free >= much:
         yield f"free pages: `defrag --size 1 --free {100 * SHARE:.0f}` returns them to the disk"
+    if found.wal and found.wal.outgrows(found.size):
+        yield f"write-ahead log: {SHRINK}"
 
 
 def _branch(share: Share, root: Share, level: int, above: bytes = b"") -> Iterator[tuple[Cell | str, ...]]:
@@ -99,6 +103,7 @@ def document(found: Usage) -> dict[str, object]:
     """Return the JSON shape of `usage`. Sizes are bytes, and names are written as on the screen."""
     return {
         **{part: getattr(found, part) for part in ("size", "live", "history", "free", "other", "revision")},
+        "wal": found.wal.size if found.wal else None,
         "tree": _share(found.tree),
         "largest": list(map(_share, found.largest)),
         "rewritten": list(map(_share, found.rewritten)),

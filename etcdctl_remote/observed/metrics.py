@@ -12,9 +12,10 @@ Buckets = Mapping[float, float]
 _VALUE = r"([0-9]{1,20}(?:\.[0-9]{1,30})?(?:e[+-]?[0-9]{1,2})?)"
 
 
-def total(text: str, name: str) -> float:
-    """Return the sum of a metric over its labels; 0 if it is missing."""
-    return sum(map(float, re.findall(rf"\n{name}(?:\{{[^\n]*\}})? {_VALUE}(?=\n)", text)))
+def total(text: str, name: str, label: str = "") -> float:
+    """Return the sum of a metric over its labels, or over the series with one `label`; 0 if it is missing."""
+    series = re.findall(rf"\n{name}(\{{[^\n]*\}})? {_VALUE}(?=\n)", text)
+    return sum(float(value) for labels, value in series if label in labels)
 
 
 def buckets(text: str, name: str) -> Buckets:

@@ -8,13 +8,14 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..errors import UsageError
+from ..errors import Problem, UsageError
 from .flags import command, helps, inventory_path
 from .recovery import fetched
 from .running import look, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.output import Output
+    from ..observed.wal_size import WalSize
 
 DEEPEST = 20
 
@@ -65,6 +66,8 @@ def usage(
 
     Example: `etcdctl-remote usage --prefix /registry/ --depth 1`
     """
+    from dataclasses import replace
+
     from ..backups.spool import spool
     from ..console.usage import UsageView, document
     from ..operations.keys.usage import usage as operation
@@ -77,15 +80,16 @@ def usage(
     with spool(spool_dir()) as folder:
         if from_:
             backup = fetched(inventory, out, from_, folder, foreign=True)
-            title, path = backup.name, backup.path
+            title, path, wal = backup.name, backup.path, None
         else:
-            title, path = _snapshot(inventory_path(inventory), out, node, folder)
-        found = operation(path, typed_key(prefix), min(depth, DEEPEST))
+            title, path, wal = _snapshot(inventory_path(inventory), out, node, folder)
+        found = replace(operation(path, typed_key(prefix), min(depth, DEEPEST)), wal=wal)
     out.result(UsageView(title, found, live=not from_), {"source": title, **document(found)})
 
 
-def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path]:
+def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path, WalSize | None]:
     from ..console.progress import progress
+    from ..observed.wal_size import measure
     from ..open_session import session
     from ..operations.backups.save import fresh_snapshot
     from ..operations.members.arguments import known
@@ -97,7 +101,12 @@ def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[st
     ):
         opened.require_a_host()
         source, path = fresh_snapshot(opened, folder, node)
-    return f"the database of {source}", path
+        try:
+            wal = measure(opened.cluster.paths, opened.fleet.hosts[source])
+        except Problem as problem:
+            opened.ui.tell(f"warning: the size of the write-ahead log is unknown: {problem.message}")
+            wal = None
+    return f"the database of {source}", path, wal
 
 
 @command

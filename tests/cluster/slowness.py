@@ -125,6 +125,16 @@ def busy_neighbour(lab, node):
     return _running(node, "-p", "Nice=-20", "-p", "CPUWeight=1000", "sh", "-c", hogs)
 
 
+def many_logins(lab, node, login):
+    once = f"/usr/local/bin/etcdctl.sh --user {login} get key"
+    return _running(node, "sh", "-c", f"for n in 1 2 3 4; do while :; do {once}; done & done; wait")
+
+
+def many_watches(lab, node):
+    watches = "seq -f 'watch key%g' 10000; sleep 120"
+    return _running(node, "sh", "-c", f"({watches}) | /usr/local/bin/etcdctl.sh watch -i")
+
+
 def lister(lab, node):
     """The node on which the client of `large_lists` runs."""
     return next(other for other in lab.nodes if other != node)

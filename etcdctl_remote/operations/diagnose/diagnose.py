@@ -19,9 +19,12 @@ from ...observed.certificates.wire import reached
 from ...observed.gateway import Gateway
 from ...observed.log_events import Log
 from ...observed.state import ClusterState, HostState
+from ...observed.wal_size import WalSize, measure
 from ...remote.host import Command, Host
+from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
 from .evidence import Evidence, MemberEvidence, Samples
+from .outages import with_outages
 from .rules import FoundCause, causes
 from .timeline import Moment, timeline
 
@@ -33,7 +36,17 @@ DEADLINE = 10.0
 """Seconds for all answers. What comes later is reported as not seen."""
 SKEW = 2.0
 """Seconds by which a host's clock must differ from ours before the times in its log are corrected."""
-_SYNC = "etcd_disk_wal_fsync_duration_seconds"
+_METRICS: dict[str, tuple[str, ...]] = {
+    "sync_seconds": ("etcd_disk_wal_fsync_duration_seconds_sum",),
+    "syncs": ("etcd_disk_wal_fsync_duration_seconds_count",),
+    "logins": ("grpc_server_started_total", 'grpc_method="Authenticate"'),
+    "requests": ("grpc_server_started_total", 'grpc_service="etcdserverpb.KV"'),
+    "watches": ("etcd_debugging_mvcc_watcher_total",),
+    "streams": ("etcd_debugging_mvcc_watch_stream_total",),
+    "database": ("etcd_mvcc_db_total_size_in_bytes",),
+    "cpu": ("process_cpu_seconds_total",),
+    "memory": ("process_resident_memory_bytes",),
+}
 
 
 @dataclass(frozen=True)
@@ -53,7 +66,7 @@ def diagnose(session: Session, since: int) -> Findings:
     session.require_a_host()
     hosts, end = session.fleet.hosts, time.monotonic() + DEADLINE
     gaps = [f"{name}: {bare(name, problem)}" for name, problem in session.unreachable.items()]
-    pool = ThreadPoolExecutor(1 + 3 * len(hosts))
+    pool = ThreadPoolExecutor(1 + 4 * len(hosts))
 
     def start(what: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
         return {name: (f"{name}: {what}", pool.submit(read, host)) for name, host in hosts.items()}
@@ -65,13 +78,16 @@ def diagnose(session: Session, since: int) -> Findings:
             gaps.append(f"{what}: {in_full(what.partition(':')[0], error) or 'no answer in time'}")
             return otherwise
 
-    observing = pool.submit(session.observe)
+    observing: Future[ClusterState | None] = pool.submit(
+        lambda: session.examined(settled(session, within=SHORT_SETTLE))
+    )
     counters = start("the host's counters", lambda host: _host_samples(session, host))
     pages = start("etcd's metrics", lambda host: _metric_samples(session, host))
     logs = start("etcd's log", lambda host: log_events.read(host, since))
+    wals = start("the size of its write-ahead log", lambda host: measure(session.cluster.paths, host))
     pool.shutdown(wait=False)
 
-    now = result("the members' state", observing, ClusterState({}))
+    now = result("the members' state", observing, None) or _last_seen(session)
     down = tuple(name for name, seen in now.hosts.items() if not seen.unit.running)
     members = tuple(
         _member(
@@ -79,6 +95,7 @@ def diagnose(session: Session, since: int) -> Findings:
             result(*counters[name], Samples()),
             Samples() if name in down else result(*pages[name], Samples()),
             result(*logs[name], Log(complete_since=math.inf)),
+            WalSize() if name in down else result(*wals[name], WalSize()),
         )
         for name in hosts
     )
@@ -87,7 +104,8 @@ def diagnose(session: Session, since: int) -> Findings:
         (gap, member.node) for member in members if member.node not in down for gap in _gaps(evidence, member)
     ]
     gaps += (f"{' '.join(node for same, node in own if same == gap)}: {gap}" for gap in dict(own))
-    return Findings(evidence, tuple(timeline(evidence)), tuple(causes(evidence)), tuple(gaps), down)
+    found = with_outages(session.cluster, now, causes(evidence))
+    return Findings(evidence, tuple(timeline(evidence)), tuple(found), tuple(gaps), down)
 
 
 def _host_samples(session: Session, host: Host) -> Samples:
@@ -102,21 +120,33 @@ def _metric_samples(session: Session, host: Host) -> Samples:
     context = session.tls_context(host.name, HTTP1)
     with closing(reached(host, address, port)) as tunnel:
         member = Gateway(tunnel, context, address, APART)
-        first = member.get("/metrics")
+        first = _metrics(member.get("/metrics"))
         time.sleep(APART)
-        both = (first, member.get("/metrics"))
-    names = {"sync_seconds": f"{_SYNC}_sum", "syncs": f"{_SYNC}_count"}
-    return Samples(*({name: metrics.total(page, full) for name, full in names.items()} for page in both))
+        return Samples(first, _metrics(member.get("/metrics")))
 
 
-def _member(seen: HostState, host: Samples, measured: Samples, log: Log) -> MemberEvidence:
+def _metrics(page: str) -> dict[str, float]:
+    """Read what the rules need. `uptime` is the clock of `Samples.rate`."""
+    return {"uptime": time.monotonic()} | {
+        name: metrics.total(page, *series) for name, series in _METRICS.items()
+    }
+
+
+def _last_seen(session: Session) -> ClusterState:
+    """Return what the other hosts have answered, while one holds the observation up."""
+    hosts = dict(session.listening)
+    late = {name: "no answer in time" for name in session.fleet.hosts if name not in hosts}
+    return ClusterState(hosts, late | {name: bare(name, why) for name, why in session.unreachable.items()})
+
+
+def _member(seen: HostState, host: Samples, measured: Samples, log: Log, wal: WalSize) -> MemberEvidence:
     ahead = seen.clock - seen.asked_at
     if seen.clock and abs(ahead) > SKEW:
         log = replace(log, events=tuple(replace(event, at=event.at - ahead) for event in log.events))
     id = seen.member_id or (seen.marker.member_id if seen.marker else None)
     booted_at = None if seen.booted is None else seen.asked_at - seen.booted
     return MemberEvidence(
-        seen.node, f"{id:x}" if id else "?", host, measured, log, booted_at, bool(seen.unit.frozen)
+        seen.node, f"{id:x}" if id else "?", host, measured, log, booted_at, bool(seen.unit.frozen), wal
     )
 
 

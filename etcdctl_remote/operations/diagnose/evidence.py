@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from ...desired.inventory.model import ClusterSpec
 from ...observed.log_events import Log
+from ...observed.wal_size import WalSize
 
 _COUNTER = re.compile(r"^([-\w.:,\[\]%]{1,200}) ([0-9]{1,20}(?:\.[0-9]{1,9})?)$", re.M | re.A)
 
@@ -62,6 +63,7 @@ class MemberEvidence:
     log: Log = field(default_factory=Log)
     booted_at: float | None = None
     frozen: bool = False
+    wal: WalSize = field(default_factory=WalSize)
 
 
 @dataclass(frozen=True)

@@ -7,11 +7,12 @@ etcd blames the disk for every late heartbeat.
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from ... import untrusted
+from ...observed import wal_size
 from ...observed.log_events import SLOW, EventKind, LogEvent
 from ...preflight import latency
 from ...quantities import counted, seconds, size
@@ -139,6 +140,39 @@ def large_lists(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
             yield Sign(f"{said}: {numbers}", help, None if lasts else event.at)
 
 
+def many_logins(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+    """etcd hashes the password at each login, slowly on purpose. A sound client logs in once in minutes."""
+    metrics = member.metrics
+    if metrics.rate("logins") >= 2:
+        yield Sign(
+            f"{metrics.rise('logins'):.0f} logins for {metrics.rise('requests'):.0f} reads and writes in "
+            f"{seconds(metrics.rise('uptime'))}, while etcd used {metrics.rate('cpu'):.0%} of a core",
+            "each login hashes a password: let clients keep their connection and token, or log in by certificate",
+        )
+
+
+def many_watches(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+    """A watch with a stream of its own costs far more memory than one that shares a stream."""
+    metrics = member.metrics
+    if metrics["watches"] >= 3000 or metrics["streams"] >= 1000:
+        streams = counted(int(metrics["streams"]), "stream")
+        said = f"{metrics['watches']:,.0f} watches are open in {streams}, and etcd uses {size(metrics['memory'])}"
+        for client, count in Counter(map(far_end, member.host.items("client.bytes_acked"))).most_common(1):
+            said += f"; {client} has {count:,} connections" if count >= 100 else ""
+        yield Sign(
+            said,
+            "let clients cancel the watches that they no longer need, and watch a prefix instead of each key",
+        )
+
+
+def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
+    """Every cluster reaches etcd's usual six files in time. They are a finding only if they were filled just now."""
+    wal, database = member.wal, int(member.metrics["database"])
+    unusual = wal.size >= 7 * wal_size.FILE or wal.age < evidence.now - evidence.since
+    if database and unusual and wal.outgrows(database):
+        yield Sign(f"its log takes {size(wal.size)}, beside a database of {size(database)}", wal_size.SHRINK)
+
+
 def short_timeouts(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     if far := blamed(member, evidence, lambda link: latency.too_far(evidence.cluster, link.least)):
         link, (beat, election) = max(far, key=lambda link: link.least), latency.timeouts(evidence.cluster)
@@ -182,11 +216,17 @@ def _pressure(member: MemberEvidence, resource: str) -> str:
 
 
 @dataclass(frozen=True)
-class Rule:
-    """`unless` names earlier rules whose cause, on the same host and at the same time, also gives these numbers."""
+class Cause:
+    """A kind of finding."""
 
     code: str
     title: str
+
+
+@dataclass(frozen=True)
+class Rule(Cause):
+    """`unless` names earlier rules whose cause, on the same host and at the same time, also gives these numbers."""
+
     signs: Callable[[MemberEvidence, Evidence], Iterator[Sign]]
     unless: tuple[str, ...] = ()
 
@@ -198,9 +238,12 @@ RULES = (
     Rule("busy-neighbour", "a busy neighbour", busy_neighbour, ("cpu-limit",)),
     Rule("paused", "a paused process", paused, _STARVED),
     Rule("large-lists", "a client that lists a large prefix", large_lists),
+    Rule("many-logins", "clients that log in again and again", many_logins),
     Rule("slow-disk", "a slow disk", slow_disk, (*_STARVED, "paused")),
     Rule("short-timeouts", "timeouts too short for the distance", short_timeouts),
     Rule("bad-link", "a slow or lossy link", bad_link, (*_STARVED, "paused")),
+    Rule("many-watches", "very many watches", many_watches),
+    Rule("large-log", "a large write-ahead log", large_log),
 )
 
 
@@ -208,7 +251,7 @@ RULES = (
 class FoundCause:
     """A finding: what a rule saw on one node."""
 
-    rule: Rule
+    rule: Cause
     node: str
     sign: Sign
 

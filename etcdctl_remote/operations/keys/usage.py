@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from ...backups.revisions import Revisions
 from ...errors import Failed
+from ...observed.wal_size import WalSize
 
 BRANCHES = 10
 """Prefixes that are kept below each one: the largest."""
@@ -62,6 +63,8 @@ class Usage:
     tree: Share
     largest: tuple[Share, ...]
     rewritten: tuple[Share, ...]
+    wal: WalSize | None = None
+    """The log beside the database; None for a backup, or if it was not seen."""
 
     @property
     def other(self) -> int:

@@ -85,10 +85,7 @@ def test_a_healthy_cluster_under_load_has_no_finding(lab):
     events = [moment["event"] for moment in done.json()["timeline"]]
     assert events.count("etcd starts") == 3
     assert any(event.startswith("was handed leadership") for event in events)
-    execute(lab.node("n3"), "systemctl stop etcd")
-    said = drive.must(lab, "diagnose").out
-    assert "no cause found" in said
-    assert "etcd does not run on n3" in said
+    assert "no cause found" in drive.must(lab, "diagnose").out
 
 
 @ROLES

@@ -4,9 +4,14 @@ from __future__ import annotations
 
 import json
 import os
+import time
+
+import pytest
 
 from etcdctl_remote import scripts
-from etcdctl_remote.observed import log_events
+from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.errors import Failed
+from etcdctl_remote.observed import log_events, wal_size
 from etcdctl_remote.observed.log_events import EventKind
 from etcdctl_remote.operations.diagnose.evidence import Samples
 from etcdctl_remote.remote.host import Command
@@ -63,3 +68,16 @@ def test_counters_of_this_process_are_read_twice(host):
     assert found.second["stopped"] == 0
     assert [found[f"peer.{name}:{ends}"] for name in ("rtt", "retrans", "minrtt")] == [1.5, 7, 0.2]
     assert any(found.items("ticks"))
+
+
+@runs("diagnose/wal_size")
+def test_log_is_measured_with_its_prepared_file_and_a_missing_one_is_not_empty(host):
+    paths, there = Layout(wal=str(host.folder)), LocalHost("n1", host.path)
+    with pytest.raises(Failed, match="no log was found"):
+        wal_size.measure(paths, there)
+    (log := host.folder / "wal").mkdir()
+    for name in ("0-0.wal", "1-9.wal", "0.tmp"):
+        (log / name).write_bytes(bytes(100))
+    os.utime(log / "0-0.wal", (0, time.time() - 5000))
+    found = wal_size.measure(paths, there)
+    assert (found.size, found.age // 1000) == (300, 5)

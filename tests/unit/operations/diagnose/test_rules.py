@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.observed.log_events import EventKind, Log, LogEvent
+from etcdctl_remote.observed.wal_size import FILE, WalSize
 from etcdctl_remote.operations.diagnose.evidence import Evidence, MemberEvidence, Samples
 from etcdctl_remote.operations.diagnose.rules import causes
 from etcdctl_remote.operations.diagnose.timeline import timeline
@@ -128,3 +129,24 @@ def test_each_election_is_told_once_and_slow_work_in_periods():
         ("n2", "is elected leader (term 3)"),
         ("n1", "slow for 20 s: at least 3 slow requests; up to 0.2 s"),
     ]
+
+
+@pytest.mark.parametrize(
+    ("files", "age", "database", "large"),
+    [
+        (6, 60, 20_480, True),
+        (9, 10**6, 20_480, True),
+        (6, 10**6, 20_480, False),
+        (2, 60, 20_480, False),
+        (9, 60, 1 << 30, False),
+        (9, 60, 0, False),
+    ],
+    ids=["just filled", "never deleted", "old cluster", "new cluster", "large database", "database not seen"],
+)
+def test_only_an_unusual_log_is_a_finding(files, age, database, large):
+    member = {"wal": WalSize(files * FILE, age), "metrics": rising(database=database)}
+    assert found(n1=member) == ([("large-log", "n1")] if large else [])
+
+
+def test_ordinary_logins_and_watches_are_no_finding():
+    assert found(n1={"metrics": rising(logins=1, watches=900, streams=300)}) == []

@@ -1,0 +1,69 @@
+"""Findings from the members' state: who does not serve at all. The advice is that of `status`. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ...desired.inventory.model import ClusterSpec
+from ...observed.alarms import standing
+from ...observed.diagnosis.faults import diagnose, listed
+from ...observed.health import StatusRow
+from ...observed.rows import rows
+from ...observed.state import ClusterState
+from ...observed.unit_state import YOUNG, UnitState
+from ...quantities import counted
+from .rules import Cause, FoundCause, Sign
+
+STOPPED = Cause("stopped", "a stopped member")
+CRASHING = Cause("crashing", "a member that crashes")
+UNREACHABLE = Cause("unreachable", "an unreachable host")
+ALARM = Cause("alarm", "an alarm")
+NO_QUORUM = Cause("no-quorum", "a member without a quorum")
+NO_RESPONSE = Cause("no-response", "a member that does not respond")
+SYMPTOMS = (NO_QUORUM, NO_RESPONSE)
+"""Any other cause that lasts may explain these."""
+
+
+def with_outages(cluster: ClusterSpec, now: ClusterState, slow: Sequence[FoundCause]) -> list[FoundCause]:
+    """Add them to the causes of slowness: outages first, and mere symptoms after the causes that last."""
+    found = list(_outages(cluster, now))
+    return [
+        *(each for each in found if each.rule not in SYMPTOMS),
+        *(each for each in slow if each.sign.at is None),
+        *(each for each in found if each.rule in SYMPTOMS),
+        *(each for each in slow if each.sign.at is not None),
+    ]
+
+
+def _outages(cluster: ClusterSpec, now: ClusterState) -> Iterator[FoundCause]:
+    members, faults = rows(cluster, now, {}), diagnose(cluster, now)
+    for row in members:
+        joined = listed(now, row) or not now.members or (row.node in now.installed)
+        if row.node and joined and (found := _outage(now, row)):
+            cause, seen = found
+            advice = (each.advice for each in faults if each.row.node == row.node)
+            yield FoundCause(cause, row.node, Sign(seen, next(advice, "`status` says why, and what to do")))
+    for alarm in standing(now, members):
+        yield FoundCause(ALARM, alarm.who, Sign(f"{alarm.kind} is active", alarm.fix))
+
+
+def _outage(now: ClusterState, row: StatusRow) -> tuple[Cause, str] | None:
+    host = now.hosts.get(row.name)
+    if host is None:
+        return UNREACHABLE, row.error
+    if _crashing(host.unit):
+        return CRASHING, f"etcd has failed, and systemd has restarted it {counted(host.unit.crashes, 'time')}"
+    if not host.unit.running:
+        return STOPPED, row.error
+    if host.endpoint and not host.endpoint.leader:
+        return NO_QUORUM, "it has no leader: it does not reach a majority of the voters, and takes no writes"
+    if host.health.stalled:
+        return NO_RESPONSE, row.error or host.members_error
+    return None
+
+
+def _crashing(unit: UnitState) -> bool:
+    """Also between two crashes, when a young process runs."""
+    if unit.running:
+        return unit.crashes > 1 and unit.age is not None and unit.age < YOUNG
+    return unit.sub == "auto-restart"

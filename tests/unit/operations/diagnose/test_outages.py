@@ -1,0 +1,50 @@
+"""Where members that do not serve stand among the findings."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.operations.diagnose.outages import with_outages
+from etcdctl_remote.operations.diagnose.rules import Cause, FoundCause, Sign
+from tests.unit.observed.host_states import (
+    HANGING_HOST,
+    cluster_spec,
+    healthy_hosts,
+    serving_host,
+    stopped_host,
+)
+
+
+def found(*slow, **changed):
+    hosts = {**healthy_hosts(), **changed}
+    return [
+        (each.rule.code, each.node) for each in with_outages(cluster_spec(*hosts), ClusterState(hosts), slow)
+    ]
+
+
+def test_outage_comes_first_and_a_symptom_after_what_may_explain_it():
+    lasts = FoundCause(Cause("slow-disk", ""), "n3", Sign("", ""))
+    ended = FoundCause(Cause("paused", ""), "n1", Sign("", "", 5.0))
+    assert found(lasts, ended, n2=stopped_host("n2"), n3=HANGING_HOST) == [
+        ("stopped", "n2"),
+        ("slow-disk", "n3"),
+        ("no-response", "n3"),
+        ("paused", "n1"),
+    ]
+
+
+def test_node_that_has_not_joined_yet_is_no_finding():
+    assert found(n4=HostState("n4")) == []
+
+
+def test_member_between_two_crashes_is_found_but_old_crashes_are_not():
+    host = serving_host("n3")
+    assert found(n3=replace(host, unit=replace(host.unit, crashes=4, age=2))) == [("crashing", "n3")]
+    assert found(n3=replace(host, unit=replace(host.unit, crashes=4, age=900))) == []
+
+
+def test_alarm_is_a_finding():
+    host = serving_host("n3")
+    endpoint = replace(host.endpoint, errors=(f"memberID:{host.member_id} alarm:NOSPACE ",))
+    assert found(n3=replace(host, endpoint=endpoint)) == [("alarm", "n3")]
