@@ -9,7 +9,7 @@ from functools import cache
 
 from ..errors import unchanged
 from ..observed.state import ClusterState
-from ..plan.agreement import Agreement
+from ..plan.confirmed import ConfirmedPlan
 from ..plan.permit import refuse_closed_gates
 from ..plan.starts import unsafe_start
 from ..plan.step import Plan, Step
@@ -45,7 +45,7 @@ def carry_out(
     with ExitStack() as stack:
         # The canary starts with the first change, so that it does not run while a passphrase is typed.
         begin = cache(lambda: stack.enter_context(with_canary(session, todo, on=canary and now.has_quorum)))
-        ready = replace(session, begin=begin, agreement=Agreement(todo))
+        ready = replace(session, begin=begin, confirmed=ConfirmedPlan(todo))
         if run:
             run(ready)
         else:
@@ -55,13 +55,13 @@ def carry_out(
 
 def confirmed(session: Session, part: Plan) -> Session:
     """Return a session without the canary, for a `part` of a confirmed plan that disturbs no member."""
-    return replace(session, begin=lambda: None, agreement=Agreement(part))
+    return replace(session, begin=lambda: None, confirmed=ConfirmedPlan(part))
 
 
 def announced(session: Session, *kinds: type[Step]) -> Session:
     """Also allow these kinds of steps. A note in the plan must announce them: they depend on how its steps turn out."""
-    agreed = session.agreement
-    return replace(session, agreement=agreed and replace(agreed, announced=(*agreed.announced, *kinds)))
+    agreed = session.confirmed
+    return replace(session, confirmed=agreed and replace(agreed, announced=(*agreed.announced, *kinds)))
 
 
 def take_back(session: Session, undo: Plan) -> None:

@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from ..pki.generation import Due, Generation
     from ..pki.keyring import Keyring
     from ..pki.store import Store
-    from ..plan.agreement import Agreement
+    from ..plan.confirmed import ConfirmedPlan
     from ..remote.fleet import Fleet
 
 
@@ -83,7 +83,7 @@ class Session:
     """Raises if the inventory was edited after this session read it."""
     begin: Callable[[], object] = _unconfirmed
     """Called before each change. It raises unless the session comes from `carry_out`."""
-    agreement: Agreement | None = None
+    confirmed: ConfirmedPlan | None = None
     """The confirmed plan, from `carry_out`. No other step is executed."""
     proven: bool = False
     """Whether a host proved that it belongs to the cluster of these certificates. Then no address has to match."""
@@ -278,8 +278,8 @@ class Session:
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:
         """Run a plan with journal, progress and gates (see `Executor`). `seen`, with all links, may open the first gate."""
-        if self.agreement:
-            plan = self.agreement.admit(plan)
+        if self.confirmed:
+            plan = self.confirmed.admit(plan)
         self.begin()
         if self.journal:
             self.journal.plan(plan)

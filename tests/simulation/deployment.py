@@ -96,8 +96,8 @@ class SimulatedSession(Session):
         return now
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> None:
-        if self.agreement:
-            plan = self.agreement.admit(plan)
+        if self.confirmed:
+            plan = self.confirmed.admit(plan)
         run(plan, self.world, observe=lambda dials: self.observe({}, dials))
 
 

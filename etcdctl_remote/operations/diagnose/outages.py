@@ -12,14 +12,14 @@ from ...observed.rows import rows
 from ...observed.state import ClusterState
 from ...observed.unit_state import YOUNG, UnitState
 from ...quantities import counted
-from .rules import Cause, FoundCause, Sign
+from .rules import CauseKind, FoundCause, Sign
 
-STOPPED = Cause("stopped", "a stopped member")
-CRASHING = Cause("crashing", "a member that crashes")
-UNREACHABLE = Cause("unreachable", "an unreachable host")
-ALARM = Cause("alarm", "an alarm")
-NO_QUORUM = Cause("no-quorum", "a member without a quorum")
-NO_RESPONSE = Cause("no-response", "a member that does not respond")
+STOPPED = CauseKind("stopped", "a stopped member")
+CRASHING = CauseKind("crashing", "a member that crashes")
+UNREACHABLE = CauseKind("unreachable", "an unreachable host")
+ALARM = CauseKind("alarm", "an alarm")
+NO_QUORUM = CauseKind("no-quorum", "a member without a quorum")
+NO_RESPONSE = CauseKind("no-response", "a member that does not respond")
 SYMPTOMS = (NO_QUORUM, NO_RESPONSE)
 """Any other cause that lasts may explain these."""
 
@@ -47,7 +47,7 @@ def _outages(cluster: ClusterSpec, now: ClusterState) -> Iterator[FoundCause]:
         yield FoundCause(ALARM, alarm.who, Sign(f"{alarm.kind} is active", alarm.fix))
 
 
-def _outage(now: ClusterState, row: StatusRow) -> tuple[Cause, str] | None:
+def _outage(now: ClusterState, row: StatusRow) -> tuple[CauseKind, str] | None:
     host = now.hosts.get(row.name)
     if host is None:
         return UNREACHABLE, row.error

@@ -216,7 +216,7 @@ def _pressure(member: MemberEvidence, resource: str) -> str:
 
 
 @dataclass(frozen=True)
-class Cause:
+class CauseKind:
     """A kind of finding."""
 
     code: str
@@ -224,7 +224,7 @@ class Cause:
 
 
 @dataclass(frozen=True)
-class Rule(Cause):
+class Rule(CauseKind):
     """`unless` names earlier rules whose cause, on the same host and at the same time, also gives these numbers."""
 
     signs: Callable[[MemberEvidence, Evidence], Iterator[Sign]]
@@ -251,7 +251,7 @@ RULES = (
 class FoundCause:
     """A finding: what a rule saw on one node."""
 
-    rule: Cause
+    rule: CauseKind
     node: str
     sign: Sign
 

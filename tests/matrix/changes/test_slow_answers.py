@@ -9,10 +9,10 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.operations.rollout.stability import SETTLE
 from etcdctl_remote.plan.journal import beside
+from tests import journals
 from tests.cluster import adopting, drive, saved_cluster
 from tests.cluster.installers import INSTALLERS, installed
 from tests.cluster.killing import CUT, KILLED
-from tests.journals import read
 from tests.lab import faults
 from tests.waiting import until
 
@@ -24,8 +24,7 @@ while pgrep -x etcdctl; do sleep 0.05; done; systemctl kill -s CONT etcd"""
 
 
 def runs_so_far(lab):
-    journal = beside(lab.inventory)
-    return len({entry["run"] for entry in read(journal)}) if journal.exists() else 0
+    return len(journals.runs(journals.read(beside(lab.inventory))))
 
 
 def miss_one_answer(node):

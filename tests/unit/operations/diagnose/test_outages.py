@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.diagnose.outages import with_outages
-from etcdctl_remote.operations.diagnose.rules import Cause, FoundCause, Sign
+from etcdctl_remote.operations.diagnose.rules import CauseKind, FoundCause, Sign
 from tests.unit.observed.host_states import (
     HANGING_HOST,
     cluster_spec,
@@ -24,8 +24,8 @@ def found(*slow, **changed):
 
 
 def test_outage_comes_first_and_a_symptom_after_what_may_explain_it():
-    lasts = FoundCause(Cause("slow-disk", ""), "n3", Sign("", ""))
-    ended = FoundCause(Cause("paused", ""), "n1", Sign("", "", 5.0))
+    lasts = FoundCause(CauseKind("slow-disk", ""), "n3", Sign("", ""))
+    ended = FoundCause(CauseKind("paused", ""), "n1", Sign("", "", 5.0))
     assert found(lasts, ended, n2=stopped_host("n2"), n3=HANGING_HOST) == [
         ("stopped", "n2"),
         ("slow-disk", "n3"),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.plan.agreement import Agreement
+from etcdctl_remote.plan.confirmed import ConfirmedPlan
 from etcdctl_remote.plan.permit import over, risks
 from etcdctl_remote.plan.quorum_gate import Risk
 from etcdctl_remote.plan.step import Plan, Stage
@@ -34,7 +34,7 @@ def plan(*steps, accepted=()):
 )
 def test_step_of_another_kind_or_for_another_node_is_refused(shown, step):
     with pytest.raises(Refused) as refused:
-        Agreement(plan(shown)).admit(plan(shown, step))
+        ConfirmedPlan(plan(shown)).admit(plan(shown, step))
     assert (refused.value.code, refused.value.hosts) == ("not-in-plan", {step.host: str(step)})
 
 
@@ -48,27 +48,27 @@ def test_step_of_another_kind_or_for_another_node_is_refused(shown, step):
     ids=str,
 )
 def test_new_leader_needs_no_new_confirmation(shown, step):
-    assert Agreement(plan(shown)).admit(plan(step)).steps == (step,)
+    assert ConfirmedPlan(plan(shown)).admit(plan(step)).steps == (step,)
 
 
 def test_member_is_disturbed_only_as_often_as_was_shown():
     once = plan(RestartEtcd("n1"))
-    agreement = Agreement(once.then(once))
-    agreement.admit(once)
-    agreement.admit(once)
+    confirmed = ConfirmedPlan(once.then(once))
+    confirmed.admit(once)
+    confirmed.admit(once)
     with pytest.raises(Refused) as refused:
-        agreement.admit(once)
+        confirmed.admit(once)
     assert refused.value.hosts == {"n1": "restart etcd (once more)"}
 
 
 def test_announced_kind_allows_no_other():
     with pytest.raises(Refused) as refused:
-        Agreement(plan(), (StartEtcd,)).admit(plan(StartEtcd("n1"), RestartEtcd("n2")))
+        ConfirmedPlan(plan(), (StartEtcd,)).admit(plan(StartEtcd("n1"), RestartEtcd("n2")))
     assert list(refused.value.hosts) == ["n2"]
 
 
 @pytest.mark.parametrize("shown", [(), (Risk.THIN,), (Risk.OUTAGE,)])
 def test_severe_risk_is_taken_only_if_it_was_shown(shown):
     later = plan(RestartEtcd("n1"), accepted=(Risk.SPARE, Risk.THIN, Risk.OUTAGE))
-    admitted = Agreement(plan(RestartEtcd("n1"), accepted=shown)).admit(later)
+    admitted = ConfirmedPlan(plan(RestartEtcd("n1"), accepted=shown)).admit(later)
     assert set(risks(admitted)) == {Risk.SPARE, *shown}

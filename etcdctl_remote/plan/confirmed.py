@@ -35,7 +35,7 @@ Action = tuple[type[Step], str]
 
 
 @dataclass(frozen=True)
-class Agreement:
+class ConfirmedPlan:
     """A confirmed plan, and how much of it has been run."""
 
     plan: Plan
