@@ -61,6 +61,7 @@ HARMLESS = {
 """Steps that take no gate, and why nobody notices them."""
 
 ELSEWHERE = {
+    "stay_stopped": "stops only the transient unit that would start a stopped member",
     "RewriteMembers": "tells the members the addresses that they have",
     "TrialStart": "stops the unit of its own trial",
     "units.end": "the command of StopEtcd where other data takes the place of its own",
