@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from .. import scripts, untrusted
-from ..desired.client_files import CA, CERTIFICATE, CURRENT, LOADED, SOURCE
+from ..desired.client_files import CA, CERTIFICATE, CURRENT, ENDPOINTS, LOADED, SOURCE
 from ..desired.host.spec import FileSpec
 from ..desired.inventory.model import ClientSpec
 from ..errors import Failed, Refused
@@ -17,7 +17,7 @@ from ..remote.host import Command, Host
 from .file_state import PathState
 from .host_answer import sections
 
-_TEXTS = (SOURCE, CA, CERTIFICATE)
+_TEXTS = (SOURCE, ENDPOINTS, CA, CERTIFICATE)
 
 
 @dataclass(frozen=True)
@@ -30,7 +30,7 @@ class Delivered:
     files: Mapping[str, PathState] = field(default_factory=dict)
     """Those of the set in use, by name. On this computer they have no owner or mode to compare."""
     texts: Mapping[str, bytes] = field(default_factory=dict)
-    """The content of its CAs, its certificate and `SOURCE`."""
+    """The content of its CAs, its certificate, its endpoints and `SOURCE`."""
     addresses: frozenset[str] = frozenset()
     """Of its host."""
 

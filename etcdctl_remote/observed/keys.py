@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from base64 import b64decode, b64encode
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from .gateway import MemberApi
 
 PAGE = 100
 """Keys in one answer. Each may have the size of etcd's largest request."""
+NAMES_PAGE = 10_000
 LARGEST_ANSWER = 256 << 20
 
 
@@ -45,10 +46,19 @@ class KeyValue:
 
 def read(etcd: MemberApi, selection: Selection, revision: int = 0) -> Iterator[KeyValue]:
     """List the selected keys as they are now, or were at a revision. Raises `gateway.ERRORS`."""
+    return _pages(etcd, selection, {"limit": PAGE, "revision": revision})
+
+
+def names(etcd: MemberApi) -> Iterator[bytes]:
+    """List all keys without their values. Raises `gateway.ERRORS`."""
+    return (each.key for each in _pages(etcd, Selection((b"",)), {"limit": NAMES_PAGE, "keys_only": True}))
+
+
+def _pages(etcd: MemberApi, selection: Selection, options: Mapping[str, int]) -> Iterator[KeyValue]:
     for start, end in selection.ranges:
         more = True
         while more:
-            asked = {"key": text(start), "range_end": text(end), "limit": PAGE, "revision": revision}
+            asked = {"key": text(start or b"\0"), "range_end": text(end), **options}
             answer, more = etcd.ask("/v3/kv/range", asked), False
             for pair in answer.get("kvs", ()):
                 key, value = (b64decode(pair.get(name, "")) for name in ("key", "value"))

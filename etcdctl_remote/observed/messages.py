@@ -74,6 +74,7 @@ METHODS: Mapping[str, Method] = {
         {"kvs": (2, [_KEY_VALUE]), "more": (3, bool)},
     ),
     "/v3/kv/put": Method("KV/Put", _PUT),
+    "/v3/kv/deleterange": Method("KV/DeleteRange", {**_KEY, "range_end": (2, bytes)}),
     "/v3/kv/txn": Method(
         "KV/Txn",
         {"compare": (1, [_COMPARE]), "success": (2, [{"request_put": (2, _PUT)}])},

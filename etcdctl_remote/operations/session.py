@@ -38,7 +38,7 @@ from ..plan.entries import Entry, entries
 from ..plan.events import Event
 from ..plan.execute import AllLinks, Executor
 from ..plan.journal import Journal, beside, lines
-from ..plan.step import Plan
+from ..plan.step import Plan, Stage
 from ..remote.host import Host
 from ..secret import Login
 from .user_interface import UserInterface
@@ -79,6 +79,8 @@ class Session:
     """Raises when the lock on some host was lost."""
     lock_again: Callable[[str], None] = lambda name: None
     """Takes the lock on a host that this run has rebooted."""
+    before_stage: Callable[[Stage], None] = lambda stage: None
+    """Called before each stage and its gate. It may wait, or stop the run."""
     unedited: Callable[[], None] = lambda: None
     """Raises if the inventory was edited after this session read it."""
     begin: Callable[[], object] = _unconfirmed
@@ -286,7 +288,7 @@ class Session:
         executor = Executor(
             self.fleet, lambda dials: self.observe(dials=dials), self.announce, self.explain, self.still_ours
         )
-        return executor.execute(plan, seen)
+        return replace(executor, before_stage=self.before_stage).execute(plan, seen)
 
     def announce(self, event: Event) -> None:
         """Tell the journal and the display."""

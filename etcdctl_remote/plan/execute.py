@@ -89,6 +89,7 @@ class Executor:
     clock: Callable[[], float] = clock
     """The clock of `ClusterState.taken_at`."""
     sleep: Callable[[float], None] = time.sleep
+    before_stage: Callable[[Stage], None] = lambda stage: None
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:
         """Run every stage, and stop at the first that fails. `seen` is the observation behind the plan.
@@ -101,6 +102,7 @@ class Executor:
         following = [*(isinstance(stage.gate, Permit) for stage in plan.stages[1:]), False]
         for number, (stage, permit) in enumerate(zip(plan.stages, following, strict=False), 1):
             self.still_ours()
+            self.before_stage(stage)
             self.tell(StageStarted(number, len(plan.stages), stage.title, stage.hosts, stage.kind))
             opened = self._check(stage, last if isinstance(stage.gate, Permit) else after)
             if starting(stage.steps) and (refusal := unsafe_start(stage.steps, opened or self.observe(()))):

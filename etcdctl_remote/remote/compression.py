@@ -41,7 +41,9 @@ def upload(host: Host, command: Command, path: Path, sent: Callable[[int], None]
         return host.run(command, io.BufferedReader(_Compressed(file, sent)))
 
 
-def download(host: Host, command: Command, size: int | None, out: Take, err: Take) -> None:
+def download(
+    host: Host, command: Command, size: int | None, out: Take, err: Take, stdin: BinaryIO | None = None
+) -> None:
     """Stream about `size` bytes, which the command's script prints by `lib/compressed.sh`.
 
     Raises `zlib.error` for damaged compressed data.
@@ -50,7 +52,7 @@ def download(host: Host, command: Command, size: int | None, out: Take, err: Tak
     if speed < FAST:
         command = command.after(scripts.load("transfer/slow_line"), f"{speed:.0f}")
         out = _Plain(out).take
-    host.stream(command, None, out, err)
+    host.stream(command, stdin, out, err)
 
 
 def _probe_size(size: int | None) -> int:

@@ -88,7 +88,9 @@ def _restore(asked: ChangeFlags, source: str, *, foreign: bool) -> None:
 
     with spool(spool_dir()) as folder:
         backup = _accepted(asked, source, folder, foreign=foreign)
-        run = and_clients(functools.partial(operation, backup=backup), sets_auth=True, rebuilds=True)
+        run = and_clients(
+            functools.partial(operation, backup=backup, folder=folder), sets_auth=True, rebuilds=True
+        )
         done = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
         with hint_on_lost_host("restore"):
             change("restore", run, asked, done, noted={"from": backup.name, "foreign": foreign})

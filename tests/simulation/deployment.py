@@ -63,6 +63,10 @@ class HashingHost(NamedHost):
     diverged: Mapping[str, str]
     rootless: Collection[str] = ()
 
+    def stream(self, command, stdin, out, err) -> int:
+        """It has no database file to send."""
+        return 1
+
     def run(self, command: Command) -> Result:
         """Answer `endpoint hashkv` and `user list`, which is all that is asked of a host but by the world's means."""
         if command.args[-2:] == ("user", "list"):

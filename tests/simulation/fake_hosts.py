@@ -95,7 +95,7 @@ class LocalHost:
         return Result(done.returncode, done.stdout, done.stderr)
 
     def stream(self, command: Command, stdin: object, out: Take, err: Take) -> int:
-        return stream_result(self.run(command, check=False), out, err)
+        return stream_result(self.run(command, stdin or b"", check=False), out, err)
 
 
 def cluster_spec(size: int = 3, paths: Layout | None = None) -> ClusterSpec:

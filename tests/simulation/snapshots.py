@@ -9,6 +9,7 @@ from pathlib import Path
 from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.data import ASIDE
+from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
 from etcdctl_remote.plan.steps.recover import SnapshotFromData
 from etcdctl_remote.plan.steps.restore import IDENTITY as BESIDE
 from etcdctl_remote.plan.steps.restore import RAISE, PrepareData, PutBack, SwapData
@@ -61,6 +62,9 @@ class SnapshotWorld(ClusterWorld):
                 assert log is not None
                 self.snapshots[into] = list(log)
                 self.raised[into] = self.raised.get(token, 0)
+            case EditSnapshot(snapshot=snapshot, into=into):
+                self.snapshots[into] = self.snapshots[snapshot]
+                self.raised[into] = self.raised.get(snapshot, 0)
             case PrepareData(snapshot=snapshot, words=words):
                 (token,) = (word.partition("=")[2] for word in words if "cluster-token=" in word)
                 log = list(self.snapshots[snapshot])

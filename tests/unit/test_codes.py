@@ -43,7 +43,7 @@ downgrade-unfinished, etcd-error, even-voters, existing-user, few-inodes, frozen
 just-booted, known-bugs, learner, locks-out, loses-writes, masked, member-change-unfinished, members-differ,
 mixed-versions, needs-repair, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
 no-quorum, no-response, no-spare, no-tls, not-a-member, not-adoptable, not-compared, not-in-inventory, not-in-plan,
-not-installed, not-ours, not-running, only-voter, other-version, outage, plain-clients, quorum-unknown,
+not-installed, not-ours, not-running, only-voter, other-version, outage, patroni-paused, plain-clients, quorum-unknown,
 quota-nearly-full, rebuilds, replaceable, restarting, restore-unfinished, revisions-go-back, security-holes,
 several-clusters, spare-in-use, start-unguarded, store-missing, tls-differs, too-few-voters, too-slow,
 unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreachable, unsigned-backup, unverified-backup,

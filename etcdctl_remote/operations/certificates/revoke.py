@@ -25,6 +25,7 @@ from ...pki.generation import Generation
 from ...pki.keyring import Sealed
 from ...plan.step import Plan
 from ..carry_out import carry_out
+from ..clients import moving
 from ..consent import Consent
 from ..rollout import apply, planner, switch_certificates
 from ..rollout.desired_state import DesiredState
@@ -63,6 +64,7 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     want = DesiredState(cluster, later)
     now = apply.observe(session, want, DesiredState(cluster, held))
     apply.refuse(want, now)
+    moving.refuse_pending(session)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     todo = with_unsigned(plan(want, now, held, targets), want)

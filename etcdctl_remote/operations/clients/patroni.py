@@ -1,16 +1,26 @@
-"""Versions of Patroni that fail with some versions of etcd. The numbers are Patroni's issues."""
+"""Find Patroni, and the versions of it that fail with some versions of etcd. The numbers are Patroni's issues."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import closing
+from typing import TypeVar
 
 from ... import scripts
 from ...codes import Coded
 from ...desired.inventory.model import Version
+from ...errors import Failed, Problem, in_full
+from ...observed import keys
+from ...observed import patroni as scopes
+from ...observed.gateway import ERRORS, MemberApi
+from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...remote.host import Command, Host
+from ..auth import admin
 from ..session import Session
+
+Answer = TypeVar("Answer")
 
 _NEEDS_LOGIN = (Version(3, 4, 42), Version(3, 5, 28), Version(3, 6, 9))
 """From these etcd patches on, the member list and lease renewals need a login. These three demand the role root."""
@@ -21,6 +31,33 @@ _STAYS_DENIED = (
     "is denied for up to 5 minutes after any change of etcd's users, as by `add-node`, and demotes its primary "
     f"(#2911): update it to {_RENEWS_TOKEN} or later, or run `patronictl pause` until it works again"
 )
+
+
+def ask(session: Session, question: Callable[[MemberApi], Answer]) -> Answer:
+    """Ask the members that served when they were last seen, until one answers; Failed if none does."""
+    errors = {}
+    for node in serving(session):
+        try:
+            with closing(admin.as_node(session, node, keys.LARGEST_ANSWER)) as etcd:
+                return question(etcd)
+        except (*ERRORS, Problem) as error:
+            errors[node] = in_full(node, error)
+    raise Failed("etcd's keys cannot be read to look for Patroni", "see `health`", errors)
+
+
+def in_cluster(session: Session, among: Iterable[bytes] | None = None) -> scopes.Scopes:
+    """Read Patroni's present keys, declared or not. If they cannot be read, say so: that holds up no repair."""
+    try:
+        return ask(session, lambda etcd: scopes.read(etcd, among))
+    except Failed as problem:
+        if problem.hosts:
+            session.ui.tell(problem.what)
+        return {}
+
+
+def serving(session: Session) -> list[str]:
+    """Name the members that served when they were last seen."""
+    return list(ClusterState(dict(session.listening), {}, 0).serving)
 
 
 def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:

@@ -15,6 +15,8 @@ from ..session import Session
 from . import patroni
 from .deliver import STEPS, deliver, departed, forecast, survey
 from .desired import Job
+from .moving import EndpointChange
+from .resume_patroni import resume
 from .state import Place
 
 Operation = Callable[[Session, Consent], Plan]
@@ -25,14 +27,19 @@ def with_clients(operation: Operation, job: Job) -> Operation:
     """Return the operation, followed by the `job`."""
 
     def run(session: Session, consent: Consent) -> Plan:
+        todo = with_files(session, consent)
+        return todo.then(resume(session)) if job.rebuilds and not consent.dry_run else todo
+
+    def with_files(session: Session, consent: Consent) -> Plan:
         shown: list[Plan] = []
+        move = EndpointChange(session)
 
         def extend(todo: Plan) -> Plan:
             if not shown:
-                shown.append(_forecast(session, job, todo))
+                shown.append(move.forecast(todo).then(_forecast(session, job, todo)))
             return consent.extend(todo).then(shown[0])
 
-        own = operation(session, replace(consent, extend=extend))
+        own = operation(replace(session, before_stage=move.before_stage), replace(consent, extend=extend))
         asked, todo = bool(shown), extend(own)
         if consent.dry_run or not (_concerned(session) if asked else shown[0]):
             return todo
@@ -87,6 +94,8 @@ def _finish(session: Session, job: Job) -> Mapping[Place, str]:
     try:
         return deliver(session, job)
     except Problem as problem:
+        for note in resume(session).notes if job.rebuilds else ():
+            session.ui.tell(note)
         raise Failed(
             problem.what, "; then ".join(filter(None, (problem.hint, _again(job)))), problem.hosts, rerun=True
         ) from problem

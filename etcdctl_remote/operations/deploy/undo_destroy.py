@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from ...codes import Coded
 from ...desired.host.identity import Identity
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ...desired.inventory.model import ClusterSpec
@@ -22,9 +23,11 @@ from ...observed.state import ClusterState, Data, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.step import Fact, Plan, Stage
-from ...plan.steps.data import MoveBack
+from ...plan.steps.data import ASIDE, MoveBack
 from ...plan.steps.node import WriteFiles
 from ..carry_out import carry_out
+from ..clients import old_keys
+from ..clients.pause_patroni import stale_leaders
 from ..consent import Consent
 from ..rollout import apply, planner
 from ..rollout.desired_state import DesiredState
@@ -47,6 +50,7 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     former = session.store().before_destroy(held, chosen.cluster_id)
     notes = (*_store_notes(held, former), *_other_dates(found, chosen))
     todo = _with_lost(cluster, chosen, plan(cluster, now, chosen).with_notes(notes))
+    todo = todo.then(_old_keys(session, found, chosen))
     apply.archives(session, cluster.version, now, consent.dry_run)
 
     def run(session: Session) -> None:
@@ -107,6 +111,17 @@ def plan(cluster: ClusterSpec, now: ClusterState, destroyed: Destroyed) -> Plan:
     )
     title = f"undo the destroy of {cluster.name} ({destroyed.date} UTC)"
     return Plan(title, stages, notes)
+
+
+def _old_keys(session: Session, found: list[Destroyed], chosen: Destroyed) -> Plan:
+    """Say which locks and leaders come back. Patroni can have chosen another primary only with a later cluster."""
+    node, data = min(chosen.aside), session.cluster.paths.data
+    date, _ = chosen.aside[node]
+    old = old_keys.on_host(session, node, f"{data}.{date}", f"{data}/{ASIDE}.{date}")
+    todo = Plan("").with_notes(old.notes(with_patroni=True))
+    if any(other.date > chosen.date and other.cluster_id != chosen.cluster_id for other in found):
+        return todo.with_dangers(Coded("loses-writes", said) for said in stale_leaders(old))
+    return todo.with_notes(stale_leaders(old))
 
 
 def _with_lost(cluster: ClusterSpec, destroyed: Destroyed, todo: Plan) -> Plan:

@@ -5,6 +5,7 @@ Dangers, and what is done about them:
 - A client may write a key after the plan was made. Each write is a transaction that then fails.
 - A newer value is lost if it is replaced. That happens only with `overwrite`, and needs the cluster's name.
 - A key with a lease, such as a lock, would come back without it and never expire. It is left out.
+- An old key of Patroni's, such as a request for a switchover, could change PostgreSQL's primary. It is left out.
 - The keys could fill the database, and etcd would reject all writes. That is refused.
 """
 
@@ -21,9 +22,10 @@ from ...backups.revisions import Revisions
 from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused, UsageError, in_full, unchanged
-from ...observed import keys
+from ...observed import keys, patroni
 from ...observed.gateway import ERRORS, MemberApi
 from ...observed.keys import KeyValue, Selection
+from ...observed.patroni import Scopes
 from ...observed.quota import quota_of
 from ...observed.state import ClusterState
 from ...plan.step import Fact, PlainLines, Plan, Stage
@@ -32,6 +34,7 @@ from ...quantities import counted, size
 from ..auth import admin
 from ..backups.fetch import FetchedBackup
 from ..carry_out import carry_out
+from ..clients.patroni import in_cluster
 from ..consent import Consent
 from ..recovery.backup_checks import refuse_other_cluster
 from ..rollout.lost_certificates import require_certificates
@@ -77,7 +80,9 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
     former = _collected(
         read(source) if isinstance(source, int) else keys_in_backup(source, request.selection)
     )
-    todo = plan(request, former, _digests(read(0)), WriteKeys(node, "", (), connect))
+    today = in_cluster(session) if any(map(patroni.prefix_of, former)) else {}
+    step = WriteKeys(node, "", (), connect)
+    todo = plan(request, former, _digests(read(0)), step, set(patronis_own(former, today)))
     written = [key for step in todo.steps if isinstance(step, WriteKeys) for key in step.keys]
 
     def run(session: Session) -> None:
@@ -90,7 +95,21 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
     return todo
 
 
-def plan(request: KeyRequest, former: Keys, present: Keys, step: WriteKeys) -> Plan:
+def patronis_own(former: Keys, today: Scopes) -> Iterator[bytes]:
+    """List the keys that could change a primary. A running Patroni writes all again by itself, but its configuration."""
+    for prefix in {*patroni.scopes(former.values()), *today}:
+        yield from (prefix + patroni.FAILOVER, prefix + patroni.SYNC)
+    for scope in (scope for scope in today.values() if scope.members):
+        yield from (scope.prefix + name for name in patroni.NAMES if name != patroni.CONFIG)
+        if scope.config and (key := former.get(scope.prefix + patroni.CONFIG)):
+            old = patroni.document(key.value)
+            if any(old.get(name) != scope.config.get(name) for name in ("pause", "standby_cluster")):
+                yield key.key
+
+
+def plan(
+    request: KeyRequest, former: Keys, present: Keys, step: WriteKeys, patronis: Collection[bytes] = ()
+) -> Plan:
     """Compare the keys. The values of `present` are digests, and `step` says through which member to write."""
     if not former:
         raise UsageError(
@@ -99,14 +118,9 @@ def plan(request: KeyRequest, former: Keys, present: Keys, step: WriteKeys) -> P
         )
     changed = [key for key in sorted(former) if not _has(present, former[key])]
     leased = {key for key in changed if former[key].leased or (key in present and present[key].leased)}
-    missing = [
-        replace(former[key], modified=0) for key in changed if key not in present and key not in leased
-    ]
-    differ = [
-        replace(former[key], modified=present[key].modified)
-        for key in changed
-        if key in present and key not in leased
-    ]
+    allowed = [key for key in changed if key not in leased and key not in patronis]
+    missing = [replace(former[key], modified=0) for key in allowed if key not in present]
+    differ = [replace(former[key], modified=present[key].modified) for key in allowed if key in present]
     work = {"create": missing, "overwrite": differ if request.overwrite else []}
     steps = tuple(
         replace(step, verb=verb, keys=tuple(some), diff=_listing(some)) for verb, some in work.items() if some
@@ -120,6 +134,8 @@ def plan(request: KeyRequest, former: Keys, present: Keys, step: WriteKeys) -> P
         *_unmatched(request, former),
         *_notes(request, [each.key for each in differ], leased),
     ]
+    if risky := [key for key in changed if key in patronis]:
+        notes.append(f"keys of Patroni that could change PostgreSQL's primary are left out: {_named(risky)}")
     todo = Plan(f"restore keys from {request.origin}", (Stage("Write the keys", steps),), tuple(notes))
     return todo.with_dangers(_dangers(request, len(work["overwrite"])) if todo else ())
 

@@ -21,10 +21,12 @@ from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.permit import over
 from ...plan.step import Gate, Plan, Stage, Step
+from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import CreateUser, InstallUnit, Remove
 from ...plan.steps.restore import Places, PrepareData, SwapData
 from ..carry_out import take_back
+from ..clients.pause_patroni import Pause
 from ..deploy.start_stop import DEADLINE
 from ..rollout import pending_change
 from ..rollout.check_settings import trial_starts
@@ -49,6 +51,13 @@ class Rebuild:
     earlier: RestoreNote | None = None
     """The run that this one continues: the old data stays under that run's stamp."""
     token: str = field(default_factory=lambda: secrets.token_hex(16))
+    pause: Pause | None = None
+    """None if the snapshot has no old keys."""
+
+    @property
+    def source(self) -> Path:
+        """The snapshot that the members are built from."""
+        return self.pause.into if self.pause and self.pause.needed else self.snapshot
 
     @property
     def cluster(self) -> ClusterSpec:
@@ -80,12 +89,12 @@ def with_certificates(session: Session, job: Rebuild) -> Rebuild:
     return replace(job, want=replace(job.want, generation=session.issued(job.want.generation)))
 
 
-def prepare(job: Rebuild) -> Stage:
+def prepare(job: Rebuild) -> tuple[Stage, ...]:
     """Plan the slow steps that disturb no member: install etcd, restore the data, try a new unit."""
-    cluster = job.cluster
+    cluster, first = job.cluster, tuple(_pause_patroni(job))
     steps: list[Step] = []
     for node in cluster.nodes:
-        install = _install(job, node)
+        install = [step for step in _install(job, node) if not any(step in stage.steps for stage in first)]
         command = (
             *job.command,
             f"--name={node.name}",
@@ -95,11 +104,20 @@ def prepare(job: Rebuild) -> Stage:
         )
         places = cluster.paths.data, cluster.paths.wal or ""
         steps += filter(_harmless, install)
-        steps.append(PrepareData(node.name, job.snapshot, cluster.user, *places, command))
+        steps.append(PrepareData(node.name, job.source, cluster.user, *places, command))
         if any(isinstance(step, InstallUnit) for step in install):
             # The old members are about to stop, so the trial does not connect to them.
             steps += [replace(step, peers=()) for step in trial_starts(job.want, job.now, [node.name])]
-    return Stage("Prepare the new data on all hosts, next to the current data", tuple(steps))
+    return *first, Stage("Prepare the new data on all hosts, next to the current data", tuple(steps))
+
+
+def _pause_patroni(job: Rebuild) -> Iterator[Stage]:
+    if job.pause and job.pause.needed:
+        cluster, node = job.cluster, job.cluster.nodes[0]
+        title = "in a copy of the snapshot, pause Patroni and delete its leader key"
+        where = cluster.paths.data, cluster.user, job.command[0]
+        edit = EditSnapshot(node.name, title, job.snapshot, job.source, job.pause.requests, *where)
+        yield Stage("Keep PostgreSQL's primary", (*filter(_harmless, _install(job, node)), edit))
 
 
 def stop(cluster: ClusterSpec, now: ClusterState) -> Iterator[Stage]:

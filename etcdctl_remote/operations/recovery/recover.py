@@ -32,6 +32,8 @@ from ...plan.steps.recover import Unreadable
 from ...quantities import counted
 from ..auth import tokens
 from ..carry_out import carry_out
+from ..clients import old_keys
+from ..clients.pause_patroni import Pause
 from ..consent import Consent
 from ..rollout import apply
 from ..rollout.desired_state import DesiredState
@@ -73,8 +75,9 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     at, cost = datetime.now(UTC), loss_note(cluster, now, logs, best)
     command = revisions.restore_command_with_bump(cluster, now, None, at)
-    job = Rebuild("recover", want, now, folder / SNAPSHOT, command, at, earlier)
-    todo = plan(job, logs, best, cost).with_notes(tokens.rebuild_notes(session))
+    pause = Pause(old_keys.on_host(session, best.node, now.installed[best.node].data), {}, folder)
+    job = Rebuild("recover", want, now, folder / SNAPSHOT, command, at, earlier, pause=pause)
+    todo = plan(job, logs, best, cost).with_notes((*pause.notes(), *tokens.rebuild_notes(session)))
 
     def run(session: Session) -> None:
         with hint_next_best(
@@ -117,7 +120,7 @@ def _stages(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
         ),
         *rebuild.stop(cluster, job.now),
         Stage(f"Copy the data of {best.node}", (snapshot_step(cluster, job.now, best, job.snapshot),)),
-        rebuild.prepare(job),
+        *rebuild.prepare(job),
         rebuild.swap(job),
         rebuild.start(job),
         mark_done(cluster, job.note),

@@ -12,6 +12,7 @@ Dangers, and what is done about them:
   inventory runs.
 - Watchers miss changes if revisions go back. Revisions are raised above all that were seen, and older ones are marked as
   compacted, so that clients list again.
+- An old leader key makes Patroni promote a replica. It does not come back: see `pause_patroni`.
 - The backup may be forged. The plan and the question warn if no signature or journal proves its origin.
 - The restore may be a mistake, or be interrupted. The old data is moved aside, and `restore --undo` brings it back. A
   second run continues the first, and keeps the same old data.
@@ -22,17 +23,21 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
+from pathlib import Path
 
 from ...backups.drill import Restored
+from ...backups.manifest import Content
 from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...pki.other_nodes import refuse_other_nodes
-from ...plan.step import Plan
+from ...plan.step import Plan, Stage
 from ..auth import tokens
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
 from ..carry_out import carry_out
+from ..clients import old_keys, patroni
+from ..clients.pause_patroni import Pause
 from ..consent import Consent
 from ..rollout import apply
 from ..rollout.desired_state import DesiredState
@@ -58,7 +63,7 @@ def accept(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str
     return restore_certificates(cluster, backup, no_time_limit)
 
 
-def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:
+def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: Path) -> Plan:
     """Replace the data of every member with the backup."""
     cluster = resolved(session.cluster)
     backup_checks.refuse_other_cluster(cluster, backup)
@@ -73,18 +78,20 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:
 
     at, content = datetime.now(UTC), trial.content if trial else backup.content
     command = revisions.restore_command_with_bump(cluster, now, content.revision if content else None, at)
-    job = Rebuild("restore", want, now, backup.path, command, at, interrupted_run(session, now))
-    todo = plan(job, backup, trial)
+    pause = Pause(old_keys.in_file(backup.path), patroni.in_cluster(session), folder)
+    job = Rebuild("restore", want, now, backup.path, command, at, interrupted_run(session, now), pause=pause)
+    todo = plan(job, backup, trial).with_notes(pause.notes())
     auth = tokens.rebuild_notes(session, in_backup=trial.auth if trial else None)
     todo = with_unsigned(replace(todo, notes=(*todo.notes, *auth, *_certificate_notes(session, want))), want)
 
     def run(session: Session) -> None:
-        prepare, note, *change = plan(rebuild.with_certificates(session, job), backup, trial).stages
+        signed = rebuild.with_certificates(session, job)
         with rebuild.cleanup_on_failure(session):
-            session.execute(replace(todo, stages=(prepare, note)))
+            session.execute(replace(todo, stages=_before_stop(signed)))
+        expected = _edited(content, job)
         with rebuild.hint_on_failure(rebuild.undo_hint(cluster)):
-            after = session.execute(replace(todo, stages=tuple(change)))
-            verify_members(session, after or settled(session), content, command)
+            after = session.execute(replace(todo, stages=_switch(signed)))
+            verify_members(session, after or settled(session), expected, command)
         revisions.tell_restarts(session)
 
     carry_out(session, consent, todo, now, run, canary=False)
@@ -94,14 +101,6 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:
 def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
     """Prepare while the old cluster serves; then stop all members, swap the data, and start all."""
     cluster, now = job.cluster, job.now
-    stages = (
-        rebuild.prepare(job),
-        write_note(cluster, job.note, "Record where the current data will be kept"),
-        *rebuild.stop(cluster, now),
-        rebuild.swap(job),
-        rebuild.start(job),
-        mark_done(cluster, job.note),
-    )
     notes = (
         f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data; "
         f"{rebuild.undo_note(job)}",
@@ -113,10 +112,29 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
     )
     return Plan(
         f"restore {cluster.name} from {backup.name}",
-        stages,
+        (*_before_stop(job), *_switch(job)),
         notes,
         dangers=(Coded("loses-writes", backup_checks.cost(cluster, backup)),),
     )
+
+
+def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
+    return *rebuild.prepare(job), write_note(
+        job.cluster, job.note, "Record where the current data will be kept"
+    )
+
+
+def _switch(job: Rebuild) -> tuple[Stage, ...]:
+    stop = rebuild.stop(job.cluster, job.now)
+    return *stop, rebuild.swap(job), rebuild.start(job), mark_done(job.cluster, job.note)
+
+
+def _edited(content: Content | None, job: Rebuild) -> Content | None:
+    """Return the backup's content with the changes for Patroni."""
+    if content is None or job.source.samefile(job.snapshot):
+        return content
+    found = old_keys.in_file(job.source)
+    return replace(content, revision=found.revision, keys=found.count) if found.revision else None
 
 
 def _certificate_notes(session: Session, want: DesiredState) -> Iterator[str]:

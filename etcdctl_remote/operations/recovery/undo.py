@@ -10,7 +10,7 @@ Dangers, and what is done about them:
   runs. Then a second plan renames the directories back (`undo_renames`), and says which clients must restart.
 - The run may be interrupted. The next run starts again from the old data, or only finishes if all hosts have it in place.
 
-Renames are also used if the old data has no majority, or the etcd version cannot raise revisions.
+Renames are also used if the old data has no majority, or if the etcd version cannot raise revisions and no Patroni uses it.
 """
 
 from __future__ import annotations
@@ -31,6 +31,8 @@ from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
 from ..auth import tokens
 from ..carry_out import carry_out
+from ..clients import old_keys, patroni
+from ..clients.pause_patroni import Pause, stale_leaders
 from ..consent import Consent
 from ..rollout import apply
 from ..rollout.desired_state import DesiredState
@@ -68,6 +70,11 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     before = old_members(cluster, now, note, moved_aside(cluster, note, session.observe)) if note else None
     if note is None or before is None:
         return undo_by_renames(session, consent, want, why="")
+    node, config = min(before.installed.items())
+    pause = Pause(old_keys.on_host(session, node, config.data), patroni.in_cluster(session), folder)
+    as_it_is = (*pause.old.notes(with_patroni=True), *stale_leaders(pause.old))
+    if not (revisions.can_raise(cluster.version) or pause.old.scopes or pause.today):
+        return undo_by_renames(session, consent, want, "", as_it_is)
 
     other_members.refuse_running(session, cluster, now)
     logs = read_logs(session, before)
@@ -76,26 +83,27 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     at, note = datetime.now(UTC), replace(note, undone=0)
     command = revisions.restore_command_with_bump(cluster, now, None, at)
-    job = Rebuild(note.task, want, now, folder / "undone.db", command, at, note)
-    todo = with_unsigned(plan(job, before, furthest(logs)), want).with_notes(tokens.rebuild_notes(session))
+    job = Rebuild(note.task, want, now, folder / "undone.db", command, at, note, pause=pause)
+    todo = with_unsigned(plan(job, before, furthest(logs)), want).with_notes(pause.notes())
+    todo = todo.with_notes(tokens.rebuild_notes(session))
 
     def run(session: Session) -> None:
         nonlocal job, todo
         refuse_full(folder, max(log.size for log in logs.values()))
         job = rebuild.with_certificates(session, job)
-        _, prepare, *change = plan(job, before, furthest(logs)).stages
         try:
             _take_out_furthest(session, job, before, logs)
             with rebuild.cleanup_on_failure(session):
-                session.execute(replace(todo, stages=(prepare,)))
+                session.execute(replace(todo, stages=rebuild.prepare(job)))
         except Unreadable:
             raise
         except (Failed, Refused) as problem:
             why = "; ".join(f"{name}: {what}" for name, what in problem.by_host.items()) or problem.message
-            todo = undo_by_renames(session, consent, job.want, why)
+            _refuse_running_patroni(pause, why)
+            todo = undo_by_renames(session, consent, job.want, why, as_it_is)
             return
         with rebuild.hint_on_failure():
-            after = session.execute(replace(todo, stages=tuple(change)))
+            after = session.execute(replace(todo, stages=_switch(job)))
             verify_members(session, after or settled(session), None, ())
 
     carry_out(session, consent, todo, now, run, canary=False)
@@ -115,7 +123,7 @@ def old_members(
     """Return the old cluster's members with their old data; None if it has to be renamed back instead."""
     ids = Counter(old.cluster_id for old in kept.values() if old.member)
     id, count = ids.most_common(1)[0] if ids else (0, 0)
-    if count < quorum(len(now.hosts)) or not revisions.can_raise(cluster.version):
+    if count < quorum(len(now.hosts)):
         return None
     members = {name: old for name, old in kept.items() if old.member and old.cluster_id == id}
     hosts = resume.with_old_data(now, note, members).hosts
@@ -124,23 +132,37 @@ def old_members(
 
 def plan(job: Rebuild, before: ClusterState, best: Survivor) -> Plan:
     """Prepare the old data while the restored cluster serves; then stop all members, swap, and start all."""
+    cluster = job.cluster
+    stages = (_take_out(job, before, best), *rebuild.prepare(job), *_switch(job))
+    raised = "revisions continue above all earlier ones, so clients that watch keys will reload them"
+    notes = (
+        f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data",
+        f"{_lost(job)}; the current data is moved aside to {cluster.paths.data}/{ASIDE}.{stamp_of(job.at)}-undone",
+        next(revisions.restart_notes(cluster), raised),
+        *revisions.implausible_notes(job.now, job.at),
+    )
+    return Plan(_title(job), stages, notes, dangers=(Coded("loses-writes", _lost(job)),))
+
+
+def _switch(job: Rebuild) -> tuple[Stage, ...]:
     cluster, note = job.cluster, replace(job.note, undone=job.cluster_id)
-    stages = (
-        _take_out(job, before, best),
-        rebuild.prepare(job),
+    return (
         write_note(cluster, note, "Record that the undo has started"),
         *rebuild.stop(cluster, job.now),
         rebuild.swap(job, "undone"),
         rebuild.start(job),
         delete_notes(cluster, note, f"Delete the record of {job.note}"),
     )
-    notes = (
-        f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data",
-        f"{_lost(job)}; the current data is moved aside to {cluster.paths.data}/{ASIDE}.{stamp_of(job.at)}-undone",
-        "revisions continue above all earlier ones, so clients that watch keys will reload them",
-        *revisions.implausible_notes(job.now, job.at),
-    )
-    return Plan(_title(job), stages, notes, dangers=(Coded("loses-writes", _lost(job)),))
+
+
+def _refuse_running_patroni(pause: Pause, why: str) -> None:
+    """Refuse renames, which bring back the old leader key, while a Patroni would act on it."""
+    if running := ", ".join(str(scope) for scope in pause.today.values() if scope.members):
+        raise Refused(
+            f"the previous data could not be rebuilt: {why}. Moved back as it is, it may make {running} promote a "
+            "replica; nothing was changed",
+            "fix that, or stop Patroni on all hosts until its keys have expired; then run the task again",
+        )
 
 
 def _title(job: Rebuild) -> str:

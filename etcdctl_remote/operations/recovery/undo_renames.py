@@ -27,11 +27,13 @@ from . import rebuild, revisions
 WATCHERS = Coded("revisions-go-back", f"revisions go back: {revisions.RESTART}")
 
 
-def undo_by_renames(session: Session, consent: Consent, want: DesiredState, why: str) -> Plan:
+def undo_by_renames(
+    session: Session, consent: Consent, want: DesiredState, why: str, notes: Sequence[str] = ()
+) -> Plan:
     """Put the old directories back and start their members. `why` says what failed, if a rebuild was tried first."""
     cluster = want.cluster
     now = apply.observe(session, want)
-    todo = plan(cluster, now, session.observe, datetime.now(UTC))
+    todo = plan(cluster, now, session.observe, datetime.now(UTC)).with_notes(notes)
     if why:
         todo = replace(
             todo,

@@ -15,12 +15,13 @@ from ...observed.unit_state import UnitConfig
 from ...plan.step import Plan
 from ...remote.host import Command, Host
 from ..auth import tokens
-from ..clients import patroni
+from ..clients import moving, patroni
 from ..session import Session
 
 
 def client_warnings(session: Session, target: Version) -> Plan:
-    """Say what the restarts and the new version mean for clients."""
+    """Say what the restarts and the new version mean for clients. Refused if they would lose their endpoints."""
+    moving.refuse_pending(session)
     restarts = Plan("", notes=tuple(tokens.restart_notes(session)))
     return restarts.then(patroni.warnings(session, target, auth=tokens.seen_on(session)))
 

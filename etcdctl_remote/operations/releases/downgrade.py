@@ -25,6 +25,7 @@ from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import EnableDowngrade
 from ..carry_out import carry_out
+from ..clients import moving
 from ..consent import Consent
 from ..rollout import apply
 from ..rollout.apply import all_archives
@@ -59,6 +60,7 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
         return Plan(f"downgrade {cluster.name}")
     refuse_unfit_inventory(cluster.source, (target,))
     refuse_status_denied(session, now, (target,))
+    moving.refuse_pending(session)
 
     change = replace(
         change, releases=(target,), archives=all_archives(session, (target,), now, consent.dry_run)

@@ -46,14 +46,15 @@ class WriteKeys:
     def _write(self, etcd: MemberApi, keys: Sequence[KeyValue], sent: Callable[[int], None]) -> None:
         """Write them in one transaction, or else in halves. A single key that is left shows in the verification."""
         fits = len(keys) == 1 or (len(keys) <= KEYS and _size(keys) <= BYTES)
-        if (fits and _written(etcd, keys)) or len(keys) == 1:
+        if (fits and write_unchanged(etcd, keys)) or len(keys) == 1:
             sent(_size(keys))
             return
         self._write(etcd, keys[: len(keys) // 2], sent)
         self._write(etcd, keys[len(keys) // 2 :], sent)
 
 
-def _written(etcd: MemberApi, keys: Sequence[KeyValue]) -> bool:
+def write_unchanged(etcd: MemberApi, keys: Sequence[KeyValue]) -> bool:
+    """Write all in one transaction, unless one has changed since it was `modified`, or they are too much."""
     unchanged = [
         {"target": MOD_REVISION, "key": text(each.key), "mod_revision": each.modified} for each in keys
     ]

@@ -20,6 +20,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import BinaryIO
 
 from ... import scripts
 from ...desired.layout import Layout
@@ -102,7 +103,12 @@ def fetch_file(host: Host, data: str, into: Path, sent: Callable[[int], None]) -
 
 
 def received(
-    host: Host, command: Command, into: Path, sent: Callable[[int], None], size: int | None = None
+    host: Host,
+    command: Command,
+    into: Path,
+    sent: Callable[[int], None],
+    size: int | None = None,
+    stdin: BinaryIO | None = None,
 ) -> Sums:
     """Write a command's output to a new file; Failed unless it is a complete snapshot.
 
@@ -112,7 +118,7 @@ def received(
         free = shutil.disk_usage(into.parent).free
         room = free - free // 20
         most = room if size is None else min(room, 2 * size + GROWTH)
-        return _received(host, command, into, sent, size, most)
+        return _received(host, command, into, sent, size, most, stdin)
     except OSError as error:
         raise Failed(
             f"{into.parent}: the snapshot cannot be written: {error.strerror or error}",
@@ -121,7 +127,13 @@ def received(
 
 
 def _received(
-    host: Host, command: Command, into: Path, sent: Callable[[int], None], about: int | None, most: int
+    host: Host,
+    command: Command,
+    into: Path,
+    sent: Callable[[int], None],
+    about: int | None,
+    most: int,
+    stdin: BinaryIO | None,
 ) -> Sums:
     trailed, errors = TrailerCheck(), ErrorTail()
     with os.fdopen(os.open(into, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
@@ -138,7 +150,7 @@ def _received(
             sent(len(data))
 
         with suppress(zlib.error):  # the snapshot's own checksum decides
-            compression.download(host, command, about, take, errors.take)
+            compression.download(host, command, about, take, errors.take, stdin)
     if not trailed.sound:
         why = said(str(errors)) if trailed.size < _LEAST else "the download is incomplete or damaged"
         raise Incomplete(host.name, command.about, why, trailed.size)

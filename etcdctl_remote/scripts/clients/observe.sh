@@ -24,7 +24,7 @@ if [ -z "$at" ] && [ -e "$1/current" ]; then
   if cd -- "$1/current"; then
     section stat; stat -c '%n %a %U %G' -- *
     section sums; sha256sum -- *
-    for name in source ca.crt client.crt; do section "$name"; head -c 262144 -- "$name" | base64 -w0; done
+    for name in source endpoints ca.crt client.crt; do section "$name"; head -c 262144 -- "$name" | base64 -w0; done
   fi 2>/dev/null
 fi
 section end

@@ -135,7 +135,9 @@ def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_pro
         running.restart_patroni(yaml.safe_load(issued["patroni"])["etcd3"])
         refused = deploy(lab3, "on")
         assert (refused.code, "`tls.clients: preferred`" in refused.err) == (4, True), refused
-        assert deploy(lab3, "preferred").code == 0
+        refused = deploy(lab3, "preferred")
+        assert (refused.code, "its settings for https" in refused.err) == (2, True), refused
+        assert deploy(lab3, "preferred", "on", "--confirm", lab3.name).code == 0
         # Patroni reads the advertised URLs again within ten times its ttl.
         postgres.until(
             lambda: deploy(lab3, "on").code == 0, 12 * postgres.TTL, lambda: deploy(lab3, "on").err

@@ -52,6 +52,7 @@ HARMLESS = {
     "StartEtcd": "restarts only what systemd is about to start again: there is no process",
     "SwapData": "looks itself that no etcd has the data",
     "TakeBackup": "reads, behind all else that the host has to do",
+    "EditSnapshot": "starts a temporary etcd, in its own directory and on sockets there",
     "SnapshotFromData": "starts a copy, in its own directory and on sockets there",
     "ChangeAuth": "changes users and roles, which no member needs",
     "Reload": "is about a client",

@@ -19,7 +19,9 @@ from tests.unit.operations.recovery.restore_plans import BACKUP, plan_restore, s
 
 
 def restoring(deployment: Deployment, folder: Path) -> None:
-    restore.restore(deployment.session(), unattended_consent(deployment.shown, confirm="demo"), BACKUP)
+    restore.restore(
+        deployment.session(), unattended_consent(deployment.shown, confirm="demo"), BACKUP, folder
+    )
 
 
 def undoing(deployment: Deployment, folder: Path) -> None:
@@ -48,6 +50,7 @@ def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
     for each in (recover, undo):
         monkeypatch.setattr(each, "read_logs", lambda session, now: survivor_logs(world, now))
     monkeypatch.setattr(restore, "trial_restore", lambda *given, **more: None)
+    monkeypatch.setattr(restore.old_keys, "in_file", lambda path: restore.old_keys.OldKeys(1))
     monkeypatch.setattr(recover, "refuse_full", lambda *given: None)
     want = DesiredState(found.cluster, found.session().prepare(), {})
     run(plan_restore(want, world.observe(), BACKUP), world)

@@ -11,8 +11,9 @@ from etcdctl_remote.console.plans import LISTED, PlanView
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.keys import KeyValue, Selection
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.keys.restore import KeyRequest, plan
+from etcdctl_remote.operations.keys.restore import KeyRequest, patronis_own, plan
 from etcdctl_remote.plan.steps.keys import WriteKeys
+from tests.unit.operations.clients.patroni_keys import PREFIX, keys, member, scopes
 
 FORMER = [
     KeyValue(b"gone", b"1", modified=3),
@@ -72,3 +73,20 @@ def test_the_question_lists_the_first_keys(width):
     assert shown.count("+k") == LISTED
     assert f"and {100 - LISTED} more" in shown
     assert PlanView(todo, diffs=True).text(width=width).count("+k") == 100
+
+
+@pytest.mark.parametrize(
+    ("running", "config", "restored"),
+    [
+        (True, {"ttl": 60}, {b"config"}),
+        (True, {"standby_cluster": {"host": "far"}}, set()),
+        (False, {"ttl": 60}, {b"config", b"initialize"}),
+    ],
+)
+def test_no_key_comes_back_that_could_change_patronis_primary(running, config, restored):
+    former = {
+        each.key: each for each in keys({}, config=config, sync={"leader": "a"}, failover={"member": "a"})
+    }
+    own = set(patronis_own(former, scopes({"b": member()}) if running else {}))
+    todo = plan(KeyRequest(Selection(), 5), former, {}, WriteKeys("n1", "", (), None), own)
+    assert {each.key.removeprefix(PREFIX) for step in todo.steps for each in step.keys} == restored

@@ -183,7 +183,7 @@ def test_an_undo_raises_revisions(tmp_path: Path) -> None:
     assert world.raised[world.machines["n1"].token] >= before + JUMP
 
 
-def test_undo_renames_directories_if_the_release_cannot_raise_revisions(tmp_path: Path) -> None:
+def test_undo_warns_watchers_if_the_release_cannot_raise_revisions(tmp_path: Path) -> None:
     """The directories themselves are put back, and the plan says who has to be restarted."""
     want = desired_cluster(tmp_path)
     old = replace(want, cluster=replace(want.cluster, version=Version.parse("3.4.26")))
@@ -192,7 +192,6 @@ def test_undo_renames_directories_if_the_release_cannot_raise_revisions(tmp_path
     assert past
     kept = {name: MovedAside(member=True, cluster_id=1) for name in now.hosts}
     assert old_members(want.cluster, now, past, kept)
-    assert old_members(old.cluster, now, past, kept) is None
     notes = undo_renames.plan(old.cluster, now, restored(want).observe, LATER).notes
     assert any("cannot raise revisions: restart every client that watches keys" in note for note in notes)
 
@@ -423,11 +422,16 @@ def test_snapshot_that_lists_only_unknown_members_is_refused(
     strangers = {"a": "https://10.9.0.1:2380", "b": "https://10.9.0.2:2380"}
     monkeypatch.setattr(apply, "observe", lambda *given: pytest.fail("it goes on to the hosts"))
     with pytest.raises(Refused, match="is a backup of another cluster") as caught:
-        restore(town_.session(), unattended_consent([]), replace(BACKUP, members=strangers))
+        restore(town_.session(), unattended_consent([]), replace(BACKUP, members=strangers), tmp_path)
     assert caught.value.hosts == strangers
     assert "Add `--foreign`" in caught.value.hint
     with pytest.raises(pytest.fail.Exception, match="it goes on"):
-        restore(town_.session(), unattended_consent([]), replace(BACKUP, members=strangers, foreign=True))
+        restore(
+            town_.session(),
+            unattended_consent([]),
+            replace(BACKUP, members=strangers, foreign=True),
+            tmp_path,
+        )
     for known in (
         {**strangers, "n2": "https://10.9.0.3:2380"},
         {**strangers, "c": "http://10.9.0.3:2380,http://10.0.0.2:12380"},

@@ -23,6 +23,7 @@ from tests.simulation.cluster import Crash, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.snapshots import SnapshotWorld
+from tests.unit.operations.clients.patroni_keys import member, scopes
 from tests.unit.operations.recovery.restore_plans import BACKUP, plan_restore, survivor, survivor_logs
 
 
@@ -201,3 +202,25 @@ def test_undo_falls_back_to_renames_if_the_data_cannot_be_rebuilt(
     assert "restart every client that watches keys" in second
     assert problem.message.partition(": ")[2] in second
     assert "restart every client that watches keys" in found.messages[-1]
+
+
+@pytest.mark.parametrize("with_patroni", [False, True])
+def test_a_release_that_cannot_raise_revisions_renames_unless_patroni_uses_it(
+    tmp_path, monkeypatch, with_patroni
+):
+    found, _ = restored(tmp_path, monkeypatch)
+    monkeypatch.setattr(module.revisions, "can_raise", lambda version: False)
+    monkeypatch.setattr(
+        module.patroni, "in_cluster", lambda session: scopes({"a": member()}) if with_patroni else {}
+    )
+    todo = module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+    assert any(isinstance(step, SwapData) for step in todo.steps) == with_patroni
+
+
+def test_undo_does_not_fall_back_to_renames_while_patroni_runs(tmp_path, monkeypatch):
+    found, world = restored(tmp_path, monkeypatch)
+    world.fails[PrepareData] = Refused("n1: there is no room")
+    monkeypatch.setattr(module.patroni, "in_cluster", lambda session: scopes({"a": member()}))
+    with pytest.raises(Refused, match=r"no room.*promote a replica"):
+        module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+    assert world.holds() == [["since"]] * 3

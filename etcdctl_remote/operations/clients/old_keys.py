@@ -1,0 +1,85 @@
+"""Find the keys in old data that clients act on once they are back: locks and leaders, and all of Patroni's."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from ... import untrusted
+from ...backups.revisions import Revisions
+from ...backups.spool import spool
+from ...errors import Failed
+from ...observed import patroni
+from ...observed.keys import KeyValue
+from ...observed.patroni import Scopes
+from ...plan.step import Fact, adding_up
+from ...plan.steps.snapshot import Damaged, fetch_file
+from ...quantities import counted
+from ..session import Session, spool_dir
+
+LARGEST = 256 << 20
+"""Bytes of a host's database that are downloaded just for a plan."""
+NAMED = 5
+
+
+@dataclass(frozen=True)
+class OldKeys:
+    """What a database holds. Without a `revision` it could not be read, which holds up no repair."""
+
+    revision: int | None = None
+    """Of its last write."""
+    count: int = 0
+    leased: frozenset[bytes] = frozenset()
+    scopes: Scopes = field(default_factory=dict)
+
+    def notes(self, *, with_patroni: bool) -> Iterator[str]:
+        """Count the keys with a lease that come back."""
+        back = sorted(key for key in self.leased if with_patroni or patroni.prefix_of(key) not in self.scopes)
+        if self.revision is None:
+            yield "keys with a lease (locks, leaders) were not counted, nor Patroni's: the data is too large, or unreadable"
+        elif back:
+            names = " ".join(map(untrusted.key, back[:NAMED])) + (" …" if back[NAMED:] else "")
+            yield (
+                f"{counted(len(back), 'key')} with a lease (locks, leaders) will come back, with the owners of that "
+                f"time, until each lease expires: {names}"
+            )
+        else:
+            yield Fact("no key with a lease (a lock, a leader) comes back")
+        if left := len(self.leased) - len(back):
+            yield Fact(f"left out as Patroni's: {counted(left, 'key')} with a lease")
+
+
+def in_file(path: Path) -> OldKeys:
+    """Read a snapshot or a database file. Values are read in a second pass, and only where Patroni may be."""
+    revisions, leased = Revisions(path), {}
+    try:
+        for each in revisions:
+            leased[each.key] = each.leased
+            if each.deleted:
+                del leased[each.key]
+        prefixes = patroni.prefixes(leased)
+        last = {
+            each.key: KeyValue(each.key, *each.content())
+            for each in (revisions if prefixes else ())
+            if each.key in leased and patroni.prefix_of(each.key) in prefixes
+        }
+    except Damaged:
+        return OldKeys()
+    with_lease = frozenset(key for key in leased if leased[key])
+    return OldKeys(revisions.last, len(leased), with_lease, patroni.scopes(last.values()))
+
+
+def on_host(session: Session, node: str, *directories: str) -> OldKeys:
+    """Read the database file in the first of these data directories that has one."""
+
+    def within_limit(done: int, most: int) -> None:
+        if done > most:
+            raise Failed(f"{node}: the database is too large to be read for a plan")
+
+    for data in directories:
+        with suppress(Failed), spool(spool_dir()) as folder:
+            fetch_file(session.fleet.hosts[node], data, folder / "db", adding_up(within_limit, LARGEST))
+            return in_file(folder / "db")
+    return OldKeys()

@@ -1,0 +1,88 @@
+"""Keep PostgreSQL's primary through a rebuild: the new data has Patroni paused, and without a leader.
+
+A paused Patroni neither promotes nor demotes, and only a running primary takes the leader key.
+`resume_patroni.py` ends the pause.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from ... import untrusted
+from ...backups.spool import refuse_full
+from ...observed.patroni import CONFIG, LASTING, LEADER, SYNC, PatroniScope, Scopes, selection
+from ...plan.steps.edit_snapshot import request
+from . import old_keys
+from .old_keys import OldKeys
+from .resume_patroni import OUR_PAUSE, RECORD, paused_by_us
+
+
+@dataclass(frozen=True)
+class Pause:
+    """Patroni's keys in the data that comes back, and in the running cluster."""
+
+    old: OldKeys
+    today: Scopes
+    folder: Path
+
+    @property
+    def into(self) -> Path:
+        """Where the changed snapshot is saved."""
+        return self.folder / "patroni-paused.snapshot"
+
+    @property
+    def needed(self) -> bool:
+        return bool(self.old.scopes or self.today) or self.old.revision is None
+
+    def requests(self, snapshot: Path) -> Iterator[str]:
+        """List the changes to the snapshot. It is read again: the plan may have seen only a host's database file."""
+        for scope, members in replace(self, old=old_keys.in_file(snapshot))._kept():
+            refuse_full(self.folder, 2 * snapshot.stat().st_size)
+            values = {name: scope.value(name) for name in LASTING if name in scope.keys}
+            if members:
+                values[CONFIG] = json.dumps({**scope.config, "pause": OUR_PAUSE}).encode()
+                yield request("put", RECORD + scope.prefix, b"\n".join(sorted(members)))
+            yield from (request("del", *ends) for ends in selection(scope.prefix).ranges)
+            yield from (request("put", scope.prefix + name, value) for name, value in values.items())
+
+    def notes(self) -> Iterator[str]:
+        """Say which keys with a lease come back, and what becomes of each scope."""
+        yield from self.old.notes(with_patroni=False)
+        for scope, members in self._kept():
+            kept = scope is self.today.get(scope.prefix)
+            said = f"{scope} {'keeps its present' if kept else 'gets the restored'} configuration, and no old leader key"
+            if members:
+                yield (
+                    f"{said}. It is paused until its primary has taken that key again. If this run ends before that, "
+                    "check `patronictl list`, then run `patronictl resume`"
+                )
+            else:
+                yield f"{said}. It stays paused, until you run `patronictl resume`" if scope.paused else said
+
+    def _kept(self) -> Iterator[tuple[PatroniScope, set[bytes]]]:
+        """Yield the keys of each scope in the new data, and the members to pause it for; none if it is not paused."""
+        for prefix in sorted({*self.old.scopes, *self.today}):
+            old, today = (
+                each.get(prefix, PatroniScope(prefix, {})) for each in (self.old.scopes, self.today)
+            )
+            # An old `sync` calls a replica synchronous that may lag by now.
+            restored = PatroniScope(prefix, {name: key for name, key in old.keys.items() if name != SYNC})
+            scope = today if today.config else restored
+            if paused_by_us(scope):
+                yield scope, {*old.members, *today.members}
+            else:
+                yield scope, {*scope.members, *today.members} if scope.config and not scope.paused else set()
+
+
+def stale_leaders(old: OldKeys) -> Iterator[str]:
+    """Warn of the leader keys in data that is moved back as it is."""
+    for scope in old.scopes.values():
+        if leader := untrusted.key(scope.value(LEADER)):
+            yield (
+                f"{scope} gets its old leader key back, so {leader} becomes the primary. If another member has been the "
+                "primary since, PostgreSQL commits may be lost: then stop Patroni on all hosts first, and start it "
+                f"{2 * scope.seconds('ttl')} s after this task, the last primary first"
+            )

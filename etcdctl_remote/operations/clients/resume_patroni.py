@@ -1,0 +1,149 @@
+"""End the pause that a rebuild has given Patroni (`pause_patroni.py`), once its primary leads again.
+
+Dangers, and what is done about them:
+
+- Without a leader, a replica that lags may win Patroni's race. So the pause ends only when the primary has the leader key.
+- If etcd was down for long, the primary has demoted itself, and no member takes that key. It is asked to, once all
+  members have reported and it is plain which one it is. Otherwise Patroni stays paused, and the task says so.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+from typing import Any
+
+from ... import untrusted
+from ...codes import Coded
+from ...errors import Failed
+from ...observed import keys, patroni
+from ...observed.gateway import MemberApi
+from ...observed.keys import KeyValue, Selection
+from ...observed.patroni import CONFIG, FAILOVER, LEADER, PatroniScope
+from ...plan.events import Waiting
+from ...plan.step import Plan
+from ...plan.steps.keys import write_unchanged
+from ..progress import StageReporter
+from ..session import Session
+from .patroni import ask
+
+OUR_PAUSE = "on"
+"""Patroni reads it as true. `patronictl` writes `true`, so an operator's pause is never taken for ours."""
+RECORD = b"/etcdctl-remote/paused"
+"""Followed by a scope's prefix, the key that lists its members until the wait is over."""
+BY_HAND = (
+    "Check that `patronictl list` shows every member running; `patronictl restart SCOPE MEMBER` starts a stopped one. If "
+    "none is the leader, run `patronictl failover --candidate MEMBER` for the last primary. Then run `patronictl resume`"
+)
+_PRIMARY = ("primary", "master")
+
+
+def paused_by_us(scope: PatroniScope) -> bool:
+    """Whether a rebuild has paused it."""
+    return scope.config.get("pause") == OUR_PAUSE
+
+
+def resume(session: Session) -> Plan:
+    """Wait for each paused scope, and resume it. Return notes on those that stay paused."""
+    try:
+        records = ask(session, lambda etcd: list(keys.read(etcd, Selection((RECORD + b"/",)))))
+    except Failed as problem:
+        session.ui.tell(f"{problem.what}. If the plan has paused it, it is still paused. {BY_HAND}")
+        return Plan("")
+    if not records:
+        return Plan("")
+    members = {each.key.removeprefix(RECORD): each.value.split(b"\n") for each in records}
+    try:
+        with StageReporter(session, 1).stage("wait for Patroni's primary, then end the pause"):
+            left = _wait(session, members)
+    except KeyboardInterrupt as pressed:
+        raise KeyboardInterrupt(f"the data is restored, but Patroni is still paused. {BY_HAND}") from pressed
+    with suppress(Failed):  # without our pause, a record has no effect
+        ends = {"key": keys.text(RECORD + b"/"), "range_end": keys.text(RECORD + b"0")}
+        ask(session, lambda etcd: etcd.ask("/v3/kv/deleterange", ends))
+    notes = tuple(
+        Coded(
+            "patroni-paused",
+            f"the data is restored, but {PatroniScope(prefix, {})} is STILL PAUSED: {why}. {BY_HAND}",
+        )
+        for prefix, why in left.items()
+    )
+    return Plan("", notes=notes, left_out=tuple(map(untrusted.key, left)), incomplete=bool(notes))
+
+
+def _wait(session: Session, members: Mapping[bytes, Collection[bytes]]) -> dict[bytes, str]:
+    """Return why some scopes are still paused at the deadline."""
+    began, deadline = time.monotonic(), 30
+    left = dict.fromkeys(members, "its keys cannot be read")
+
+    def look(etcd: MemberApi) -> dict[bytes, str]:
+        nonlocal deadline
+        paused = [scope for scope in patroni.read(etcd, left).values() if paused_by_us(scope)]
+        for scope in paused:
+            deadline = max(deadline, 30 + 3 * _cycle(scope))
+            if key := next_write(scope, members[scope.prefix], time.monotonic() - began):
+                write_unchanged(etcd, [key])
+        return {scope.prefix: _awaited(scope, members[scope.prefix]) for scope in paused}
+
+    while True:
+        with suppress(Failed):
+            left = ask(session, look)
+        if not left or time.monotonic() - began > deadline:
+            return left
+        session.announce(Waiting("; ".join(left.values())))
+        time.sleep(1)
+
+
+def _cycle(scope: PatroniScope) -> int:
+    """Return the seconds within which each Patroni that reaches etcd has reported, also one that the old data lacks."""
+    return scope.seconds("loop_wait") + scope.seconds("retry_timeout")
+
+
+def next_write(scope: PatroniScope, members: Collection[bytes], waited: float) -> KeyValue | None:
+    """Return what `patronictl resume` or `patronictl failover` would write, if the time for it has come."""
+    if _leads(scope):
+        config = {name: value for name, value in scope.config.items() if name != "pause"}
+        return KeyValue(
+            scope.prefix + CONFIG, json.dumps(config).encode(), modified=scope.keys[CONFIG].modified
+        )
+    all_known = waited > _cycle(scope) and scope.members.keys() >= {*members}
+    if all_known and not scope.keys.keys() & {LEADER, FAILOVER} and (name := _last_primary(scope)):
+        return KeyValue(
+            scope.prefix + FAILOVER, json.dumps({"member": name.decode(errors="replace")}).encode()
+        )
+    return None
+
+
+def _leads(scope: PatroniScope) -> bool:
+    """Whether the leader has the role that the configuration asks for. Otherwise a resume would change that role."""
+    roles = ("standby_leader",) if scope.config.get("standby_cluster") else _PRIMARY
+    return scope.members.get(scope.value(LEADER), {}).get("role") in roles
+
+
+def _last_primary(scope: PatroniScope) -> bytes:
+    """Name the one member that has all the WAL and gets it from no other; empty if that is not plain."""
+    members = scope.members
+    if scope.config.get("standby_cluster"):
+        found = [name for name, said in members.items() if said.get("role") == "standby_leader"]
+    elif all(said.get("role") == "replica" and all(_position(said)) for said in members.values()):
+        furthest = max(map(_position, members.values()))
+        sources = (name for name, said in members.items() if said.get("replication_state") != "streaming")
+        found = [name for name in sources if _position(members[name]) == furthest]
+    else:
+        found = []
+    return found[0] if len(found) == 1 else b""
+
+
+def _position(said: Mapping[str, Any]) -> tuple[int, ...]:
+    values = (said.get("timeline"), said.get("xlog_location"))
+    return tuple(value if isinstance(value, int) else 0 for value in values)
+
+
+def _awaited(scope: PatroniScope, members: Collection[bytes]) -> str:
+    if _leads(scope):
+        return f"{untrusted.key(scope.value(LEADER))} leads again, but the pause has not ended yet"
+    if absent := ", ".join(untrusted.key(name) for name in members if name not in scope.members):
+        return f"{absent} did not report to etcd (Patroni reads new endpoints only when it starts)"
+    return "no member leads as the primary"

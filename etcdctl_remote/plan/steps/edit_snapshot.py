@@ -1,0 +1,59 @@
+"""The step that changes some keys of a snapshot, before any member is built from it."""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from ... import scripts
+from ...remote.host import Command, Host
+from ..step import Progress, adding_up
+from .restore import MARGIN, restore_timeout
+from .snapshot import received
+
+
+def request(verb: str, *words: bytes) -> str:
+    """Write a line for `etcdctl txn`. Every byte is escaped, so no key or value can be more than one word."""
+    escaped = ("".join(f"\\x{byte:02x}" for byte in word) for word in words)
+    return " ".join((verb, "--", *(f'"{word}"' for word in escaped)))
+
+
+@dataclass(frozen=True)
+class EditSnapshot:
+    """Upload a snapshot to a temporary etcd that no client can reach, and download the result."""
+
+    host: str
+    title: str
+    snapshot: Path
+    into: Path
+    requests: Callable[[Path], Iterable[str]] = field(repr=False, compare=False)
+    """Given the snapshot, which an earlier step may have yet to make."""
+    data: str
+    user: str
+    tool: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return self.title
+
+    def run(self, host: Host, progress: Progress) -> str | None:
+        from ...pki.temporary_root import temporary_root
+
+        self.into.unlink(missing_ok=True)
+        if not (lines := "".join(f"{line}\n" for line in self.requests(self.snapshot))):
+            self.into.symlink_to(self.snapshot.absolute())
+            return "no key was found to change"
+        size = self.snapshot.stat().st_size
+        values = (self.data, self.user, self.tool, temporary_root(), str((2 * size + MARGIN) >> 10))
+        command = Command(
+            scripts.load("restore/edit"), values, about=self.title, timeout=restore_timeout(size)
+        )
+        with tempfile.TemporaryFile(dir=self.into.parent) as given, self.snapshot.open("rb") as snapshot:
+            given.write(f"{lines}\n".encode())
+            shutil.copyfileobj(snapshot, given)
+            given.seek(0)
+            received(host, command, self.into, adding_up(progress, size), size, given)
+        return None

@@ -1,0 +1,13 @@
+#!/bin/sh
+# Have a temporary etcd change some keys of a snapshot, and print the new snapshot. Standard input has a request of
+# `etcdctl txn` on each line, an empty line, and the snapshot.
+# Arguments: $1 the data directory, $2 etcd's user, $3 etcdutl (etcdctl for 3.4), $4 what `lib/temporary_root.sh`
+# takes, $5 the KiB that have to be free.
+# Writes: restored.new in that directory, removed at the end. The directory is made if it is missing.
+
+. lib/as_owner.sh
+. lib/directory.sh
+
+[ -d "$1" ] || directory "$1" 700 "$2:$2" || exit 1
+hand_over "$1" || exit 1
+as_owner "$1" sh -c "$(cat restore/edit.owner.sh)" sh "$@"

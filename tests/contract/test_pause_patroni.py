@@ -1,0 +1,88 @@
+"""Real etcd of each release changes Patroni's keys in a snapshot, and no others."""
+
+from __future__ import annotations
+
+import subprocess
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.observed.keys import KeyValue
+from etcdctl_remote.operations.clients import old_keys
+from etcdctl_remote.operations.clients.pause_patroni import Pause
+from etcdctl_remote.plan.step import silently
+from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
+from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.shells import runs
+from tests.simulation.fake_hosts import LocalHost
+from tests.unit.operations.clients.patroni_keys import keys, member, scopes
+
+pytestmark = pytest.mark.contract
+
+BOTH, ODD = {"a": member("primary"), "b": member()}, "/a \"b'/ü/0/".encode()
+OLD = [
+    *keys(BOTH, ODD, leader="a", sync={"leader": "a"}, failover={"member": "a"}, status=""),
+    *keys(BOTH, b"/s/paused/", leader="a"),
+    *keys(BOTH, b"/s/stopped/", leader="a"),
+    KeyValue(b"/other/leader", b"a", leased=True),
+    KeyValue(b"/other/config", b'{"ttl": 1}'),
+]
+TODAY = {
+    **scopes(BOTH, prefix=b"/s/paused/", leader="b", config={"pause": True}),
+    **scopes({}, prefix=b"/s/stopped/", sync={"leader": "b"}),
+    **scopes(BOTH, prefix=b"/s/new/", leader="b", config={"ttl": 99}),
+}
+
+
+def save(release, folder):
+    with running_etcd(release, folder / "data") as (process, client):
+        assert wait_for_leader(process, client)
+
+        def etcdctl(*words):
+            return subprocess.check_output([release / "etcdctl", f"--endpoints={client}", *words])
+
+        lease = etcdctl("lease", "grant", "900").split()[1]
+        for each in OLD:
+            etcdctl("put", each.key, each.value, "--lease", lease if each.leased else "0")
+        etcdctl("snapshot", "save", folder / "old.db")
+    return folder / "old.db"
+
+
+@runs("restore/edit", "restore/edit.owner")
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp_path):
+    release = programs(version)
+    snapshot, tool = save(release, tmp_path), max(release.glob("etcd?tl"))
+    pause = Pause(old_keys.in_file(snapshot), TODAY, tmp_path)
+    step = EditSnapshot(
+        "n1", "edit", snapshot, pause.into, pause.requests, str(tmp_path / "data"), "root", str(tool)
+    )
+    step.run(LocalHost("n1"), silently)
+
+    new = old_keys.in_file(pause.into)
+    assert next(pause.notes()).startswith("1 key with a lease")
+    assert new.leased == {b"/other/leader"}
+    assert {
+        prefix: (scope.config, scope.keys.keys() - {b"config", b"initialize"})
+        for prefix, scope in new.scopes.items()
+    } == {
+        ODD: ({"ttl": 30, "pause": "on"}, {b"status"}),
+        b"/s/paused/": ({"pause": True}, set()),
+        b"/s/stopped/": ({"ttl": 30}, {b"sync"}),
+        b"/s/new/": ({"ttl": 99, "pause": "on"}, set()),
+    }
+    assert [each.name for each in (tmp_path / "data").iterdir()] == ["member"]
+
+
+def test_patroni_is_recognised_in_data_whose_revisions_were_raised(programs, tmp_path):
+    release = programs(FOR_TESTS[0])
+    snapshot, raised = save(release, tmp_path), ("--bump-revision=1000", "--mark-compacted")
+    subprocess.run(
+        [release / "etcdutl", "snapshot", "restore", snapshot, "--data-dir", tmp_path / "new", *raised],
+        check=True,
+    )
+    before = old_keys.in_file(snapshot)
+    assert old_keys.in_file(tmp_path / "new/member/snap/db") == replace(
+        before, revision=before.revision + 1000
+    )

@@ -1,0 +1,51 @@
+"""A client that reads its endpoints from our files has a working one at every moment, or the plan says otherwise."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import declared_clients as clients
+from tests.cluster import drive
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+
+def test_the_last_old_endpoint_stays_until_the_client_is_reloaded(lab3):
+    host = lab3.node("n1")
+    clients.declare(lab3, app={"hosts": ["n1"]})
+    drive.deploy(lab3)
+    drive.edit(lab3, ports="{client: 2479}")
+    upgrade = drive.run(lab3, "upgrade", "--to", "3.7.5", "-n")
+    assert (upgrade.code, "has new client endpoints" in upgrade.err) == (4, True), upgrade
+    refused = drive.run(lab3, "deploy", "-y")
+    assert (refused.code, "app knows no endpoint that stays" in refused.err) == (2, True), refused
+
+    clients.declare(lab3, app={"hosts": ["n1"], "reload": "test -e /run/may-reload"})
+    for _ in range(2):
+        stopped = drive.run(lab3, "deploy", "-y")
+        assert (stopped.code, "keeps its endpoint" in stopped.err) == (1, True), stopped
+        assert sum(bool(execute(node, "ss -Hltn sport = :2379")) for node in lab3.nodes) == 1
+    execute(host, "touch /run/may-reload")
+    drive.must(lab3, "deploy", "-y")
+    execute(host, "rm /run/may-reload")
+    assert clients.read(lab3, host, "app", "endpoints").count(":2479") == 3
+
+
+def test_a_restore_warns_only_if_no_endpoint_stays(lab3):
+    drive.name_only(lab3, "n1")
+    drive.deploy(lab3)
+    drive.must(lab3, "backup")
+
+    def warns():
+        return "patronictl pause" in str(drive.document(lab3, "restore", "--from", "latest", "-n")["dangers"])
+
+    assert not warns()
+    execute(lab3.node("n1"), "systemctl stop etcd")
+    assert not warns()
+    drive.edit(lab3, ports="{client: 2479}")
+    assert warns()
+    assert "patronictl pause" in str(drive.document(lab3, "deploy", "-n")["notes"])
+    drive.edit(lab3, ports="{}")
+    drive.name_only(lab3, "n2")
+    assert warns()

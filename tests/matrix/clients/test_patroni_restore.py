@@ -1,0 +1,106 @@
+"""No task that brings old keys back changes PostgreSQL's primary, although the replica lags and led before."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import drive, patroni_pair
+from tests.lab import faults
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, pytest.mark.timeout(900)]
+
+PATIENT = {"ttl": 62, "loop_wait": 2, "retry_timeout": 30}
+"""Outlasts the switch to the new data."""
+RESTORE = ("restore", "--from", "latest")
+
+
+def confirmed(lab, *words):
+    return drive.must(lab, *words, "--confirm", lab.name)
+
+
+@pytest.mark.parametrize(("version", "declared"), [("3.6.18", True), ("3.4.23", False)])
+def test_a_running_primary_lasts_through_a_restore_and_its_undo(lab_factory, programs, version, declared):
+    lab = lab_factory(3, version=version)
+    with patroni_pair.deployed(lab, programs, declared=declared, auth=True, pace=PATIENT) as pair:
+        execute(
+            lab.nodes[0], 'etcdctl.sh put /lock me --lease "$(etcdctl.sh lease grant 900 | cut -d" " -f2)"'
+        )
+        drive.must(lab, "backup")
+        pair.switch_over("pg2")
+        pair.patronictl("edit-config --force -s primary_start_timeout=77")
+        pair.lag("pg2")
+        with pair.keeping("pg2"):
+            restored = confirmed(lab, *RESTORE)
+        assert pair.config == {**PATIENT, "primary_start_timeout": 77}
+        pair.switch_over("pg1")
+        pair.lag("pg1")
+        with pair.keeping("pg1"):
+            undone = confirmed(lab, "restore", "--undo")
+        for done in (restored, undone):
+            assert "1 key with a lease (locks, leaders) will come back" in done.out + done.err
+            assert "Patroni at /service/sql/ keeps its present" in done.out + done.err
+        assert not execute(lab.nodes[0], "etcdctl.sh get --prefix /etcdctl-remote/paused")
+
+
+def test_a_primary_that_demoted_itself_comes_back_on_blank_hosts(lab3, programs):
+    with patroni_pair.deployed(lab3, programs, declared=False, namespace="/our db/eu/") as pair:
+        drive.must(lab3, "backup")
+        pair.switch_over("pg2")
+        pair.lag("pg2")
+        with pair.keeping("pg2", running=False):
+            faults.reset(lab3)
+            pair.until(lambda: pair.primaries == [])
+            confirmed(lab3, *RESTORE)
+        with pair.keeping("pg2", running=False):
+            confirmed(lab3, "destroy")
+            pair.until(lambda: pair.primaries == [])
+            done = drive.must(lab3, "destroy", "--undo", "-y")
+        assert "3 keys with a lease" in done.out + done.err
+        assert "pg2 becomes the primary" in done.out + done.err
+
+
+@pytest.mark.parametrize("synchronous", [False, True])
+def test_a_recovery_from_a_member_that_missed_the_switchover(lab3, programs, synchronous):
+    with patroni_pair.deployed(lab3, programs, declared=True, pace={**PATIENT, "retry_timeout": 8}) as pair:
+        pair.patronictl(f"edit-config --force -s synchronous_mode={synchronous}")
+        execute(lab3.node("n1"), "systemctl stop etcd")
+        pair.switch_over("pg2")
+        if not synchronous:
+            pair.lag("pg2")
+        with pair.keeping("pg2", running=False):
+            for node in lab3.nodes[1:]:
+                execute(node, "systemctl stop etcd; rm -rf /var/lib/etcd/*")
+            pair.until(lambda: pair.primaries == [])
+            confirmed(lab3, "recover")
+        pair.until(lambda: ("Sync Standby" in pair.patronictl("list")) == synchronous)
+
+
+def test_without_its_primary_patroni_stays_paused_and_the_printed_commands_help(lab3, programs):
+    with patroni_pair.deployed(lab3, programs, declared=True) as pair:
+        drive.must(lab3, "backup")
+        pair.switch_over("pg2")
+        pair.lag("pg2")
+        with pair.keeping("pg2", running=False):
+            confirmed(lab3, "stop")
+            pair.until(lambda: pair.primaries == [])
+            pair.stop("pg2")
+            done = drive.run(lab3, *RESTORE, "--confirm", lab3.name)
+            assert (done.code, "STILL PAUSED: pg2 did not report" in done.err) == (1, True), done
+            pair.start("pg2")
+            pair.until(lambda: "pg2" in pair.patronictl("list"))
+            pair.patronictl("restart sql pg2 --force")
+            pair.until(lambda: "stopped" not in pair.patronictl("list"))
+            pair.patronictl("failover --candidate pg2 --force")
+            pair.patronictl("resume")
+
+
+def test_an_old_request_for_a_failover_does_not_come_back(lab3, programs):
+    with patroni_pair.deployed(lab3, programs, declared=False, pace=PATIENT) as pair:
+        pair.switch_over("pg2")
+        history = "timeout 2 etcdctl.sh watch --rev 1 /service/sql/failover -w fields | grep -m 1 ModRevision"
+        revision = execute(lab3.nodes[0], history).split()[-1]
+        pair.switch_over("pg1")
+        with pair.keeping("pg1"):
+            done = confirmed(lab3, "restore", "--revision", revision, "--prefix", "/service/", "--overwrite")
+        drive.assert_line(done, "primary are left out", "/service/sql/failover")
