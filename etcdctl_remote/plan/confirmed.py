@@ -7,12 +7,12 @@ kind and their node, and those that disturb a member are also counted.
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ..codes import Coded
 from ..errors import Refused
-from .permit import ROUTINE, disturbance, risks, within
-from .step import Plan, Step
+from .permit import ROUTINE, Permit, disturbance, risks
+from .step import Plan, Stage, Step
 from .steps.auth import ChangeAuth
 from .steps.leadership import MoveLeader
 from .steps.recover import SnapshotFromData
@@ -64,7 +64,18 @@ class ConfirmedPlan:
                 outside,
                 rerun=True,
             )
-        return within(part, (*risks(self.plan), *ROUTINE))
+        return replace(part, stages=tuple(map(self._with_risks, part.stages)))
+
+    def _with_risks(self, stage: Stage) -> Stage:
+        """Drop the severe risks that were not shown, and add the routine ones that were.
+
+        A gate that was planned while a member was slow saw only a refusal. It must open once that member is back.
+        """
+        if not isinstance(stage.gate, Permit):
+            return stage
+        shown, routine = set(risks(self.plan)), set(ROUTINE)
+        kept = stage.gate.accepted & (shown | routine)
+        return replace(stage, gate=replace(stage.gate, accepted=kept | (shown & routine)))
 
     def _hands_over(self, step: Step) -> bool:
         """Whether it takes the leadership from a member that the plan disturbs. Any of them may lead by its turn."""

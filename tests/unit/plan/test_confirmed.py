@@ -72,3 +72,8 @@ def test_severe_risk_is_taken_only_if_it_was_shown(shown):
     later = plan(RestartEtcd("n1"), accepted=(Risk.SPARE, Risk.THIN, Risk.OUTAGE))
     admitted = ConfirmedPlan(plan(RestartEtcd("n1"), accepted=shown)).admit(later)
     assert set(risks(admitted)) == {Risk.SPARE, *shown}
+
+
+def test_turn_that_was_planned_while_a_member_was_slow_keeps_the_routine_risk_that_was_shown():
+    confirmed = ConfirmedPlan(plan(RestartEtcd("n1"), accepted=(Risk.SPARE, Risk.THIN)))
+    assert risks(confirmed.admit(plan(RestartEtcd("n1")))) == (Risk.SPARE,)
