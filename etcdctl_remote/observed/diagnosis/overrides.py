@@ -80,7 +80,7 @@ def find_overrides(
         changes += [each for each in _changes(host, loaded, expected) if each.setting not in known]
     found: dict[StartSource, Obstacle] = {}
     for change in changes:
-        found.setdefault(change.given.source, _override(host.node, change, expected))
+        found.setdefault(change.given.source, _override(host, change, expected))
     return tuple(found.values())
 
 
@@ -152,11 +152,11 @@ def _replacements(cluster: ClusterSpec, sources: Sequence[StartSource]) -> Itera
                     yield _Change(key, line, f"sets {key} for {paths[-1]}, which {FIXED['data-dir']}")
 
 
-def _override(node: str, change: _Change, expected: Mapping[str, str]) -> Obstacle:
+def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> Obstacle:
     """Name the source, and the command that takes the setting out of it."""
     source, variable = change.given.source, shlex.quote(change.given.variable)
     seen, file = f"{source.file} {change.does}", shlex.quote(source.file)
-    edit = "sudo sed -i --follow-symlinks"
+    node, edit = host.node, "sudo sed -i --follow-symlinks"
     match source.kind:
         case SourceKind.UNIT if (
             change.setting in PLACES and expected.get(change.setting) and not change.given.variable
@@ -170,7 +170,10 @@ def _override(node: str, change: _Change, expected: Mapping[str, str]) -> Obstac
         case SourceKind.LOADED:
             files = [Layout.UNIT, *(untrusted.line(each.value) for each in option([source], "DropInPaths"))]
             seen = f"what systemd loaded earlier from {' '.join(files)} {change.does}"
-            fix = f"run `{_RELOAD}` on {node}"
+            down = (
+                host.unit.needs_reload and not host.health.ok
+            )  # a deploy also ends a start that is under way
+            fix = "run `deploy` to load the files" if down else f"run `{_RELOAD}` on {node}"
         case SourceKind.MANAGER:
             seen = f"systemd's environment for all services {change.does}"
             fix = f"run `sudo systemctl unset-environment {variable} && {_RELOAD}` on {node}"

@@ -57,7 +57,7 @@ environment_files() {
   case $1 in *etcdctl-remote.first-start*) return ;; \|*EnvironmentFile*=*) ;; *) return ;; esac
   named=$(printf '%s\n' "${1#*=}" | sed 's/^[[:blank:]]*-\?//; s/ (ignore_errors=.*//; s/[[:space:]]*$//')
   pattern=$(printf '%s\n' "$named" | sed "s/%n/etcd.service/g; s/%[NpPjJ]/etcd/g; s|%E|/etc|g; s|%t|/run|g; s/%H/$(uname -n)/g")
-  wanted='^[[:blank:]]*ETCD_'
+  wanted='^[[:blank:]]*ETCD\(CTL_REMOTE\)\?_'
   if printf '%s\n' "$sources" | sed 's/[$]ETCDCTL_REMOTE_//g' | grep -q '[$]'; then wanted=^; fi
   IFS=$nl
   for f in $pattern; do

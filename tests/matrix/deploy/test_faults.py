@@ -243,7 +243,8 @@ def drop_in(node: LabNode, text: str) -> None:
 def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
     """An unknown flag, a user who may not read, a key of another certificate: line, meaning and fix of each."""
     flag, user, pair = lab3.nodes
-    drop_in(flag, "[Service]\nExecStartPre=/usr/local/bin/etcd --no-such-flag=1\n")
+    write(flag, "/etc/odd.env", b"ETCDCTL_REMOTE_FIRST_START=--no-such-flag=1\n")  # no trial start has it
+    drop_in(flag, "[Service]\nEnvironmentFile=/etc/odd.env\n")
     drop_in(user, "[Service]\nUser=nobody\n")
     drop_in(pair, f"[Service]\nBindReadOnlyPaths={drive.PKI}/etcdctl.key:{drive.PKI}/peer.key\n")
     done = drive.fails(lab3, 4, "Install on all hosts failed on 2 hosts")  # tried before any start

@@ -219,7 +219,8 @@ def test_a_running_cluster_passes_its_own_check(lab3: labs.Lab) -> None:
 BROKEN = {
     "flag": (
         "d=/etc/systemd/system/etcd.service.d; mkdir -p $d; "
-        "printf '[Service]\\nExecStartPre=/usr/local/bin/etcd --no-such=1\\n' >$d/z.conf",
+        "echo ETCDCTL_REMOTE_FIRST_START=--no-such=1 >/etc/odd.env; "
+        "printf '[Service]\\nEnvironmentFile=/etc/odd.env\\n' >$d/z.conf",
         "does not support the flag --no-such",
         "remove `no-such` from `settings`",
     ),
