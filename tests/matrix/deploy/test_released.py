@@ -43,6 +43,7 @@ def test_json_exit_codes_and_backups_of_a_released_version_still_work(
 def test_clients_and_auth_of_a_released_version_stay_as_they_are(lab_factory, former, tmp_path):
     lab = lab_factory(version=compatibility.ETCD)
     n1, program = lab.nodes[0], compatibility.program(former)
+    execute(n1, "touch /srv/reloads")
     app = {"hosts": ["n1"], "prefix": "/app/", "reload": "echo reloaded >>/srv/reloads"}
     clients.declare(lab, True, app=app, web={**app, "kind": "gateway"})
     drive.must(lab, "deploy", "-y", program=program)
@@ -57,6 +58,7 @@ def test_clients_and_auth_of_a_released_version_stay_as_they_are(lab_factory, fo
     assert (clients.auth_state(n1), execute(n1, "cat /srv/reloads")) == before
 
     drive.must(lab, "rotate-certs", "--passwords", "-y")
+    assert execute(n1, "cat /srv/reloads") != before[1]
     drive.put(n1, "/app/before", "overwritten")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     for name in ("app", "web"):
