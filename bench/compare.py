@@ -26,8 +26,7 @@ from .program import CHECKOUT
 from .timing import Stopwatch
 
 LAB, SIZE = "bench-compare", 1 << 30
-VALUES = (100_000, 1900, 250)
-"""Few keys; nearly as many as are still hashed; and so many that snapshots are compared."""
+VALUES = (1900,)
 TIMEOUT = 5.0
 """Seconds after which a write has failed, as for etcdctl. It is not tried again."""
 

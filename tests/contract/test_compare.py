@@ -102,8 +102,7 @@ def test_member_that_lost_its_last_write_differs(members):
 
 
 def test_large_databases_are_compared_by_snapshots_of_different_moments(members, monkeypatch):
-    monkeypatch.setattr(hashes, "SMALL", 0)
-    monkeypatch.setattr(hashes, "MOST_KEYS", 1)
+    monkeypatch.setattr(hashes, "LARGEST", 0)
     write(members, "put kept GOOD", "put a 1", "put a 2", "put gone 1", "del gone")
     write(members[1:2], "compact --physical 6")
     later = ("put a 3", "compact --physical 7")

@@ -100,7 +100,7 @@ def asked(at: DrillSite, source: HostState, mine: Content) -> tuple[Content | No
     if source.installed is None or not source.health.serves_reads:
         return None, f"the backup was not compared with {source.node}: it does not serve reads"
     # For the revision of a compaction, etcd repeats an older hash. `source.from_majority` has compared the values anyway.
-    hashed = mine.revision > mine.compacted and may_hash(at.session, at.now, source.node)
+    hashed = mine.revision > mine.compacted and may_hash(at.now)
     try:
         host = at.session.fleet.hosts[source.node]
         found = drill.content_at(host, source.installed.argv, mine.revision, hashed=hashed)

@@ -9,7 +9,6 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from ... import scripts
-from ...backups.drill import content_at
 from ...errors import Failed, Unreachable, bare
 from ...observed import etcdctl
 from ...observed.member_state import CORRUPT
@@ -19,10 +18,8 @@ from ...remote.host import Command, Host
 from ..session import Session
 from .comparison import Comparison
 
-SMALL = 64 << 20
-"""Bytes of a database that is hashed quickly, whatever it holds."""
-MOST_BYTES, MOST_KEYS = 2 << 30, 500_000
-"""The limits for hashing a larger one."""
+LARGEST = 128 << 20
+"""Bytes in use of the largest database to hash. On a busy machine 1 GiB took 21 s, and writes time out after 5 to 7 s."""
 NEWEST = 0
 """The revision that a member has when it is asked."""
 ROUNDS = 3
@@ -38,26 +35,18 @@ class Hash:
     value: int
 
 
-def may_hash(session: Session, now: ClusterState, node: str) -> bool:
+def may_hash(now: ClusterState) -> bool:
     """Whether a hash delays the writes of a member only briefly. Under the alarm CORRUPT there are none."""
-    status = now.endpoints[node]
-    used = status.db_in_use or status.db_size
-    if used <= SMALL or any(kind == CORRUPT for _, kind in status.alarms):
-        return True
-    if used > MOST_BYTES:
-        return False
-    try:
-        content = content_at(session.fleet.hosts[node], now.installed[node].argv, NEWEST, hashed=False)
-    except (Failed, Unreachable):
-        return False
-    return content.keys <= MOST_KEYS
+    statuses = now.endpoints.values()
+    corrupt = any(kind == CORRUPT for status in statuses for _, kind in status.alarms)
+    return corrupt or all((status.db_in_use or status.db_size) <= LARGEST for status in statuses)
 
 
 def by_hashes(session: Session, now: ClusterState, found: Comparison) -> Comparison:
     """Group the serving members by their hashes. One that gives no comparable hash is skipped."""
     # The furthest member chooses the revision. One that has lost writes never reaches it, so it cannot pass.
     names = sorted(found.serving, key=lambda name: (-now.endpoints[name].revision, name))
-    if not may_hash(session, now, names[0]):
+    if not may_hash(now):
         large = dict.fromkeys(names, "its database is so large that only snapshots are compared")
         return replace(found, skipped={**found.skipped, **large})
     for _ in range(ROUNDS):

@@ -25,7 +25,7 @@ def verify_members(
         return
     reached = min(endpoint.revision for endpoint in endpoints.values())
     revision = first_revision(backup.revision, command) if backup else reached
-    small = may_hash(session, now, next(iter(argv)))
+    small = may_hash(now)
     try:  # one at a time: a member accepts no writes while it hashes
         found = {
             name: content_at(session.fleet.hosts[name], argv[name], revision, hashed=small) for name in argv
