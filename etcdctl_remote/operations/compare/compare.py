@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -33,6 +33,14 @@ def compare_serving(
         return found
     with spool(spool_dir()) as folder:
         return Databases(session, now, folder, saved or {}).complete(found, ())
+
+
+def compare_files(session: Session, now: ClusterState, names: Collection[str]) -> Comparison:
+    """Compare the database files in the data directories of these nodes, whatever etcd runs there."""
+    found = Comparison(session.cluster.name, now.size(len(session.cluster.nodes)))
+    files = ClusterState({name: HostState(name, installed=now.installed[name]) for name in names})
+    with spool(spool_dir()) as folder:
+        return Databases(session, files, folder, {}).complete(found, sorted(names))
 
 
 def compare_hashes(session: Session, now: ClusterState) -> Comparison:

@@ -7,7 +7,7 @@ from ...errors import Refused, unchanged
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ..session import Session
-from .compare import compare, compare_hashes, compare_serving
+from .compare import compare_hashes, compare_serving
 from .comparison import Comparison, advise
 
 
@@ -31,13 +31,6 @@ def once_compared(
     return with_comparison(
         todo, refuse_different(session, now, leaving, dry_run=dry_run), leaving, dry_run=dry_run
     )
-
-
-def refuse_odd_source(session: Session, now: ClusterState, source: str) -> None:
-    """Refuse to rebuild all members from one whose database differs from others', unless a majority agrees with it."""
-    found = compare(session, now)
-    if found.differs and source not in found.majority:
-        raise refusal(found)
 
 
 def refusal(found: Comparison) -> Refused:

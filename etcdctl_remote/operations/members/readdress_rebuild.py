@@ -20,7 +20,7 @@ from ..consent import Consent
 from ..recovery import other_members, resume, revisions
 from ..recovery.rebuild import Rebuild
 from ..recovery.recover import SNAPSHOT, execute_and_verify, hint_next_best, plan, refuse_quorum
-from ..recovery.surviving_logs import Survivor, choose, read_logs
+from ..recovery.surviving_logs import Survivor, choose, furthest, read_logs, without_odd
 from ..rollout import apply
 from ..rollout.desired_state import DesiredState
 from ..rollout.quota_checks import refuse_beyond_quota
@@ -49,8 +49,8 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     refuse_unrestorable(want, in_place)
     other_members.refuse_running(session, cluster, now)
     logs = read_logs(session, now)
-    best = choose(cluster, now, logs, "")
-    _refuse_minority(cluster, now, best)
+    _refuse_minority(cluster, now, choose(cluster, now, logs, ""))
+    best = furthest(without_odd(session, now, logs))
     refuse_beyond_quota(cluster, best.node, best.size)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)

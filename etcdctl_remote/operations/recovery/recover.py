@@ -5,6 +5,7 @@ Dangers, and what is done about them:
 - The quorum may not be lost, or only for a while. Then the task is refused, and the message names the right task.
 - The chosen member may be behind. Every log is read from its disk and shown; of those whose data is not damaged, the
   newest by raft's rule is used.
+- The survivors may hold different data. Then the operator must choose with `--node`.
 - The attempt may damage the last data. Only a copy is started; the original is moved aside at the end.
 - `--force-new-cluster` drops acknowledged writes that the member did not yet know to be committed. The copy's whole log
   is marked as committed first.
@@ -45,7 +46,16 @@ from ..rollout.stability import settled
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions
 from .rebuild import Rebuild
-from .surviving_logs import Survivor, choose, furthest, read_logs, refuse_mixed, same_cluster, snapshot_step
+from .surviving_logs import (
+    Survivor,
+    choose,
+    furthest,
+    read_logs,
+    refuse_mixed,
+    same_cluster,
+    snapshot_step,
+    without_odd,
+)
 from .verify_members import verify_members
 
 SNAPSHOT = "recovered.db"
@@ -70,6 +80,8 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     other_members.refuse_running(session, cluster, now)
     logs = read_logs(session, now)
     best = choose(cluster, now, logs, node) if node else best_undamaged(cluster, now, logs)
+    if not node:
+        best = furthest(without_odd(session, now, {name: logs[name] for name in data_loss.with_data(now)}))
     refuse_beyond_quota(cluster, best.node, best.size)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)

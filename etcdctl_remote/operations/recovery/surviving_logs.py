@@ -18,6 +18,8 @@ from ...plan.steps.recover import SnapshotFromData
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
 from ...untrusted import digits, line
+from ..compare.compare import compare_files
+from ..compare.refusals import refusal
 from ..rollout.release_checks import version_of
 from ..session import Session
 
@@ -68,6 +70,19 @@ def read_logs(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
         if isinstance(answer, Problem):
             session.ui.tell(f"{name}: its log could not be read: {answer.message}")
     return {name: answer for name, answer in answers.items() if isinstance(answer, Survivor)}
+
+
+def without_odd(session: Session, now: ClusterState, logs: Mapping[str, Survivor]) -> Mapping[str, Survivor]:
+    """Keep only the majority if the members' keys differ: its logs have every acknowledged write. Refused without one."""
+    if len(logs) < 2:
+        return logs
+    found = compare_files(session, now, logs)
+    if not found.keys:  # a damaged file is no rival: etcd does not start with it
+        return logs
+    if not found.majority:
+        raise refusal(found)
+    session.ui.tell(f"{found.summary}, and is not used")
+    return {name: logs[name] for name in found.majority}
 
 
 def furthest(logs: Mapping[str, Survivor]) -> Survivor:

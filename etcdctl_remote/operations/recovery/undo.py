@@ -53,7 +53,7 @@ from ..rollout.stability import settled
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions
 from .rebuild import Rebuild
-from .surviving_logs import Survivor, furthest, read_logs, snapshot_step
+from .surviving_logs import Survivor, furthest, read_logs, snapshot_step, without_odd
 from .undo_renames import undo_by_renames
 from .verify_members import verify_members
 
@@ -79,6 +79,11 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     other_members.refuse_running(session, cluster, now)
     logs = read_logs(session, before)
     _refuse_unread(cluster, before, logs)
+    try:
+        logs = without_odd(session, before, logs)
+    except Refused as disputed:  # each member gets its own data back
+        _refuse_running_patroni(pause, disputed.what)
+        return undo_by_renames(session, consent, want, disputed.what, as_it_is)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     at, note = datetime.now(UTC), replace(note, undone=0)

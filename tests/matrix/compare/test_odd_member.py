@@ -119,6 +119,29 @@ def test_odd_member_that_cannot_start_is_named_by_its_database_file(lab):
     assert_repaired(lab)
 
 
+def test_undo_does_not_spread_the_odd_members_old_data(lab):
+    """Of equal logs, that of n3 would be chosen."""
+    drive.must(lab, "backup")
+    damage(lab.node("n3"))
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    done = drive.must(lab, "restore", "--undo", "--confirm", lab.name)
+    drive.assert_line(done, "the data of n3 differs", "is not used")
+    assert_repaired(lab)
+
+
+def test_recover_does_not_choose_between_survivors_that_differ(lab_factory):
+    lab = lab_factory(4)
+    drive.deploy(lab)
+    damaged_value.put(lab)
+    damage(lab.node("n2"))
+    for node in lab.nodes[2:]:
+        execute(node, "systemctl stop etcd && rm -r /var/lib/etcd/member")
+    drive.must(lab, "stop", "--confirm", lab.name)
+    assert "one against one" in failing(lab, 4, "recover", "--confirm", lab.name)["error"]
+    drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name)
+    assert_repaired(lab)
+
+
 def test_new_host_gets_no_data_from_the_odd_leader(lab_factory):
     lab = lab_factory(4)
     drive.name_only(lab, "n1", "n2", "n3")
