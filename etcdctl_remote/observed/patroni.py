@@ -13,8 +13,8 @@ from .gateway import MemberApi
 from .keys import KeyValue, Selection
 
 CONFIG, INITIALIZE, LEADER, FAILOVER, SYNC = b"config", b"initialize", b"leader", b"failover", b"sync"
-MEMBERS = b"members/"
-LASTING = (CONFIG, INITIALIZE, SYNC, b"history", b"status", b"failsafe", b"optime/leader")
+MEMBERS, STATUS = b"members/", b"status"
+LASTING = (CONFIG, INITIALIZE, SYNC, STATUS, b"history", b"failsafe", b"optime/leader")
 """The keys that have no lease, and ask for no action."""
 NAMES = (*LASTING, LEADER, FAILOVER)
 _DEFAULTS = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}

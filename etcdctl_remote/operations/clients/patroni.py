@@ -18,6 +18,7 @@ from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...remote.host import Command, Host
 from ..auth import admin
+from ..rollout.stability import SHORT_SETTLE, look_again
 from ..session import Session
 
 Answer = TypeVar("Answer")
@@ -36,12 +37,18 @@ _STAYS_DENIED = (
 def ask(session: Session, question: Callable[[MemberApi], Answer]) -> Answer:
     """Ask the members that served when they were last seen, until one answers; Failed if none does."""
     errors = {}
-    for node in serving(session):
-        try:
-            with closing(admin.as_node(session, node, keys.LARGEST_ANSWER)) as etcd:
-                return question(etcd)
-        except (*ERRORS, Problem) as error:
-            errors[node] = in_full(node, error)
+
+    def first_answer() -> list[Answer]:
+        for node in serving(session):
+            try:
+                with closing(admin.as_node(session, node, keys.LARGEST_ANSWER)) as etcd:
+                    return [question(etcd)]
+            except (*ERRORS, Problem) as error:
+                errors[node] = in_full(node, error)
+        return []
+
+    if found := look_again(first_answer, lambda found: errors and not found, SHORT_SETTLE):
+        return found[0]
     raise Failed("etcd's keys cannot be read to look for Patroni", "see `health`", errors)
 
 

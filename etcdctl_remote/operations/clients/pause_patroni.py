@@ -7,7 +7,7 @@ A paused Patroni neither promotes nor demotes, and only a running primary takes 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -27,6 +27,8 @@ class Pause:
     old: OldKeys
     today: Scopes
     folder: Path
+    read_again: Callable[[], Scopes] = dict
+    """Reads the running cluster: the operator may have paused Patroni while the plan waited for an answer."""
 
     @property
     def into(self) -> Path:
@@ -39,10 +41,12 @@ class Pause:
 
     def requests(self, snapshot: Path) -> Iterator[str]:
         """List the changes to the snapshot. It is read again: the plan may have seen only a host's database file."""
-        for scope, members in replace(self, old=old_keys.in_file(snapshot))._kept():
+        old = old_keys.in_file(snapshot)
+        known = self.old if old.revision is None else old
+        for scope, members in replace(self, old=known, today=self.read_again() or self.today)._kept():
             refuse_full(self.folder, 2 * snapshot.stat().st_size)
             values = {name: scope.value(name) for name in LASTING if name in scope.keys}
-            if members:
+            if members is not None:
                 values[CONFIG] = json.dumps({**scope.config, "pause": OUR_PAUSE}).encode()
                 yield request("put", RECORD + scope.prefix, b"\n".join(sorted(members)))
             yield from (request("del", *ends) for ends in selection(scope.prefix).ranges)
@@ -54,16 +58,17 @@ class Pause:
         for scope, members in self._kept():
             kept = scope is self.today.get(scope.prefix)
             said = f"{scope} {'keeps its present' if kept else 'gets the restored'} configuration, and no old leader key"
-            if members:
+            if members is not None:
                 yield (
-                    f"{said}. It is paused until its primary has taken that key again. If this run ends before that, "
-                    "check `patronictl list`, then run `patronictl resume`"
+                    f"{said}. It is paused until its primary has taken that key again; a primary that has demoted "
+                    "itself is promoted again. If this run ends before that, check `patronictl list`, then run "
+                    "`patronictl resume`"
                 )
             else:
                 yield f"{said}. It stays paused, until you run `patronictl resume`" if scope.paused else said
 
-    def _kept(self) -> Iterator[tuple[PatroniScope, set[bytes]]]:
-        """Yield the keys of each scope in the new data, and the members to pause it for; none if it is not paused."""
+    def _kept(self) -> Iterator[tuple[PatroniScope, set[bytes] | None]]:
+        """Yield the keys of each scope in the new data, and all members that are known; None if it is not to be paused."""
         for prefix in sorted({*self.old.scopes, *self.today}):
             old, today = (
                 each.get(prefix, PatroniScope(prefix, {})) for each in (self.old.scopes, self.today)
@@ -71,10 +76,9 @@ class Pause:
             # An old `sync` calls a replica synchronous that may lag by now.
             restored = PatroniScope(prefix, {name: key for name, key in old.keys.items() if name != SYNC})
             scope = today if today.config else restored
-            if paused_by_us(scope):
-                yield scope, {*old.members, *today.members}
-            else:
-                yield scope, {*scope.members, *today.members} if scope.config and not scope.paused else set()
+            may_run = today.members or not today.config
+            pause = paused_by_us(scope) or (scope.config and not scope.paused and may_run)
+            yield scope, {*old.members, *today.members} if pause else None
 
 
 def stale_leaders(old: OldKeys) -> Iterator[str]:

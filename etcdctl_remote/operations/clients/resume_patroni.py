@@ -21,9 +21,10 @@ from ...errors import Failed
 from ...observed import keys, patroni
 from ...observed.gateway import MemberApi
 from ...observed.keys import KeyValue, Selection
-from ...observed.patroni import CONFIG, FAILOVER, LEADER, PatroniScope
+from ...observed.patroni import CONFIG, FAILOVER, LEADER, STATUS, SYNC, PatroniScope
 from ...plan.events import Waiting
 from ...plan.step import Plan
+from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.keys import write_unchanged
 from ..progress import StageReporter
 from ..session import Session
@@ -45,16 +46,21 @@ def paused_by_us(scope: PatroniScope) -> bool:
     return scope.config.get("pause") == OUR_PAUSE
 
 
-def resume(session: Session) -> Plan:
+def resume(session: Session, todo: Plan) -> Plan:
     """Wait for each paused scope, and resume it. Return notes on those that stay paused."""
     try:
         records = ask(session, lambda etcd: list(keys.read(etcd, Selection((RECORD + b"/",)))))
     except Failed as problem:
-        session.ui.tell(f"{problem.what}. If the plan has paused it, it is still paused. {BY_HAND}")
-        return Plan("")
+        if not any(isinstance(step, EditSnapshot) for step in todo.steps):
+            return Plan("")
+        note = Coded(
+            "patroni-paused",
+            f"the data is restored, but {problem.what}, so it may be STILL PAUSED. {BY_HAND}",
+        )
+        return Plan("", notes=(note,), left_out=("Patroni",), incomplete=True)
     if not records:
         return Plan("")
-    members = {each.key.removeprefix(RECORD): each.value.split(b"\n") for each in records}
+    members = {each.key.removeprefix(RECORD): each.value.splitlines() for each in records}
     try:
         with StageReporter(session, 1).stage("wait for Patroni's primary, then end the pause"):
             left = _wait(session, members)
@@ -108,7 +114,7 @@ def next_write(scope: PatroniScope, members: Collection[bytes], waited: float) -
         return KeyValue(
             scope.prefix + CONFIG, json.dumps(config).encode(), modified=scope.keys[CONFIG].modified
         )
-    all_known = waited > _cycle(scope) and scope.members.keys() >= {*members}
+    all_known = members and waited > _cycle(scope) and scope.members.keys() >= {*members}
     if all_known and not scope.keys.keys() & {LEADER, FAILOVER} and (name := _last_primary(scope)):
         return KeyValue(
             scope.prefix + FAILOVER, json.dumps({"member": name.decode(errors="replace")}).encode()
@@ -117,9 +123,11 @@ def next_write(scope: PatroniScope, members: Collection[bytes], waited: float) -
 
 
 def _leads(scope: PatroniScope) -> bool:
-    """Whether the leader has the role that the configuration asks for. Otherwise a resume would change that role."""
+    """Whether the leader, and no other member, has the leader's role. Otherwise a resume would change a role."""
     roles = ("standby_leader",) if scope.config.get("standby_cluster") else _PRIMARY
-    return scope.members.get(scope.value(LEADER), {}).get("role") in roles
+    return [name for name, said in scope.members.items() if said.get("role") in roles] == [
+        scope.value(LEADER)
+    ]
 
 
 def _last_primary(scope: PatroniScope) -> bytes:
@@ -130,10 +138,20 @@ def _last_primary(scope: PatroniScope) -> bytes:
     elif all(said.get("role") == "replica" and all(_position(said)) for said in members.values()):
         furthest = max(map(_position, members.values()))
         sources = (name for name, said in members.items() if said.get("replication_state") != "streaming")
-        found = [name for name in sources if _position(members[name]) == furthest]
+        found = [
+            name for name in sources if _position(members[name]) == furthest and _may_have_led(scope, name)
+        ]
     else:
         found = []
     return found[0] if len(found) == 1 else b""
+
+
+def _may_have_led(scope: PatroniScope, name: bytes) -> bool:
+    """Whether a member fits what the last leader recorded: its position, and in synchronous mode its name."""
+    position = patroni.document(scope.value(STATUS)).get("optime")
+    leader = patroni.document(scope.value(SYNC)).get("leader")
+    behind = isinstance(position, int) and _position(scope.members[name])[1] < position
+    return not behind and leader in (None, name.decode(errors="replace"))
 
 
 def _position(said: Mapping[str, Any]) -> tuple[int, ...]:
@@ -146,4 +164,4 @@ def _awaited(scope: PatroniScope, members: Collection[bytes]) -> str:
         return f"{untrusted.key(scope.value(LEADER))} leads again, but the pause has not ended yet"
     if absent := ", ".join(untrusted.key(name) for name in members if name not in scope.members):
         return f"{absent} did not report to etcd (Patroni reads new endpoints only when it starts)"
-    return "no member leads as the primary"
+    return "no member leads as the only primary"

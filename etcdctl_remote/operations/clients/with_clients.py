@@ -28,7 +28,7 @@ def with_clients(operation: Operation, job: Job) -> Operation:
 
     def run(session: Session, consent: Consent) -> Plan:
         todo = with_files(session, consent)
-        return todo.then(resume(session)) if job.rebuilds and not consent.dry_run else todo
+        return todo.then(resume(session, todo)) if job.rebuilds and not consent.dry_run else todo
 
     def with_files(session: Session, consent: Consent) -> Plan:
         shown: list[Plan] = []
@@ -47,7 +47,7 @@ def with_clients(operation: Operation, job: Job) -> Operation:
             replace(consent, extend=lambda plan: plan).given(todo)
         planned = shown[0] if shown[0].left_out else replace(shown[0], incomplete=False)
         ready = confirmed(session, planned)
-        behind = _finish(announced(ready, *STEPS) if asked else ready, job)
+        behind = _finish(announced(ready, *STEPS) if asked else ready, job, own)
         return _with_result(own.then(planned), planned, behind, job)
 
     return run
@@ -89,12 +89,12 @@ def _forecast(session: Session, job: Job, own: Plan) -> Plan:
     return todo.with_notes(departed(session))
 
 
-def _finish(session: Session, job: Job) -> Mapping[Place, str]:
+def _finish(session: Session, job: Job, own: Plan) -> Mapping[Place, str]:
     """A failure here must not advise the task itself again: a second restore would cost the undo."""
     try:
         return deliver(session, job)
     except Problem as problem:
-        for note in resume(session).notes if job.rebuilds else ():
+        for note in resume(session, own).notes if job.rebuilds else ():
             session.ui.tell(note)
         raise Failed(
             problem.what, "; then ".join(filter(None, (problem.hint, _again(job)))), problem.hosts, rerun=True

@@ -71,7 +71,12 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     if note is None or before is None:
         return undo_by_renames(session, consent, want, why="")
     node, config = min(before.installed.items())
-    pause = Pause(old_keys.on_host(session, node, config.data), patroni.in_cluster(session), folder)
+    pause = Pause(
+        old_keys.on_host(session, node, config.data),
+        patroni.in_cluster(session),
+        folder,
+        lambda: patroni.in_cluster(session),
+    )
     as_it_is = (*pause.old.notes(with_patroni=True), *stale_leaders(pause.old))
     if not (revisions.can_raise(cluster.version) or pause.old.scopes or pause.today):
         return undo_by_renames(session, consent, want, "", as_it_is)

@@ -45,3 +45,18 @@ def test_a_demoted_primary_is_asked_to_lead_after_all_had_time_to_report(other):
 )
 def test_in_doubt_no_member_is_promoted(members):
     assert written(members) is None
+
+
+@pytest.mark.parametrize("recorded", [{"status": {"optime": 101}}, {"sync": {"leader": "absent"}}])
+def test_replica_of_an_absent_primary_is_not_promoted(recorded):
+    members = {"a": member(wal=99), "b": member()}
+    assert written(members, status={"optime": 100}, sync={"leader": "b"}) == ("failover", {"member": "b"})
+    assert written(members, **recorded) is None
+
+
+def test_no_member_is_promoted_if_none_was_known():
+    assert next_write(scopes({"b": member()})[PREFIX], [], 21) is None
+
+
+def test_the_pause_stays_while_there_are_two_primaries():
+    assert written({"a": member("primary", timeline=1), "b": member("primary")}, leader="a") is None
