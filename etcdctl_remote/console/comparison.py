@@ -41,7 +41,9 @@ def _conclusion(found: Comparison) -> Iterator[Cell]:
 def _advice(found: Comparison) -> str | None:
     if found.differs:
         return advise(found)
-    return None if found.ok else "not every member was compared: see `status`, then run `compare` again"
+    return (
+        None if found.ok else "not every member was compared in full: see `status`, then run `compare` again"
+    )
 
 
 def document(found: Comparison) -> dict[str, object]:

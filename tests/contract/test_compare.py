@@ -11,11 +11,14 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.backups.differences import Difference
+from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.operations.compare import hashes
 from etcdctl_remote.operations.compare.compare import compare
+from etcdctl_remote.operations.compare.refusals import refuse_different
+from etcdctl_remote.operations.recovery.surviving_logs import without_odd
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST
 from tests.simulation.fake_hosts import LocalHost, fake_session
@@ -79,10 +82,15 @@ def write(members, *commands):
             member.ask(*command.split())
 
 
+def observed(members):
+    session = fake_session(*(LocalHost(member.name) for member in members))
+    return session, ClusterState({member.name: member.observed() for member in members})
+
+
 def compared(members, meanwhile=lambda: None):
-    now = ClusterState({member.name: member.observed() for member in members})
+    session, now = observed(members)
     meanwhile()
-    return compare(fake_session(*(LocalHost(member.name) for member in members)), now)
+    return compare(session, now)
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
@@ -137,3 +145,13 @@ def test_database_with_a_damaged_structure_differs(members):
     members[0].overwrite((3).to_bytes(8) + b"_", (1).to_bytes(8) + b"_")
     found = compared(members)
     assert (found.odd, found.seen["n1"]) == (("n1",), "its database is damaged: a revision is out of order")
+    assert list(without_odd(*observed(members), dict.fromkeys(("n1", "n2", "n3")))) == ["n2", "n3"]
+
+
+def test_member_that_cannot_be_compared_may_only_leave(members):
+    session, now = observed(members)
+    members[0].argv, members[0].data = ("false",), "/nonexistent"
+    with pytest.raises(Refused, match="could not be compared") as refused:
+        refuse_different(session, now, "n2")
+    assert list(refused.value.hosts) == ["n1"]
+    assert refuse_different(session, now, "n1").majority == ("n2", "n3")

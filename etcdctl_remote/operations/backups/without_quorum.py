@@ -6,7 +6,6 @@ fails, for example on a full disk, the database file alone is saved.
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -61,10 +60,8 @@ def _save(session: Session, now: ClusterState, node: str, log: Survivor | None, 
 
 
 def _save_with_log(session: Session, now: ClusterState, log: Survivor, path: Path) -> bool:
-    # `backup` takes no lock, so its copy must not be where another run works.
-    step = replace(
-        snapshot_step(session.cluster, now, log, path), copy=f"member/backup.{secrets.token_hex(4)}"
-    )
+    # `backup` takes no lock, so its copy must not be where a restore works.
+    step = replace(snapshot_step(session.cluster, now, log, path), copy="member/backup.new")
     try:
         step.run(session.fleet.hosts[log.node], silently)
     except Failed as problem:

@@ -45,8 +45,8 @@ class Comparison:
 
     @property
     def ok(self) -> bool:
-        """Whether every member was compared, and all agree."""
-        return len(self.groups) == 1 and not self.skipped
+        """Whether every member was compared in full, and all agree. One that is down may be behind."""
+        return len(self.groups) == 1 and not self.skipped and self.serving.issuperset(self.compared)
 
     @property
     def majority(self) -> Group:

@@ -25,7 +25,7 @@ from ...preflight.packages import with_package_warnings
 from ..auth import node_users
 from ..backups.schedule import unscheduled
 from ..carry_out import carry_out
-from ..compare.refusals import once_compared
+from ..compare.refusals import refuse_different
 from ..consent import Consent
 from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import DesiredState
@@ -52,10 +52,10 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     todo = with_package_warnings(
         with_unsigned(plan(want, now, names), want), want.cluster, session.fleet, names
     )
-    todo = once_compared(session, now, todo, dry_run=consent.dry_run)
     if not named:
         todo = with_unreachable(todo, session.cluster, now)
     if todo:
+        refuse_different(session, now, dry_run=consent.dry_run)
         todo = node_users.first(session, now, want.generation, names, todo)
     if not todo or consent.dry_run:
         return todo

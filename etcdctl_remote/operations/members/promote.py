@@ -15,7 +15,7 @@ from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Fact, Gate, Plan, Stage
 from ...plan.steps.membership import PromoteMember
 from ..carry_out import carry_out
-from ..compare.refusals import once_compared
+from ..compare.refusals import refuse_different
 from ..consent import Consent
 from ..rollout import membership
 from ..rollout.lost_certificates import require_certificates
@@ -31,8 +31,8 @@ def promote(session: Session, consent: Consent, name: str = "") -> Plan:
     """Promote the named learner, or all learners."""
     now = observe_members(session, require_certificates(session))
     todo = membership.with_risks(plan(session.cluster, now, name))
-    todo = once_compared(session, now, todo, dry_run=consent.dry_run)
     if todo:
+        refuse_different(session, now, dry_run=consent.dry_run)
         carry_out(session, consent, todo, now)
     return todo
 

@@ -30,7 +30,7 @@ from ...pki.reading import was_node
 from ...plan.permit import planned
 from ...plan.step import Fact, Plan, Stage
 from ..carry_out import carry_out
-from ..compare.refusals import once_compared
+from ..compare.refusals import refuse_different
 from ..consent import Consent
 from ..rollout import membership, pending_change
 from ..rollout.lost_certificates import require_certificates
@@ -58,7 +58,7 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
 
     todo = membership.with_risks(plan(leaver, now))
     if (member := leaver.target.member) and member.started and not member.learner:
-        todo = once_compared(session, now, todo, name, dry_run=consent.dry_run)
+        refuse_different(session, now, name, dry_run=consent.dry_run)
     if not (carry_out(session, consent, todo, now) if todo else consent.given(todo)):
         return todo
 

@@ -39,7 +39,7 @@ from ...preflight.packages import with_package_warnings
 from ..auth import node_users
 from ..backups.schedule import unscheduled
 from ..carry_out import carry_out
-from ..compare.refusals import refuse_different, with_comparison
+from ..compare.refusals import refuse_different
 from ..consent import Consent
 from ..ownership import identity_of
 from ..rollout import apply, membership, pending_change
@@ -69,14 +69,14 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     change = replaced_member.identify(want, now, leaver, want.cluster.node(new))
     leaving = change.name if change.going else ""
     compared = refuse_different(session, now, leaving, dry_run=consent.dry_run)
-    change = replace(change, odd=leaving in compared.odd)
+    unreadable = leaving in compared.serving and leaving in compared.skipped and not consent.dry_run
+    change = replace(change, odd=unreadable or leaving in compared.odd)
     refuse(want, now, change)
 
     want = apply.with_archives(session, want, new_hosts.only(now, [new]), dry_run=consent.dry_run)
     todo = membership.with_risks(with_unsigned(plan(want, now, change), want))
     todo = with_package_warnings(todo, want.cluster, session.fleet, [new])
     if todo:
-        todo = with_comparison(todo, compared, leaving, dry_run=consent.dry_run)
         todo = node_users.first(session, now, want.generation, [new], todo)
 
     def run(session: Session) -> None:
@@ -239,7 +239,7 @@ def _dangers(change: Replacement, now: ClusterState) -> Iterator[str]:
     """Warn about replacing a healthy voter that has its data."""
     host = now.hosts[change.new.name]
     if change.odd:
-        yield f"what only {change.name} holds is lost to the cluster: continue only if the majority is right"
+        yield f"the majority does not confirm the data of {change.name}, so that data is lost to the cluster"
     elif (
         change.same_host
         and change.going

@@ -34,7 +34,7 @@ class Replacement:
     resumed: bool
     """Whether an interrupted run started it. Then the new node's member was added by this replacement."""
     odd: bool = False
-    """Whether the old member's data differs from that of the majority."""
+    """Whether the old member serves data that the majority does not confirm."""
 
     @property
     def going(self) -> Member | None:

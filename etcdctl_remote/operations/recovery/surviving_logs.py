@@ -73,16 +73,17 @@ def read_logs(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
 
 
 def without_odd(session: Session, now: ClusterState, logs: Mapping[str, Survivor]) -> Mapping[str, Survivor]:
-    """Keep only the majority if the members' keys differ: its logs have every acknowledged write. Refused without one."""
+    """Keep the logs of a majority whose keys agree: they have every acknowledged write. Refused if keys are disputed."""
     if len(logs) < 2:
         return logs
     found = compare_files(session, now, logs)
-    if not found.keys:  # a damaged file is no rival: etcd does not start with it
-        return logs
-    if not found.majority:
+    if found.majority:
+        if found.odd:
+            session.ui.tell(f"{found.summary}, and is not used")
+        return {name: logs[name] for name in found.majority}
+    if found.differs:
         raise refusal(found)
-    session.ui.tell(f"{found.summary}, and is not used")
-    return {name: logs[name] for name in found.majority}
+    return logs
 
 
 def furthest(logs: Mapping[str, Survivor]) -> Survivor:

@@ -157,9 +157,7 @@ def _refuse_alarmed(now: ClusterState) -> None:
 def refuse_different_data(session: Session, now: ClusterState) -> None:
     """Refuse members that hold different data. It is compared once, before the first member has another release."""
     if len(set(running_releases(session.cluster, now).values())) == 1:
-        found = refuse_different(session, now)
-        if found.skipped:
-            session.ui.tell(f"the data of some members could not be compared: {found.why_skipped}")
+        refuse_different(session, now)
 
 
 def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Plan:
