@@ -15,10 +15,10 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
+from etcdctl_remote.operations.backups.surviving_logs import without_odd
 from etcdctl_remote.operations.compare import hashes
 from etcdctl_remote.operations.compare.compare import compare
 from etcdctl_remote.operations.compare.refusals import refuse_different
-from etcdctl_remote.operations.recovery.surviving_logs import without_odd
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST
 from tests.simulation.fake_hosts import LocalHost, fake_session

@@ -11,9 +11,9 @@ import pytest
 from etcdctl_remote.acquire import Archive as Release
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.observed.wal import HardState, Tail
+from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.members import readdress_rebuild, readdress_rolling
 from etcdctl_remote.operations.recovery import other_members, recover, resume
-from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout import stability as settle
 from etcdctl_remote.operations.session import Session

@@ -17,10 +17,10 @@ from ...errors import Failed, Refused, Unreachable, bare
 from ...observed.state import ClusterState, Data
 from ...plan.step import silently
 from ...plan.steps import snapshot
-from ..recovery.surviving_logs import Survivor, read_logs, snapshot_step
 from ..rollout.release_checks import version_of
 from ..session import Session
 from .source import Taken
+from .surviving_logs import Survivor, read_logs, snapshot_step
 
 
 def from_best_member(session: Session, now: ClusterState, path: Path, node: str = "") -> Taken:

@@ -15,12 +15,12 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.state import ClusterState, Data, quorum
 from ...plan.step import Plan
+from ..backups.surviving_logs import Survivor, choose, furthest, read_logs, without_odd
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..recovery import other_members, resume, revisions
 from ..recovery.rebuild import Rebuild
 from ..recovery.recover import SNAPSHOT, execute_and_verify, hint_next_best, plan, refuse_quorum
-from ..recovery.surviving_logs import Survivor, choose, furthest, read_logs, without_odd
 from ..rollout import apply
 from ..rollout.desired_state import DesiredState
 from ..rollout.quota_checks import refuse_beyond_quota

@@ -32,6 +32,16 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.recover import Unreadable
 from ...quantities import counted
 from ..auth import tokens
+from ..backups.surviving_logs import (
+    Survivor,
+    choose,
+    furthest,
+    read_logs,
+    refuse_mixed,
+    same_cluster,
+    snapshot_step,
+    without_odd,
+)
 from ..carry_out import carry_out
 from ..clients import old_keys
 from ..clients.pause_patroni import Pause
@@ -46,16 +56,6 @@ from ..rollout.stability import settled
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions
 from .rebuild import Rebuild
-from .surviving_logs import (
-    Survivor,
-    choose,
-    furthest,
-    read_logs,
-    refuse_mixed,
-    same_cluster,
-    snapshot_step,
-    without_odd,
-)
 from .verify_members import verify_members
 
 SNAPSHOT = "recovered.db"

@@ -14,11 +14,11 @@ from ...desired.inventory.model import ClusterSpec
 from ...observed.state import ClusterState, Data
 from ...plan.step import Plan
 from ...plan.steps.data import ASIDE
+from ..backups.surviving_logs import Survivor, read_logs, refuse_unread
 from ..consent import Consent
 from ..deploy.start_stop import start
 from ..rollout.restore_state import MovedAside, RestoreNote, is_back, mixed, moved_aside, unfinished
 from ..session import Session
-from .surviving_logs import Survivor, read_logs, refuse_unread
 
 IN_USE = timedelta(hours=1)
 """A cluster that is up this long after its restore started is in use, even if the note says unfinished."""

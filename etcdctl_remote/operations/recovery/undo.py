@@ -30,6 +30,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
 from ..auth import tokens
+from ..backups.surviving_logs import Survivor, furthest, read_logs, snapshot_step, without_odd
 from ..carry_out import carry_out
 from ..clients import old_keys, patroni
 from ..clients.pause_patroni import Pause, stale_leaders
@@ -53,7 +54,6 @@ from ..rollout.stability import settled
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions
 from .rebuild import Rebuild
-from .surviving_logs import Survivor, furthest, read_logs, snapshot_step, without_odd
 from .undo_renames import undo_by_renames
 from .verify_members import verify_members
 

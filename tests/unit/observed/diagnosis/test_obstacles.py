@@ -22,8 +22,8 @@ from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.observed.unit_state import UnitConfig, UnitState
 from etcdctl_remote.observed.wal import HardState, Tail
+from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.recovery.recover import best_undamaged, loss_note, refuse_startable
-from etcdctl_remote.operations.recovery.surviving_logs import Survivor
 from etcdctl_remote.operations.rollout.restart_member import restart_stages
 from etcdctl_remote.plan.steps.node import CreateUser
 from tests.shells import runs, sh

@@ -9,12 +9,12 @@ from pathlib import Path
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
+from etcdctl_remote.operations.backups.surviving_logs import Survivor, furthest
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery import restore, undo_renames
 from etcdctl_remote.operations.recovery.rebuild import Rebuild
 from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.recovery.revisions import restore_command_with_bump
-from etcdctl_remote.operations.recovery.surviving_logs import Survivor, furthest
 from etcdctl_remote.operations.recovery.undo import old_members, plan
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import ended_by, is_back, moved_aside, read_note

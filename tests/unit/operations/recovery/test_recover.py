@@ -17,6 +17,7 @@ from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.observed.member_state import Served
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.observed.unit_state import UnitConfig
+from etcdctl_remote.operations.backups.surviving_logs import Survivor, choose, furthest, read_logs
 from etcdctl_remote.operations.recovery import other_members, resume, undo_renames
 from etcdctl_remote.operations.recovery import recover as module
 from etcdctl_remote.operations.recovery.rebuild import hint_on_failure, undo_hint
@@ -28,7 +29,6 @@ from etcdctl_remote.operations.recovery.recover import (
     refuse_startable,
 )
 from etcdctl_remote.operations.recovery.revisions import PACE
-from etcdctl_remote.operations.recovery.surviving_logs import Survivor, choose, furthest, read_logs
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import MovedAside, RestoreNote, moved_aside

@@ -13,10 +13,10 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.wal import HardState, Tail
+from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery.restore import plan
 from etcdctl_remote.operations.recovery.resume import to_continue
-from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import ended_by, refuse_half_swapped
 from etcdctl_remote.plan.step import Plan

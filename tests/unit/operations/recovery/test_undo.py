@@ -10,8 +10,8 @@ import pytest
 
 from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.recovery import undo as module
-from etcdctl_remote.operations.recovery.surviving_logs import Survivor
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import ended_by, read_note
 from etcdctl_remote.operations.session import Session

@@ -12,10 +12,10 @@ from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.observed.wal import HardState, Tail
+from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.recovery.resume import to_continue
-from etcdctl_remote.operations.recovery.surviving_logs import Survivor
 from etcdctl_remote.operations.rollout.restore_state import (
     RestoreNote,
     ended_by,
