@@ -8,9 +8,11 @@
 start_sources() {
   after "$manager" Environment=
   printf '%s\n' manager= "|$rest"
-  each_line "$(grep -ls '^[[:blank:]]*DefaultEnvironment' /etc/systemd/system.conf /run/systemd/system.conf \
-    /usr/lib/systemd/system.conf /etc/systemd/system.conf.d/*.conf /run/systemd/system.conf.d/*.conf \
-    /usr/local/lib/systemd/system.conf.d/*.conf /usr/lib/systemd/system.conf.d/*.conf)" default_environment
+  set --
+  for place in /etc /run /usr/local/lib /usr/lib; do
+    set -- "$@" "$place/systemd/system.conf" "$place"/systemd/system.conf.d/*.conf
+  done
+  each_line "$(grep -ls '^[[:blank:]]*DefaultEnvironment' "$@")" default_environment
   sources=$(unit_sources)
   printf '%s\n' "$sources"
   each_line "$sources" environment_files
