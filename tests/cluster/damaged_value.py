@@ -15,17 +15,16 @@ for at in $(grep -abo "$1" $db | cut -d: -f1); do printf EVIL | dd of=$db bs=1 s
 
 
 def put(lab):
+    """etcd commits a value to its file a little later, and may serve it from a buffer until the write after that."""
     drive.put(lab.nodes[0], KEY, GOOD)
+    stored = 'grep -ac "$1" /var/lib/etcd/member/snap/db || true'
+    until(lambda: all(int(execute(node, stored, GOOD)) for node in lab.nodes[:3]))
+    drive.put(lab.nodes[0], "/app/next", "write")
 
 
 def damage(node):
-    """etcd writes a value into its file up to a tenth of a second after it has acknowledged it."""
-
-    def overwritten():
-        execute(node, _OVERWRITE, GOOD)
-        return drive.get(node, KEY) == EVIL
-
-    until(overwritten, lambda: f"{node.name} still serves the good value")
+    execute(node, _OVERWRITE, GOOD)
+    assert drive.get(node, KEY) == EVIL
 
 
 def values(nodes):

@@ -7,8 +7,10 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
+from etcdctl_remote import scripts
 from etcdctl_remote.plan.step import Plan, Progress, Step
 from etcdctl_remote.remote.host import Command
+from tests.simulation.fake_hosts import command_result
 
 if TYPE_CHECKING:
     from tests.simulation.cluster import ClusterWorld
@@ -48,13 +50,16 @@ class NamedHost:
 
 @dataclass(frozen=True)
 class FileDeletingHost(NamedHost):
-    """A host on which a task deletes files outside of a plan."""
+    """A host on which a task deletes files outside of a plan. Its member holds the same data as all others."""
 
     world: ClusterWorld
 
-    def run(self, command: Command) -> None:
+    def run(self, command: Command):
+        if command.script == scripts.load("etcdctl/hash"):
+            return command_result('[{"HashKV": {"header": {"revision": 1}, "hash": 1}}]')
         for path in command.args:
             self.world.machines[self.name].paths.pop(path, None)
+        return command_result("")
 
 
 class SimulatedFleet:

@@ -24,7 +24,7 @@ from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import desired_cluster
 from tests.simulation.consent import unattended_consent
-from tests.simulation.deployment import Deployment, HashingHost, SimulatedSession
+from tests.simulation.deployment import Deployment, SimulatedSession
 from tests.simulation.execution import FileDeletingHost
 from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
 from tests.unit.operations.members.inventories import HEAD, THREE_NODES
@@ -70,15 +70,10 @@ class Answers:
         raise AssertionError(cost)
 
 
-class MemberHost(FileDeletingHost):
-    def run(self, command, *more, **named):
-        if command.writes:
-            return super().run(command, *more, **named)
-        return HashingHost(self.name, {}).run(command)
-
-
 def opened(want: DesiredState, world: MembershipWorld, *lost: str) -> InventorySession:
-    hosts: dict[str, Any] = {name: MemberHost(name, world) for name in world.machines if name not in lost}
+    hosts: dict[str, Any] = {
+        name: FileDeletingHost(name, world) for name in world.machines if name not in lost
+    }
     return InventorySession(
         want.cluster, Fleet(hosts), None, UserInterface(), world=world, generation=want.generation
     )
