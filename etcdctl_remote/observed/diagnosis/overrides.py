@@ -178,7 +178,7 @@ def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> 
             seen = f"systemd's environment for all services {change.does}"
             fix = f"run `sudo systemctl unset-environment {variable} && {_RELOAD}` on {node}"
         case SourceKind.VARIABLES | SourceKind.DEFAULTS:
-            fix = f"remove it there, or disable its line with `{edit} '/{variable} *=/s/^/#/' {file} && {_RELOAD}` on {node}"
+            fix = f"remove it there, or rename it with `{edit} 's/{variable} *=/OFF_&/g' {file} && {_RELOAD}` on {node}"
         case _:
             fix = f"correct that file, or disable it with `sudo mv {file} {file}.off && {_RELOAD}` on {node}"
     return Obstacle(seen, fix, by_deploy=source.kind in (SourceKind.UNIT, SourceKind.LOADED))

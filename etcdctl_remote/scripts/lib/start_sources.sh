@@ -41,7 +41,16 @@ unit_sources() {
       [ ! -f "$place/etcd.service" ] || print_source other-unit "$place/etcd.service"
     done
   fi
-  for folder in etcd.service.d service.d; do
+  aliases=
+  for place in $search; do
+    for folder in "$place"/*.service.d; do
+      folder=${folder##*/}
+      if [ "$folder" != etcd.service.d ] && [ "${unit_file%/*}/${folder%.d}" -ef "$unit_file" ]; then
+        aliases="$aliases $folder"
+      fi
+    done
+  done
+  for folder in etcd.service.d $aliases service.d; do
     for place in $search; do
       for f in "$place/$folder"/*.conf; do
         [ ! -e "$f" ] || print_source drop-in "$f"

@@ -15,6 +15,7 @@ DROP_IN = f"{UNIT}.d/mine.conf"
 FORCE = "ETCD_FORCE_NEW_CLUSTER=true"
 RELOAD = "systemctl daemon-reload\n"
 MANAGER = "/etc/systemd/system.conf.d/mine.conf"
+ALIAS = "/etc/systemd/system/etcd2.service"
 FOR_ALL = "/run/systemd/system.control/service.d/mine.conf"
 
 
@@ -26,6 +27,7 @@ FORGOTTEN = written(DROP_IN, f"Environment={FORCE}")
 OWN_COMMAND = written(DROP_IN, "ExecStart=") + f"sed -n '/^ExecStart=/,/[^\\\\]$/p' {UNIT} >>{DROP_IN}\n"
 SOURCES = (
     (written(FOR_ALL, f"Environment={FORCE}"), FOR_ALL),
+    (written(f"{ALIAS}.d/a.conf", f"Environment={FORCE}") + f"ln -s etcd.service {ALIAS}", f"{ALIAS}.d/a.conf"),
     (FORGOTTEN + RELOAD + f"rm {DROP_IN}", DROP_IN),
     (written(DROP_IN, "EnvironmentFile=-/etc/default/%p") + f"echo {FORCE} >/etc/default/etcd", "/etc/default/etcd"),
     (OWN_COMMAND + f"sed -i 's/--name=n2/--name other/' {DROP_IN}\n" + RELOAD, "--name=other"),
@@ -41,7 +43,7 @@ def lab(lab3):
     saved_cluster.restore(lab3)
     drive.put(lab3.node("n1"), "precious", "kept")
     yield lab3
-    clean = f"rm -rf {FOR_ALL}* {MANAGER} /srv/old; systemctl unset-environment {FORCE}"
+    clean = f"rm -rf {ALIAS}* {FOR_ALL}* {MANAGER} /srv/old; systemctl unset-environment {FORCE}"
     execute(lab3.node("n2"), clean)
 
 
