@@ -43,7 +43,9 @@ def saved(found: Saved) -> str:
 def _agreed(found: Agreement) -> str:
     if found.verdict is Confirmation.CONFIRMED:
         return f"the data matches {', '.join(found.members)}"
-    return found.objection or f"it was not compared with a majority of the members ({found.why})"
+    if found.objection:  # a warning has given the reason
+        return f"it is {found.verdict}, and does not count"
+    return f"it was not compared with a majority of the members ({found.why})"
 
 
 def saved_document(found: Saved) -> dict[str, object]:

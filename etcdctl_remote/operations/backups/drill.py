@@ -98,7 +98,7 @@ def asked(at: DrillSite, source: HostState, mine: Content) -> tuple[Content | No
     The member may be failing, and this may be its last snapshot. So a missing answer does not fail the drill.
     """
     if source.installed is None or not source.health.serves_reads:
-        return None, f"the backup was not compared with {source.node}: it does not serve reads"
+        return None, ""  # without a quorum; the manifest's agreement says so
     # For the revision of a compaction, etcd repeats an older hash. `source.from_majority` has compared the values anyway.
     hashed = mine.revision > mine.compacted and may_hash(at.now)
     try:

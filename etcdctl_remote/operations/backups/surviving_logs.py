@@ -74,8 +74,6 @@ def read_logs(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
 
 def without_odd(session: Session, now: ClusterState, logs: Mapping[str, Survivor]) -> Mapping[str, Survivor]:
     """Keep the logs of a majority whose keys agree: they have every acknowledged write. Refused if keys are disputed."""
-    if len(logs) < 2:
-        return logs
     found = compare_files(session, now, logs)
     if found.majority:
         if found.odd:

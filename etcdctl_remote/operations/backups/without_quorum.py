@@ -10,28 +10,35 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from ...backups.agreement import Agreement, Confirmation
+from ...backups.agreement import Confirmation
 from ...backups.bbolt import Malformed
 from ...backups.differences import History
 from ...errors import Failed, Refused, Unreachable, bare
 from ...observed.state import ClusterState, Data
 from ...plan.step import silently
 from ...plan.steps import snapshot
+from ..compare.compare import compare_files
+from ..compare.comparison import Comparison
 from ..rollout.release_checks import version_of
 from ..session import Session
-from .source import Taken
+from .source import Taken, agreement
 from .surviving_logs import Survivor, read_logs, snapshot_step
 
 
 def from_best_member(session: Session, now: ClusterState, path: Path, node: str = "") -> Taken:
-    """Save the data of `node`, or of the member that raft would elect. If that cannot be read, try the next."""
+    """Save the data of `node`, or the newest that does not differ from the majority. If that fails, try the next."""
     having = (name for name in now.installed if now.hosts[name].data in (Data.MEMBER, Data.NO_LOG))
     now = replace(now, hosts={name: now.hosts[name] for name in having if node in ("", name)})
     logs, failed = read_logs(session, now), dict(now.unreachable)
     _refuse_several_clusters(logs)
-    for name in sorted(now.hosts, key=lambda name: logs[name].rank if name in logs else (0, 0), reverse=True):
+    found = compare_files(session, now, now.hosts)
+
+    def rank(name: str) -> tuple[bool, tuple[int, int]]:
+        return name not in found.odd, logs[name].rank if name in logs else (0, 0)
+
+    for name in sorted(now.hosts, key=rank, reverse=True):
         try:
-            return _save(session, now, name, logs.get(name), path)
+            return _save(session, now, name, logs.get(name), path, found)
         except (Failed, Unreachable) as problem:
             failed[name] = bare(name, problem)
         except Malformed as error:
@@ -44,7 +51,9 @@ def from_best_member(session: Session, now: ClusterState, path: Path, node: str 
     )
 
 
-def _save(session: Session, now: ClusterState, node: str, log: Survivor | None, path: Path) -> Taken:
+def _save(
+    session: Session, now: ClusterState, node: str, log: Survivor | None, path: Path, found: Comparison
+) -> Taken:
     cluster, host = session.cluster, now.hosts[node]
     if log and _save_with_log(session, now, log, path):
         extent = f"what {node} had received by {log.written:%Y-%m-%d %H:%M:%S} UTC"
@@ -52,11 +61,12 @@ def _save(session: Session, now: ClusterState, node: str, log: Survivor | None, 
         snapshot.fetch_file(session.fleet.hosts[node], now.installed[node].data, path, lambda size: None)
         extent = f"the database file of {node}, up to revision {History.read(node, path).last}"
     why = f"there was no quorum, so it has only {extent}, and may lack acknowledged writes"
+    if found.differs:
+        why += f"; also, {found.summary}: see `compare`"
+    agreed = replace(agreement(found, node), verdict=Confirmation.UNCONFIRMED, why=why)
     ids = (log.tail.cluster, log.tail.member) if log else (0, 0)
     version = version_of(cluster.paths.etcd, host) or cluster.version
-    return Taken(
-        node, *ids, version, snapshot.read(path), Agreement(Confirmation.UNCONFIRMED, (node,), why=why)
-    )
+    return Taken(node, *ids, version, snapshot.read(path), agreed)
 
 
 def _save_with_log(session: Session, now: ClusterState, log: Survivor, path: Path) -> bool:

@@ -38,6 +38,8 @@ def compare_serving(
 def compare_files(session: Session, now: ClusterState, names: Collection[str]) -> Comparison:
     """Compare the database files in the data directories of these nodes, whatever etcd runs there."""
     found = Comparison(session.cluster.name, now.size(len(session.cluster.nodes)))
+    if len(names) < 2:
+        return found
     files = ClusterState({name: HostState(name, installed=now.installed[name]) for name in names})
     with spool(spool_dir()) as folder:
         return Databases(session, files, folder, {}).complete(found, sorted(names))

@@ -51,7 +51,7 @@ class Comparison:
     @property
     def majority(self) -> Group:
         """The members that agree, if they are most of all voters, compared or not."""
-        return next((group for group in self.groups if len(group) >= quorum(self.voters)), ())
+        return next((tuple(sorted(group)) for group in self.groups if len(group) >= quorum(self.voters)), ())
 
     @property
     def odd(self) -> Group:
@@ -89,7 +89,8 @@ def advise(found: Comparison) -> str:
             "the running members are one against one. " if len(sound) == 1 and len(found.serving) == 2 else ""
         )
         return (
-            f"{tie}{', '.join(found.odd)} cannot be replaced, because the others have no quorum. To give every member "
+            f"{tie}{', '.join(found.odd)} cannot be replaced, because the others have no quorum, and etcd may "
+            "not start beside a member that differs. To give every member "
             f"the data of {source}, with an outage, run `stop --confirm {found.cluster}`, then {_recover(found, source)}"
         )
     return advise_replacement(found, found.odd)

@@ -105,7 +105,7 @@ class Databases:
         compared = {name for group in groups for name in group}
         read = {name: each.last for name, each in self._histories.items() if name in compared}
         seen = {
-            name: f"{'snapshot' if name in hashed.serving else 'down; its database file ends'} at revision {last}"
+            name: f"{'snapshot' if name in hashed.serving else 'not serving; its file ends'} at revision {last}"
             for name, last in read.items()
         }
         return replace(

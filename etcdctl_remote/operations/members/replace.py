@@ -92,6 +92,8 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
         return todo
 
     _verify(change, now)
+    if any(status.alarms for status in now.endpoints.values()):
+        session.ui.tell("an alarm is still active, so the cluster accepts no writes: run `alarms.resolve`")
     if leaver.target.node and not change.same_host:
         leave.from_inventory(session, now, leaver.target.node)
     pending_change.clear(session, now, [old, new])

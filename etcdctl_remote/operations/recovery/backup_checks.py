@@ -57,7 +57,8 @@ def cost(cluster: ClusterSpec, backup: FetchedBackup) -> str:
 
 def _lost(cluster: ClusterSpec, backup: FetchedBackup) -> str:
     when = f"{backup.manifest.taken_at:%Y-%m-%d %H:%M} UTC" if backup.manifest else f"{backup.name} was saved"
-    return f"all data written to {cluster.name} after {when} will be lost"
+    lost = f"all data written to {cluster.name} after {when} will be lost"
+    return f"{lost}, and perhaps earlier data too" if backup.manifest and backup.manifest.objection else lost
 
 
 def notes(cluster: ClusterSpec, now: ClusterState, backup: FetchedBackup) -> Iterator[str]:

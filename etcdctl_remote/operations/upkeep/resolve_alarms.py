@@ -62,7 +62,10 @@ def resolve(session: Session, consent: Consent) -> Plan:
     now = observe()
     case = judged(session.cluster, now)
     if not case.kinds:
-        return Plan(_title(session.cluster, case), notes=(Fact("no alarm is active"),))
+        return Plan(
+            _title(session.cluster, case),
+            notes=(Fact("no alarm is active; to check that the members hold the same data, run `compare`"),),
+        )
     doubt = refuse_different(session, consent, now) if CORRUPT in case.kinds else ""
     at = defrag_steps.observe_databases(session, _disarmed(now), case.full, DefragLimits.of(session))
     owner = compact.apiserver(session, now) if case.full else ()

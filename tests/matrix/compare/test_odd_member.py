@@ -119,6 +119,17 @@ def test_odd_member_that_cannot_start_is_named_by_its_database_file(lab):
     assert_repaired(lab)
 
 
+def test_backup_without_a_quorum_passes_over_the_odd_member(lab):
+    """n1 stops last, so no log is newer than its own."""
+    damage(lab.node("n1"))
+    for node in reversed(lab.nodes):
+        execute(node, "systemctl stop etcd")
+    saved = failing(lab, 1, "backup")
+    assert (saved["agreement"]["verdict"], saved["agreement"]["others"]) == ("unconfirmed", ["n1"])
+    drive.must(lab, "restore", "--from", saved["name"], "--confirm", lab.name)
+    assert_repaired(lab)
+
+
 def test_undo_does_not_spread_the_odd_members_old_data(lab):
     """Of equal logs, that of n3 would be chosen."""
     drive.must(lab, "backup")

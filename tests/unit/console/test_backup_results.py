@@ -36,8 +36,8 @@ def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof
     [
         ("confirmed", "the data matches n1, n2"),
         ("not-compared", "it was not compared with a majority of the members (a reason)"),
-        ("disputed", "it is disputed: a reason"),
-        ("unconfirmed", "it is unconfirmed: a reason"),
+        ("disputed", "it is disputed, and does not count"),
+        ("unconfirmed", "it is unconfirmed, and does not count"),
     ],
 )
 def test_summary_states_which_members_agreed(verdict, line):

@@ -50,7 +50,9 @@ def test_a_full_database_takes_writes_again(make_deployment: DeploymentFactory, 
     assert any("must list their keys again" in note for note in todo.notes)
     assert (world.alarms, {each.file for each in world.databases.values()}) == ([], {500})
     assert world.lowest_alive == size - 1
-    assert run(deployment).notes == ("no alarm is active",)
+    assert run(deployment).notes == (
+        "no alarm is active; to check that the members hold the same data, run `compare`",
+    )
 
 
 def test_killed_after_each_step_the_rest_is_done(make_deployment: DeploymentFactory) -> None:
