@@ -14,13 +14,11 @@ from ...errors import Failed
 from ...observed import patroni
 from ...observed.keys import KeyValue
 from ...observed.patroni import Scopes
-from ...plan.step import Fact, adding_up
+from ...plan.step import Fact
 from ...plan.steps.snapshot import Damaged, fetch_file
 from ...quantities import counted
 from ..session import Session, spool_dir
 
-LARGEST = 256 << 20
-"""Bytes of a host's database that are downloaded just for a plan."""
 NAMED = 5
 
 
@@ -38,7 +36,7 @@ class OldKeys:
         """Count the keys with a lease that come back."""
         back = sorted(key for key in self.leased if with_patroni or patroni.prefix_of(key) not in self.scopes)
         if self.revision is None:
-            yield "keys with a lease (locks, leaders) were not counted, nor Patroni's: the data is too large, or unreadable"
+            yield "keys with a lease (locks, leaders) were not counted, nor Patroni's: the data cannot be read"
         elif back:
             names = " ".join(map(untrusted.key, back[:NAMED])) + (" …" if back[NAMED:] else "")
             yield (
@@ -73,13 +71,8 @@ def in_file(path: Path) -> OldKeys:
 
 def on_host(session: Session, node: str, *directories: str) -> OldKeys:
     """Read the database file in the first of these data directories that has one."""
-
-    def within_limit(done: int, most: int) -> None:
-        if done > most:
-            raise Failed(f"{node}: the database is too large to be read for a plan")
-
     for data in directories:
         with suppress(Failed), spool(spool_dir()) as folder:
-            fetch_file(session.fleet.hosts[node], data, folder / "db", adding_up(within_limit, LARGEST))
+            fetch_file(session.fleet.hosts[node], data, folder / "db", lambda size: None)
             return in_file(folder / "db")
     return OldKeys()
