@@ -170,9 +170,8 @@ def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> 
         case SourceKind.LOADED:
             files = [Layout.UNIT, *(untrusted.line(each.value) for each in option([source], "DropInPaths"))]
             seen = f"what systemd loaded earlier from {' '.join(files)} {change.does}"
-            down = (
-                host.unit.needs_reload and not host.health.ok
-            )  # a deploy also ends a start that is under way
+            # A deploy also ends a start that is under way.
+            down = host.unit.needs_reload and host.unit.active != "active"
             fix = "run `deploy` to load the files" if down else f"run `{_RELOAD}` on {node}"
         case SourceKind.MANAGER:
             seen = f"systemd's environment for all services {change.does}"
