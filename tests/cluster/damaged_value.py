@@ -19,12 +19,17 @@ def put(lab):
     drive.put(lab.nodes[0], KEY, GOOD)
     stored = 'grep -ac "$1" /var/lib/etcd/member/snap/db || true'
     until(lambda: all(int(execute(node, stored, GOOD)) for node in lab.nodes[:3]))
-    drive.put(lab.nodes[0], "/app/next", "write")
+    drive.put(lab.nodes[0], "/app/next", "x" * 2000)  # bbolt may keep a bucket of less than 1 KiB in memory
 
 
 def damage(node):
-    execute(node, _OVERWRITE, GOOD)
-    assert drive.get(node, KEY) == EVIL
+    """A commit may move the value between the search and the write."""
+
+    def overwritten():
+        execute(node, _OVERWRITE, GOOD)
+        return drive.get(node, KEY) == EVIL
+
+    until(overwritten, f"{node.name} still serves the good value")
 
 
 def values(nodes):
