@@ -23,13 +23,10 @@ def put(lab):
 
 
 def damage(node):
-    """A commit may move the value between the search and the write."""
-
-    def overwritten():
-        execute(node, _OVERWRITE, GOOD)
-        return drive.get(node, KEY) == EVIL
-
-    until(overwritten, f"{node.name} still serves the good value")
+    """A snapshot makes etcd commit now. A later commit could reuse a page between the search and the write."""
+    execute(node, "etcdctl.sh snapshot save /root/committed.db && rm /root/committed.db")
+    execute(node, _OVERWRITE, GOOD)
+    assert drive.get(node, KEY) == EVIL
 
 
 def values(nodes):
