@@ -6,11 +6,11 @@ sshd serves no channel while it waits for a name server. With one that is down, 
 from __future__ import annotations
 
 import errno
-import ipaddress
 import time
 from dataclasses import dataclass, field
 
 from .. import scripts
+from ..desired.inventory.words import is_ip_address
 from .host import Command, Host
 
 KEPT = 30.0
@@ -25,23 +25,15 @@ class Resolver:
 
     def target(self, host: Host, name: str) -> str:
         """Return the name's address, or the name if it has several for sshd to try; OSError if it has none."""
-        if _is_address(name):
+        if is_ip_address(name):
             return name
         if name not in self.answers or time.monotonic() - self.answers[name][0] > KEPT:
             command = Command(
                 scripts.load("preflight/resolve"), (name,), f"resolve {name}", root=False, writes=False
             )
-            found = set(filter(_is_address, host.run(command).text.split()))
+            found = set(filter(is_ip_address, host.run(command).text.split()))
             self.answers[name] = time.monotonic(), found
         _, found = self.answers[name]
         if not found:
             raise OSError(errno.EHOSTUNREACH, f"{name} does not resolve")
         return name if len(found) > 1 else min(found)
-
-
-def _is_address(text: str) -> bool:
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True

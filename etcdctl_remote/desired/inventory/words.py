@@ -58,7 +58,9 @@ LISTENER = re.compile(
 def listener(text: str) -> str:
     """Check an entry of `listen`."""
     found = LISTENER.fullmatch(text)
-    named = found and (found["host"] in (OWN_ADDRESS, "localhost") or _is_address(found["host"].strip("[]")))
+    named = found and (
+        found["host"] in (OWN_ADDRESS, "localhost") or is_ip_address(found["host"].strip("[]"))
+    )
     if not (found and named and 0 < int(found["port"] or 1) < 65536):
         raise ValueError(
             f"{text!r} is not something to listen on; expected [http://]HOST[:PORT], where HOST is `{OWN_ADDRESS}`, "
@@ -128,7 +130,7 @@ def loopback_refused(text: str) -> str:
 
 def ssh_host(text: str) -> str:
     """Check the host that SSH connects to: an address, a host name, or an OpenSSH alias."""
-    if _is_address(text):
+    if is_ip_address(text):
         return str(ipaddress.ip_address(text))
     if "@" in text:
         raise ValueError(f"{text!r} includes a user; write only the host, and put the user under `ssh.user`")
@@ -277,7 +279,7 @@ def is_host_name(text: str) -> bool:
 
 def is_loopback(text: str) -> bool:
     """Whether this is an address of the loopback interface."""
-    return _is_address(text) and ipaddress.ip_address(text).is_loopback
+    return is_ip_address(text) and ipaddress.ip_address(text).is_loopback
 
 
 def is_local(host: str) -> bool:
@@ -285,7 +287,8 @@ def is_local(host: str) -> bool:
     return host == "localhost" or is_loopback(host)
 
 
-def _is_address(text: str) -> bool:
+def is_ip_address(text: str) -> bool:
+    """Whether it is an IPv4 or IPv6 address."""
     try:
         ipaddress.ip_address(text)
     except ValueError:
