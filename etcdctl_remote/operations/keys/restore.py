@@ -6,6 +6,7 @@ Dangers, and what is done about them:
 - A newer value is lost if it is replaced. That happens only with `overwrite`, and needs the cluster's name.
 - A key with a lease, such as a lock, would come back without it and never expire. It is left out.
 - An old key of Patroni's, such as a request for a switchover, could change PostgreSQL's primary. It is left out.
+- A member's history may be damaged. Every member that serves must have the same keys at that revision.
 - The keys could fill the database, and etcd would reject all writes. That is refused.
 """
 
@@ -80,6 +81,8 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
     former = _collected(
         read(source) if isinstance(source, int) else keys_in_backup(source, request.selection)
     )
+    if isinstance(source, int):
+        _refuse_disputed(session, request, source, former, set(now.serving) - {node})
     today = in_cluster(session) if any(map(patroni.prefix_of, former)) else {}
     step = WriteKeys(node, "", (), connect)
     todo = plan(request, former, _digests(read(0)), step, set(patronis_own(former, today)))
@@ -93,6 +96,18 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
         _refuse_without_room(cluster, now, _weight(written))
         carry_out(session, consent, todo, now, run)
     return todo
+
+
+def _refuse_disputed(
+    session: Session, request: KeyRequest, revision: int, former: Keys, others: Collection[str]
+) -> None:
+    """Refuse keys from one member's history unless the other members have the same."""
+    expected = _digests(former.values())
+    for node in sorted(others):
+        connect = partial(admin.as_node, session, node, keys.LARGEST_ANSWER)
+        if _digests(_read(node, connect, request.selection, revision)) != expected:
+            said = f"the members disagree about these keys at revision {revision}"
+            raise unchanged(Refused(Coded("data-differs", said), "run `compare`, which names the repair"))
 
 
 def patronis_own(former: Keys, today: Scopes) -> Iterator[bytes]:

@@ -170,3 +170,11 @@ def test_new_host_gets_no_data_from_the_odd_leader(lab_factory):
         assert "the data of n1 differs" in failing(lab, 4, *words.split())["error"]
     drive.must(lab, "replace-node", "--name", "n1", "--with", "n4", "--confirm", lab.name)
     assert values(lab.nodes[1:]) == {GOOD}
+
+
+def test_keys_are_not_restored_from_the_odd_leaders_history(lab):
+    damage(lab.node("n1"))
+    revision = execute(lab.node("n2"), 'etcdctl.sh get "$1" -w fields | grep ModRevision', KEY).split()[-1]
+    execute(lab.node("n2"), 'etcdctl.sh del "$1"', KEY)
+    refused = failing(lab, 4, "restore", "--revision", revision, "--key", KEY, "-y")
+    assert (refused["error_code"], values(lab.nodes)) == ("data-differs", {""})
