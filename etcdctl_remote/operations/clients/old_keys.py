@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -67,6 +67,12 @@ def in_file(path: Path) -> OldKeys:
         return OldKeys()
     with_lease = frozenset(key for key in leased if leased[key])
     return OldKeys(revisions.last, len(leased), with_lease, patroni.scopes(last.values()))
+
+
+def newest(session: Session, directories: Mapping[str, Sequence[str]]) -> OldKeys:
+    """Read the database files of several members of one cluster, and return the one with the last write."""
+    found = (on_host(session, node, *places) for node, places in directories.items())
+    return max(found, key=lambda each: each.revision or 0, default=OldKeys())
 
 
 def on_host(session: Session, node: str, *directories: str) -> OldKeys:

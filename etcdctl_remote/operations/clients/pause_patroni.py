@@ -9,14 +9,17 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 from ... import untrusted
 from ...backups.spool import refuse_full
 from ...observed.patroni import CONFIG, LASTING, LEADER, SYNC, PatroniScope, Scopes, selection
 from ...plan.steps.edit_snapshot import request
+from ..session import Session
 from . import old_keys
 from .old_keys import OldKeys
+from .patroni import in_cluster
 from .resume_patroni import OUR_PAUSE, RECORD, paused_by_us
 
 
@@ -29,6 +32,12 @@ class Pause:
     folder: Path
     read_again: Callable[[], Scopes] = dict
     """Reads the running cluster: the operator may have paused Patroni while the plan waited for an answer."""
+
+    @classmethod
+    def of(cls, session: Session, old: OldKeys, folder: Path) -> Pause:
+        """Read the running cluster, for a rebuild from data with these keys."""
+        read = partial(in_cluster, session)
+        return cls(old, read(), folder, read)
 
     @property
     def into(self) -> Path:
@@ -61,8 +70,8 @@ class Pause:
             if members is not None:
                 yield (
                     f"{said}. It is paused until its primary has taken that key again; a primary that has demoted "
-                    "itself is promoted again. If this run ends before that, check `patronictl list`, then run "
-                    "`patronictl resume`"
+                    "itself is promoted again, so Patroni must run on the last primary's host. If this run ends before "
+                    "that, check `patronictl list`, then run `patronictl resume`"
                 )
             else:
                 yield f"{said}. It stays paused, until you run `patronictl resume`" if scope.paused else said
@@ -79,6 +88,14 @@ class Pause:
             may_run = today.members or not today.config
             pause = paused_by_us(scope) or (scope.config and not scope.paused and may_run)
             yield scope, {*old.members, *today.members} if pause else None
+
+
+def changed_leaders(old: OldKeys, later: OldKeys) -> Iterator[str]:
+    """Name the scopes whose old leader key would depose a member that has led since."""
+    for prefix in sorted(old.scopes.keys() & later.scopes.keys()):
+        was, since = (untrusted.key(each.scopes[prefix].value(LEADER)) for each in (old, later))
+        if was and since and was != since:
+            yield f"{old.scopes[prefix]} would promote {was}, although {since} has been the primary since"
 
 
 def stale_leaders(old: OldKeys) -> Iterator[str]:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -33,7 +33,7 @@ from .patroni import ask
 OUR_PAUSE = "on"
 """Patroni reads it as true. `patronictl` writes `true`, so an operator's pause is never taken for ours."""
 RECORD = b"/etcdctl-remote/paused"
-"""Followed by a scope's prefix, the key that lists its members until the wait is over."""
+"""Followed by a scope's prefix, the key that lists its members until the pause has ended."""
 BY_HAND = (
     "Check that `patronictl list` shows every member running; `patronictl restart SCOPE MEMBER` starts a stopped one. If "
     "none is the leader, run `patronictl failover --candidate MEMBER` for the last primary. Then run `patronictl resume`"
@@ -49,7 +49,7 @@ def paused_by_us(scope: PatroniScope) -> bool:
 def resume(session: Session, todo: Plan) -> Plan:
     """Wait for each paused scope, and resume it. Return notes on those that stay paused."""
     try:
-        records = ask(session, lambda etcd: list(keys.read(etcd, Selection((RECORD + b"/",)))))
+        members = ask(session, _recorded)
     except Failed as problem:
         if not any(isinstance(step, EditSnapshot) for step in todo.steps):
             return Plan("")
@@ -58,17 +58,17 @@ def resume(session: Session, todo: Plan) -> Plan:
             f"the data is restored, but {problem.what}, so it may be STILL PAUSED. {BY_HAND}",
         )
         return Plan("", notes=(note,), left_out=("Patroni",), incomplete=True)
-    if not records:
+    if not members:
         return Plan("")
-    members = {each.key.removeprefix(RECORD): each.value.splitlines() for each in records}
     try:
         with StageReporter(session, 1).stage("wait for Patroni's primary, then end the pause"):
             left = _wait(session, members)
     except KeyboardInterrupt as pressed:
         raise KeyboardInterrupt(f"the data is restored, but Patroni is still paused. {BY_HAND}") from pressed
-    with suppress(Failed):  # without our pause, a record has no effect
-        ends = {"key": keys.text(RECORD + b"/"), "range_end": keys.text(RECORD + b"0")}
-        ask(session, lambda etcd: etcd.ask("/v3/kv/deleterange", ends))
+    if not left:
+        with suppress(Failed):  # without our pause, a record has no effect
+            ends = {"key": keys.text(RECORD + b"/"), "range_end": keys.text(RECORD + b"0")}
+            ask(session, lambda etcd: etcd.ask("/v3/kv/deleterange", ends))
     notes = tuple(
         Coded(
             "patroni-paused",
@@ -77,6 +77,21 @@ def resume(session: Session, todo: Plan) -> Plan:
         for prefix, why in left.items()
     )
     return Plan("", notes=notes, left_out=tuple(map(untrusted.key, left)), incomplete=bool(notes))
+
+
+def still_paused(session: Session) -> Iterator[Coded]:
+    """Report the scopes that a rebuild has left paused, because it was killed or their primary did not report."""
+    with suppress(Failed):
+        for scope in ask(session, lambda etcd: patroni.read(etcd, _recorded(etcd))).values():
+            if paused_by_us(scope):
+                said = f"{scope} is still paused after a restore, so it does not fail over"
+                yield Coded("patroni-paused", f"{said}. {BY_HAND}")
+
+
+def _recorded(etcd: MemberApi) -> dict[bytes, list[bytes]]:
+    """Read the members of each scope that a rebuild has paused."""
+    records = keys.read(etcd, Selection((RECORD + b"/",)))
+    return {each.key.removeprefix(RECORD): each.value.splitlines() for each in records}
 
 
 def _wait(session: Session, members: Mapping[bytes, Collection[bytes]]) -> dict[bytes, str]:

@@ -27,7 +27,7 @@ from ...plan.steps.data import ASIDE, MoveBack
 from ...plan.steps.node import WriteFiles
 from ..carry_out import carry_out
 from ..clients import old_keys
-from ..clients.pause_patroni import stale_leaders
+from ..clients.pause_patroni import changed_leaders, stale_leaders
 from ..consent import Consent
 from ..rollout import apply, planner
 from ..rollout.desired_state import DesiredState
@@ -116,12 +116,24 @@ def plan(cluster: ClusterSpec, now: ClusterState, destroyed: Destroyed) -> Plan:
 def _old_keys(session: Session, found: list[Destroyed], chosen: Destroyed) -> Plan:
     """Say which locks and leaders come back. Patroni can have chosen another primary only with a later cluster."""
     node, data = min(chosen.aside), session.cluster.paths.data
-    date, _ = chosen.aside[node]
-    old = old_keys.on_host(session, node, f"{data}.{date}", f"{data}/{ASIDE}.{date}")
+    places = _directories(data, chosen)[node]
+    old = old_keys.on_host(session, node, *places)
     todo = Plan("").with_notes(old.notes(with_patroni=True))
-    if any(other.date > chosen.date and other.cluster_id != chosen.cluster_id for other in found):
-        return todo.with_dangers(Coded("loses-writes", said) for said in stale_leaders(old))
-    return todo.with_notes(stale_leaders(old))
+    later = [other for other in found if other.date > chosen.date and other.cluster_id != chosen.cluster_id]
+    if not (later and old.scopes):
+        return todo.with_notes(stale_leaders(old))
+    if harm := "; ".join(changed_leaders(old, old_keys.newest(session, _directories(data, later[0])))):
+        raise Refused(
+            f"if the data of {chosen.date} is moved back as it is, {harm}; nothing was changed",
+            f"a restore keeps the primary. Copy member/snap/db from {' or '.join(places)} on {node} to this computer, "
+            "then run `restore --from FILE`",
+        )
+    return todo.with_dangers(Coded("loses-writes", said) for said in stale_leaders(old))
+
+
+def _directories(data: str, destroyed: Destroyed) -> dict[str, tuple[str, ...]]:
+    """Say where each node's data lies: beside its data directory, or in it if that is a mount point."""
+    return {node: (f"{data}.{date}", f"{data}/{ASIDE}.{date}") for node, (date, _) in destroyed.aside.items()}
 
 
 def _with_lost(cluster: ClusterSpec, destroyed: Destroyed, todo: Plan) -> Plan:

@@ -36,7 +36,7 @@ from ..auth import tokens
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
 from ..carry_out import carry_out
-from ..clients import old_keys, patroni
+from ..clients import old_keys
 from ..clients.pause_patroni import Pause
 from ..consent import Consent
 from ..rollout import apply
@@ -78,12 +78,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
 
     at, content = datetime.now(UTC), trial.content if trial else backup.content
     command = revisions.restore_command_with_bump(cluster, now, content.revision if content else None, at)
-    pause = Pause(
-        old_keys.in_file(backup.path),
-        patroni.in_cluster(session),
-        folder,
-        lambda: patroni.in_cluster(session),
-    )
+    pause = Pause.of(session, old_keys.in_file(backup.path), folder)
     job = Rebuild("restore", want, now, backup.path, command, at, interrupted_run(session, now), pause=pause)
     todo = plan(job, backup, trial).with_notes(pause.notes())
     auth = tokens.rebuild_notes(session, in_backup=trial.auth if trial else None)

@@ -33,7 +33,7 @@ from ..auth import tokens
 from ..backups.surviving_logs import Survivor, furthest, read_logs, snapshot_step, without_odd
 from ..carry_out import carry_out
 from ..clients import old_keys, patroni
-from ..clients.pause_patroni import Pause, stale_leaders
+from ..clients.pause_patroni import Pause, changed_leaders, stale_leaders
 from ..consent import Consent
 from ..rollout import apply
 from ..rollout.desired_state import DesiredState
@@ -71,15 +71,9 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     if note is None or before is None:
         return undo_by_renames(session, consent, want, why="")
     node, config = min(before.installed.items())
-    pause = Pause(
-        old_keys.on_host(session, node, config.data),
-        patroni.in_cluster(session),
-        folder,
-        lambda: patroni.in_cluster(session),
-    )
-    as_it_is = (*pause.old.notes(with_patroni=True), *stale_leaders(pause.old))
+    pause = Pause.of(session, old_keys.on_host(session, node, config.data), folder)
     if not (revisions.can_raise(cluster.version) or pause.old.scopes or pause.today):
-        return undo_by_renames(session, consent, want, "", as_it_is)
+        return _by_renames(session, consent, want, pause, "")
 
     other_members.refuse_running(session, cluster, now)
     logs = read_logs(session, before)
@@ -87,8 +81,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     try:
         logs = without_odd(session, before, logs)
     except Refused as disputed:  # each member gets its own data back
-        _refuse_running_patroni(pause, disputed.what)
-        return undo_by_renames(session, consent, want, disputed.what, as_it_is)
+        return _by_renames(session, consent, want, pause, disputed.what)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     at, note = datetime.now(UTC), replace(note, undone=0)
@@ -109,8 +102,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
             raise
         except (Failed, Refused) as problem:
             why = "; ".join(f"{name}: {what}" for name, what in problem.by_host.items()) or problem.message
-            _refuse_running_patroni(pause, why)
-            todo = undo_by_renames(session, consent, job.want, why, as_it_is)
+            todo = _by_renames(session, consent, job.want, pause, why)
             return
         with rebuild.hint_on_failure():
             after = session.execute(replace(todo, stages=_switch(job)))
@@ -165,14 +157,21 @@ def _switch(job: Rebuild) -> tuple[Stage, ...]:
     )
 
 
-def _refuse_running_patroni(pause: Pause, why: str) -> None:
-    """Refuse renames, which bring back the old leader key, while a Patroni would act on it."""
-    if running := ", ".join(str(scope) for scope in pause.today.values() if scope.members):
+def _by_renames(session: Session, consent: Consent, want: DesiredState, pause: Pause, why: str) -> Plan:
+    """Move the old data back as it is, unless Patroni would act on its leader key. `why` says what else has failed."""
+    harm = [f"{scope} may promote a replica" for scope in pause.today.values() if scope.members]
+    if pause.old.scopes and not patroni.serving(session):
+        restored = old_keys.newest(session, dict.fromkeys(session.fleet.hosts, (want.cluster.paths.data,)))
+        harm += changed_leaders(pause.old, restored)
+    if harm:
         raise Refused(
-            f"the previous data could not be rebuilt: {why}. Moved back as it is, it may make {running} promote a "
-            "replica; nothing was changed",
-            "fix that, or stop Patroni on all hosts until its keys have expired; then run the task again",
+            f"the previous data could not be rebuilt: {why}. If it is moved back as it is, {'; '.join(harm)}; "
+            "nothing was changed",
+            "fix that. Or stop Patroni on all hosts, and let etcd run until Patroni's keys have expired. Then run the "
+            "task again",
         )
+    notes = (*pause.old.notes(with_patroni=True), *stale_leaders(pause.old))
+    return undo_by_renames(session, consent, want, why, notes)
 
 
 def _title(job: Rebuild) -> str:

@@ -77,7 +77,7 @@ def status(session: Session) -> Status:
         "client-port-closed", client_port.unreached(cluster, session.fleet, now, suspects.result())
     )
     waiting = coded("ca-replacement-unfinished", _waiting(held))
-    first = tuple(_first(session, now))
+    first = (*_first(session, now), *_paused(session, held, now))
     if any(each.code == "destroyed" for each in first):  # it also says what `deploy` would do
         advice = tuple(each for each in advice if each.code != "not-installed")
     return replace(
@@ -89,6 +89,15 @@ def _slow_members(session: Session) -> list[str]:
     """Name the members that logged slow work in the last minute."""
     logs = session.fleet.spread(session.fleet.hosts, lambda host: log_events.read(host, 60))
     return [name for name, log in logs.items() if isinstance(log, Log) and len(log.of(*SLOW)) >= SLOW_EVENTS]
+
+
+def _paused(session: Session, held: Generation | None, now: ClusterState) -> Iterator[Coded]:
+    """Ask only a cluster that has been rebuilt: it has a restore's note, or not its first id."""
+    first_id = held and held.formed and held.formed.cluster_id in now.cluster_ids
+    if held and not now.denied and (not first_id or restore_state.read_note(session.cluster, now)):
+        from ..clients.resume_patroni import still_paused
+
+        yield from still_paused(session)
 
 
 def _without_tls(cluster: ClusterSpec) -> Iterator[Coded]:

@@ -87,12 +87,14 @@ def test_without_its_primary_patroni_stays_paused_and_the_printed_commands_help(
             pair.stop("pg2")
             done = drive.run(lab3, *RESTORE, "--confirm", lab3.name)
             assert (done.code, "STILL PAUSED: pg2 did not report" in done.err) == (1, True), done
+            assert "patroni-paused" in drive.document(lab3, "status")["advice_codes"]
             pair.start("pg2")
             pair.until(lambda: "pg2" in pair.patronictl("list"))
             pair.patronictl("restart sql pg2 --force")
             pair.until(lambda: "stopped" not in pair.patronictl("list"))
             pair.patronictl("failover --candidate pg2 --force")
             pair.patronictl("resume")
+        assert "patroni-paused" not in drive.document(lab3, "status")["advice_codes"]
 
 
 def test_an_old_request_for_a_failover_does_not_come_back(lab3, programs):

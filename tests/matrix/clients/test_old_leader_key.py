@@ -1,0 +1,59 @@
+"""Data that is moved back as it is must not name a former primary. These tests write Patroni's keys themselves."""
+
+from __future__ import annotations
+
+import base64
+import re
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import damaged_value, drive, saved_cluster
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+SCOPE = "/service/sql/"
+HARM = "would promote pg1, although pg2 has been the primary since"
+
+
+def lead(lab, name):
+    """The scope is paused by its operator, so that no restore waits for a primary."""
+    for key, value in {"initialize": "7", "config": '{"pause": true}', "leader": name}.items():
+        drive.put(lab.nodes[0], SCOPE + key, value)
+
+
+def test_undo_of_a_destroy_is_refused_and_the_advised_restore_has_no_leader_key(lab3, tmp_path):
+    saved_cluster.restore(lab3)
+    first, confirm = lab3.nodes[0], ("--confirm", lab3.name)
+    lead(lab3, "pg1")
+    drive.put(first, "/app", "old")
+    drive.must(lab3, "destroy", *confirm)
+    date = execute(first, "ls -d /var/lib/etcd.* /var/lib/etcd/moved* 2>/dev/null || true").strip()[-15:]
+    drive.deploy(lab3)
+    lead(lab3, "pg2")
+    drive.must(lab3, "destroy", *confirm)
+
+    done = drive.run(lab3, "destroy", "--undo", "--date", date, *confirm)
+    assert (done.code, HARM in done.err) == (4, True), done
+
+    places = re.search(r"from (\S+) or (\S+) on n1", done.err).groups()
+    copied = execute(first, 'cat "$1/member/snap/db" "$2/member/snap/db" 2>/dev/null | base64', *places)
+    (tmp_path / "db").write_bytes(base64.b64decode(copied))
+    drive.must(lab3, "restore", "--from", str(tmp_path / "db"), *confirm)
+    assert (drive.get(first, "/app"), drive.get(first, f"{SCOPE}leader")) == ("old", "")
+
+
+def test_undo_by_renames_is_refused_while_etcd_is_down(lab3):
+    saved_cluster.restore(lab3)
+    confirm = ("--confirm", lab3.name)
+    lead(lab3, "pg1")
+    damaged_value.put(lab3)
+    drive.must(lab3, "backup")
+    damaged_value.damage(lab3.node("n1"))
+    drive.must(lab3, "restore", "--from", "latest", *confirm)
+    execute(lab3.node("n3"), "rm /var/lib/etcd/moved-aside.*/member/snap/db")  # leaves one against one
+    lead(lab3, "pg2")
+    drive.must(lab3, "stop", *confirm)
+
+    done = drive.run(lab3, "restore", "--undo", *confirm)
+    assert (done.code, HARM in done.err) == (4, True), done
