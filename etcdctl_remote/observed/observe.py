@@ -51,9 +51,7 @@ def command(cluster: ClusterSpec, question: Question, *, packed: bool = False) -
 def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
     """Ask one host for everything we need to know; raises Failed if the output is incomplete."""
     before = time.time()
-    result = host.run(
-        command(cluster, question, packed=bool(question.paths))
-    )  # their texts are most of an answer
+    result = host.run(command(cluster, question, packed=True))  # the texts of files are most of an answer
     text = untrusted.unpacked(result.stdout).decode("utf-8", "replace")
     if not text.endswith(END):
         raise Failed(
