@@ -1,4 +1,7 @@
-"""Findings from the members' state: who does not serve at all. The advice is that of `status`. Pure."""
+"""Findings from the members' state: who does not serve at all. Pure.
+
+The advice is left to `status`, which also knows the certificates and any unfinished task.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 from ...desired.inventory.model import ClusterSpec
 from ...observed.alarms import standing
-from ...observed.diagnosis.faults import diagnose, listed
+from ...observed.diagnosis.faults import listed
 from ...observed.health import StatusRow
 from ...observed.rows import rows
 from ...observed.state import ClusterState
@@ -36,13 +39,13 @@ def with_outages(cluster: ClusterSpec, now: ClusterState, slow: Sequence[FoundCa
 
 
 def _outages(cluster: ClusterSpec, now: ClusterState) -> Iterator[FoundCause]:
-    members, faults = rows(cluster, now, {}), diagnose(cluster, now)
+    members = rows(cluster, now, {})
     for row in members:
         joined = listed(now, row) or not now.members or (row.node in now.installed)
         if row.node and joined and (found := _outage(now, row)):
             cause, seen = found
-            advice = (each.advice for each in faults if each.row.node == row.node)
-            yield FoundCause(cause, row.node, Sign(seen, next(advice, "`status` says why, and what to do")))
+            advice = "; if it was only stopped, run `start`" if cause is STOPPED else ""
+            yield FoundCause(cause, row.node, Sign(seen, f"`status` says why, and what to do{advice}"))
     for alarm in standing(now, members):
         yield FoundCause(ALARM, alarm.who, Sign(f"{alarm.kind} is active", alarm.fix))
 
