@@ -3,6 +3,10 @@
 # Arguments: files and directories.
 # Writes: nothing.
 
-on='^[^#;]*(force[-_]new[-_]cluster["'\'']? *[=:] *["'\'']?[1ty]|-force-new-cluster([^=]|$))'
-grep -rlsiIE -D skip -e "$on" -- "$@"
+on='^[[:space:]]*([^#;[:space:]][^#]*)?(force[-_]new[-_]cluster["'\'']? *[=:] *["'\'']?([1ty]|on)|-force-new-cluster([^=]|$))'
+grep -RlsiIE -D skip -e "$on" -- "$@"
+# The units among them may name further files.
+grep -RhsI -D skip -e '^EnvironmentFile=' -- "$@" | while IFS='=' read -r _ file; do
+  grep -lsiIE -D skip -e "$on" -- "${file#-}" /dev/null
+done
 exit 0

@@ -191,10 +191,22 @@ def test_force_new_cluster_is_found_in_every_spelling_unless_it_is_off(host, tmp
         "  --force-new-cluster \\",
         "force-new-cluster: true",
         "-force-new-cluster=1",
+        "force-new-cluster: on",
+        "ExecStart=sh -c '. env; exec etcd --force-new-cluster'",
     ]
-    off = ["#ETCD_FORCE_NEW_CLUSTER=true", "--force-new-cluster=false", "force-new-cluster: false"]
+    off = [
+        "  ; --force-new-cluster",
+        "#ETCD_FORCE_NEW_CLUSTER=true",
+        "--force-new-cluster=false",
+        "force-new-cluster: false",
+    ]
     (old := tmp_path / "old").mkdir()
     for number, line in enumerate((*on, *off)):
         (old / str(number)).write_text(f"{line}\n")
+    (old / "0").symlink_to((old / "0").rename(tmp_path / "linked"))
+    (old / "unit").write_text(f"EnvironmentFile=-{tmp_path}/linked\n")
     code, said, *_ = host.run("adoption/forced", old, "", tmp_path / "absent")
-    assert (code, sorted(said.split())) == (0, [f"{old}/{number}" for number in range(len(on))])
+    assert (code, sorted(said.split())) == (
+        0,
+        [f"{tmp_path}/linked", *(f"{old}/{number}" for number in range(len(on)))],
+    )
