@@ -13,13 +13,13 @@ from .. import scripts
 from ..desired.inventory.words import is_ip_address
 from .host import Command, Host
 
-KEPT = 30.0
-"""Seconds for which an answer is used again."""
+KEPT, KEPT_EMPTY = 30.0, 2.0
+"""Seconds for which an answer is used again. A task that looks again must not get the same failure."""
 
 
 @dataclass(frozen=True)
 class Resolver:
-    """One host's recent answers, each with its time."""
+    """One host's recent answers, each with the time until which it is used."""
 
     answers: dict[str, tuple[float, set[str]]] = field(default_factory=dict)
 
@@ -27,12 +27,12 @@ class Resolver:
         """Return the name's address, or the name if it has several for sshd to try; OSError if it has none."""
         if is_ip_address(name):
             return name
-        if name not in self.answers or time.monotonic() - self.answers[name][0] > KEPT:
+        if name not in self.answers or time.monotonic() > self.answers[name][0]:
             command = Command(
                 scripts.load("preflight/resolve"), (name,), f"resolve {name}", root=False, writes=False
             )
             found = set(filter(is_ip_address, host.run(command).text.split()))
-            self.answers[name] = time.monotonic(), found
+            self.answers[name] = time.monotonic() + (KEPT if found else KEPT_EMPTY), found
         _, found = self.answers[name]
         if not found:
             raise OSError(errno.EHOSTUNREACH, f"{name} does not resolve")
