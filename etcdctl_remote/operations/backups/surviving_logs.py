@@ -74,7 +74,9 @@ def read_logs(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
 
 def without_odd(session: Session, now: ClusterState, logs: Mapping[str, Survivor]) -> Mapping[str, Survivor]:
     """Keep the logs of a majority whose keys agree: they have every acknowledged write. Refused if keys are disputed."""
-    found = compare_files(session, now, logs)
+    # A copy of a member's directory on another host gets no second vote.
+    by_member = {log.tail.member: log.node for log in sorted(logs.values(), key=lambda log: log.rank)}
+    found = compare_files(session, now, list(by_member.values()))
     if found.majority:
         if found.odd:
             session.ui.tell(f"{found.summary}, and is not used")
