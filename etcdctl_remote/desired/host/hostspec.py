@@ -105,6 +105,8 @@ def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[
     owned |= {flag: f"{pki}/{name}" for flag, name in LISTS.items() if name in membership.pki}
     if Layout.TOKEN_KEY in membership.pki and "auth-token" not in node.settings:
         owned["auth-token"] = f"jwt,priv-key={pki}/{Layout.TOKEN_KEY},sign-method=ES256"
+        if seconds := node.settings.get("auth-token-ttl"):  # etcd applies that flag to simple tokens only
+            owned["auth-token"] += f",ttl={seconds}s"
     return dict(node.settings) | owned
 
 
