@@ -12,7 +12,7 @@ etcd reads the list at each connection. Dangers, and what is done about them:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -114,10 +114,20 @@ def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Seque
         taken_in = want.generation.revocations != held.revocations
         return replace(todo, notes=(*todo.notes, *([KNOWN_THERE] if taken_in else [])))
     todo = replace(todo, dangers=_unknown(want, now, targets))
-    notes = (*todo.dangers, *todo.notes, RESTARTS, OPEN)
+    notes = (*todo.dangers, *todo.notes, RESTARTS, OPEN, *_declared(want, targets))
     if drift:
         return replace(todo, notes=(*notes, DRIFT))
     return replace(switch_certificates.titled_for_lists(todo), notes=notes)
+
+
+def _declared(want: DesiredState, targets: Sequence[ToRevoke]) -> Iterator[str]:
+    """Say that a client of the inventory does not stay out."""
+    for name in sorted({each.name for each in want.cluster.clients} & {one.revoked.name for one in targets}):
+        yield (
+            f"{name} is a client in the inventory, so the next `rotate-certs` or `deploy`, also from cron, LETS IT IN "
+            "AGAIN with a new certificate. If only its key has leaked, run `rotate-certs` now. To keep it out, remove "
+            "it from `clients` and run `deploy`"
+        )
 
 
 def _unknown(want: DesiredState, now: ClusterState, targets: Sequence[ToRevoke]) -> tuple[Coded, ...]:
