@@ -107,6 +107,10 @@ pki:
   ca_days: 3650
   leaf_days: 365
   names: [etcd.example.org]         # for all server and peer certificates, e.g. a load balancer
+  shared:                           # an encrypted copy of certs/, from which other folders catch up
+    at: s3://ops/etcd/prod          # any kind of backup location, or a folder that you commit
+    recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]   # or SSH public keys
+    identity: ~/.ssh/id_ed25519
   ca_key:                           # how the CA keys are encrypted on this computer
     protect: age                    # or passphrase, or none (the default: unencrypted)
     recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]   # or SSH public keys

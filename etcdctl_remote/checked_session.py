@@ -1,56 +1,79 @@
-"""What follows the logins of a task: check whose the hosts are, lock them, and read their addresses.
+"""What follows the logins of a task: check whose the hosts are, lock them, and compare this folder with them.
 
 `open_session` loads this module, and all that it needs, while the logins wait for the network.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
-from typing import Literal
 
+from .background import started
 from .desired.inventory import reader
 from .desired.inventory.model import ClusterSpec
 from .errors import Failed, Problem, Refused, UsageError, gather
 from .observed.answers import MemberConnections
-from .operations.connect import interface_addresses, name_addresses, unreachable_hosts
+from .observed.change_record import Records
+from .operations.connect import git_secrets, interface_addresses, name_addresses, unreachable_hosts
 from .operations.connect.ownership_checks import refuse_others
+from .operations.duties import Duties, Mode, StoreUse
+from .operations.records.store_check import judged, read_records
 from .operations.session import Session
 from .operations.user_interface import UserInterface
 from .plan.journal import operator
 from .remote.fleet import Fleet
 from .remote.lock import hold, hold_most
 
-Mode = Literal["read", "command", "change"]
-
 
 @contextmanager
-def checked(
-    session: Session, path: Path, task: str, mode: Mode, *, partial: bool, regaining: bool, adopting: bool
-) -> Iterator[Session]:
-    """Make a connected session ready for its task. `open_session.session` describes the arguments."""
-    cluster, changes = session.cluster, mode == "change"
-    if session.unreachable and not partial:
+def checked(session: Session, path: Path, duties: Duties) -> Iterator[Session]:
+    """Make a connected session ready for its task. After a change, complete the hosts' record of it."""
+    cluster, ui, changes = session.cluster, session.ui, duties.mode == "change"
+    if session.unreachable and duties.needs_all_hosts:
         raise unreachable_hosts.problem(session)
-    session = refuse_others(
-        session, partial=partial, by_name=regaining or adopting, adopting=adopting, changes=changes
-    )
-    connections, ui = MemberConnections(session.tls_context, session.login), session.ui
+    if duties.mode != "read":
+        git_secrets.guard(cluster, ui)
+    records = _first_records(session, duties)
+    session = refuse_others(session, duties)
+    connections = MemberConnections(session.tls_context, session.login)
     with ExitStack() as stack:
         session = replace(
             session,
             unedited=lambda: _refuse_edited(path, cluster),
             connections=connections,
-            client_hosts=cache(lambda: stack.enter_context(_client_hosts(cluster, ui, mode))),
+            client_hosts=cache(lambda: stack.enter_context(_client_hosts(cluster, ui, duties.mode))),
         )
         if changes:
             connections.open_ahead(cluster, session.fleet.hosts)
-            session = stack.enter_context(_locked(session, task, partial=partial))
+            session = stack.enter_context(_locked(session, duties))
             session.unedited()
-        yield _addressed(session, partial=partial)
+        session = _addressed(session, duties)
+        if duties.store is not StoreUse.UNCHECKED:
+            session = judged(session, duties, read_records(session, duties) if changes else records())
+        if changes and session.journal:
+            from .operations.records.recorder import Recorder
+
+            recorder = Recorder(session, duties, session.journal)
+            yield replace(session, record_change=recorder.before_steps)
+            recorder.finish()
+        else:
+            yield session
+
+
+def _first_records(session: Session, duties: Duties) -> Callable[[], Records]:
+    """Start reading the hosts' records where they are needed before the lock, and catch up with a shared store."""
+    if session.cluster.pki.shared and duties.store is not StoreUse.REPLACES:
+        from .operations.records.shared_store import catch_up
+
+        found = read_records(session, duties)
+        catch_up(session, duties, found)
+        return lambda: found
+    if duties.mode == "change" or duties.store is StoreUse.UNCHECKED:
+        return Records
+    return started(read_records, session, duties).result
 
 
 @contextmanager
@@ -83,13 +106,13 @@ def _refuse_edited(path: Path, cluster: ClusterSpec) -> None:
 
 
 @contextmanager
-def _locked(session: Session, task: str, *, partial: bool) -> Iterator[Session]:
-    """Take the lock on every host. With `partial`, leave out hosts that cannot be locked."""
+def _locked(session: Session, duties: Duties) -> Iterator[Session]:
+    """Take the lock on every host. Unless the task needs them all, leave out hosts that cannot be locked."""
     fleet, tell = session.fleet, session.ui.tell
-    if partial:
-        holding = hold_most(fleet, session.unreachable, operator(), task, tell=tell)
+    if duties.needs_all_hosts:
+        holding = hold(fleet, operator(), duties.task, tell=tell)
     else:
-        holding = hold(fleet, operator(), task, tell=tell)
+        holding = hold_most(fleet, session.unreachable, operator(), duties.task, tell=tell)
     with holding as lock:
         unreachable = {**session.unreachable, **lock.left_out}
         yield replace(
@@ -101,14 +124,14 @@ def _locked(session: Session, task: str, *, partial: bool) -> Iterator[Session]:
         )
 
 
-def _addressed(session: Session, *, partial: bool) -> Session:
-    """Fill in the addresses that only the hosts know. With `partial`, leave out hosts that report none."""
+def _addressed(session: Session, duties: Duties) -> Session:
+    """Fill in the addresses that only the hosts know. A host that reports none is left out if the task allows that."""
     cluster, former = session.cluster, name_addresses.certified(session)
     found, problems = interface_addresses.read(cluster, session.fleet)
     resolved, unresolved = name_addresses.read(session, former)
     found |= resolved
     problems |= unresolved | interface_addresses.taken(cluster.with_addresses(found), found)
-    if problems and not partial:
+    if problems and duties.needs_all_hosts:
         raise gather(problems, "find the nodes' addresses")
     addresses = former | {name: address for name, address in found.items() if name not in problems}
     # An interface that is down does not make the task's arguments wrong.

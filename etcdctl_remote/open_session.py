@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 
 from .desired.inventory import reader
 from .desired.inventory.model import ClusterSpec
-from .errors import Interrupted, Problem, unwrapped
+from .errors import Interrupted, Problem, Unreachable, unwrapped
+from .operations.duties import Duties, StoreUse, looking
 from .operations.user_interface import UserInterface
 from .pki.keyring import Keyring
 
 if TYPE_CHECKING:
-    from .checked_session import Mode
     from .operations.session import Session
     from .plan.journal import Journal
 
@@ -23,29 +23,13 @@ if TYPE_CHECKING:
 @contextmanager
 def session(
     path: Path,
-    task: str,
-    mode: Mode = "read",
+    duties: Duties,
     *,
-    partial: bool = False,
-    regaining: bool = False,
-    adopting: bool = False,
     ui: UserInterface | None = None,
     arguments: Mapping[str, object] | None = None,
     meanwhile: Callable[[], object] = lambda: None,
 ) -> Iterator[Session]:
-    """Connect to all hosts of an inventory, in one of three modes.
-
-    `read`: the connections refuse every command that could change a host. `command`: they allow
-    such commands, and the journal is written. `change`: in addition, the lock is taken on every host.
-
-    Every mode refuses hosts of another cluster or installation: see `connect.ownership_checks`.
-
-    With `partial`, the task continues without hosts that are unreachable, are not this cluster's, lack their
-    `interface`, or cannot be locked; the session names them. Without it, one such host ends the task. A change
-    always needs the lock on a majority.
-
-    With `regaining`, hosts are recognised by the cluster's name alone: the local certificates may be another cluster's.
-    With `adopting` too, and hosts may have an etcd of another installation. No other change runs during an adoption.
+    """Connect to all hosts of an inventory, and check them as the task's description says.
 
     `meanwhile` is called while the logins wait for the network: a task loads its modules there.
     """
@@ -53,12 +37,13 @@ def session(
 
     ui, cluster = ui or UserInterface(), reader.load(path)
     with ExitStack() as stack:
-        journal = None if mode == "read" else stack.enter_context(_run(cluster, task, arguments or {}, ui))
+        read_only = duties.mode == "read"
+        journal = None if read_only else stack.enter_context(_run(cluster, duties.task, arguments or {}, ui))
         # Before any connection is opened: a connection could reuse the number of a passphrase's file descriptor.
         keys = Keyring(cluster.pki.ca_key, ui.password)
         fleet, unreachable = Fleet.connect(
             cluster,
-            read_only=mode == "read",
+            read_only=read_only,
             require_all=False,
             password=ui.password,
             tell=ui.tell,
@@ -69,9 +54,7 @@ def session(
         from .operations.session import Session
 
         connected = Session(cluster, fleet, journal, ui, unreachable, keys=keys)
-        yield stack.enter_context(
-            checked(connected, path, task, mode, partial=partial, regaining=regaining, adopting=adopting)
-        )
+        yield stack.enter_context(checked(connected, path, duties))
 
 
 @contextmanager
@@ -102,8 +85,38 @@ def offline(
     path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[tuple[ClusterSpec, Keyring]]:
     """Work with the certificates beside an inventory: the journal is kept, no host is asked."""
+    from .operations.connect import git_secrets
+
     with recorded(path, task, arguments, ui) as (cluster, _):
+        if not arguments.get("dry_run"):
+            git_secrets.guard(cluster, ui)
         yield cluster, Keyring(cluster.pki.ca_key, ui.password)
+
+
+@contextmanager
+def changing_store(
+    path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
+) -> Iterator[tuple[ClusterSpec, Keyring]]:
+    """Like `offline`. But a shared store is changed under the cluster's lock, and the hosts record its new file."""
+    duties = Duties(task, needs_all_hosts=False, writes_units=False, clients=None)
+    with ExitStack() as stack:
+        opened = None
+        if reader.load(path).pki.shared and not arguments.get("dry_run"):
+            try:
+                opened = stack.enter_context(session(path, duties, ui=ui, arguments=arguments))
+            except Unreachable as problem:
+                ui.warn(f"this change is NOT SHARED until you run `deploy` from this folder: {problem.what}")
+        if opened:
+            yield opened.cluster, opened.store().keys
+        else:
+            yield stack.enter_context(offline(path, task, arguments, ui))
+
+
+def catch_up(path: Path, ui: UserInterface) -> None:
+    """Take a newer shared store, for a task that reads the store before it connects."""
+    if reader.load(path).pki.shared:
+        with session(path, looking("catch up", store=StoreUse.UNCHECKED), ui=ui):
+            pass
 
 
 @contextmanager
@@ -120,5 +133,6 @@ def addressed(cluster: ClusterSpec, path: Path, ui: UserInterface) -> ClusterSpe
     """Fill in the addresses that only the hosts know. Contacts no host if all are known."""
     if all(node.address or node.dns_name for node in cluster.nodes):
         return cluster
-    with session(path, "read addresses", ui=ui) as opened:
+    duties = Duties("read addresses", "read", store=StoreUse.UNCHECKED)
+    with session(path, duties, ui=ui) as opened:
         return opened.cluster

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from .. import durable
 from ..errors import Failed
-from ..pki import disk
+from ..pki import disk, gitignore
 from .atomic_file import PIECE, explain_errors, failed, piece_writer, sweep, taken, writing
 from .store import Sent, listed
 
@@ -23,6 +23,8 @@ class Folder:
     """A folder; see `Store`. A missing folder is created, but not its parent: a disk may not be mounted."""
 
     path: Path
+    for_git: bool = False
+    """Whether its files are safe to commit. Otherwise a new folder ignores itself."""
     url: str = field(init=False)
     made: bool = field(default=False, init=False)
 
@@ -81,14 +83,12 @@ class Folder:
             disk.sync(self.path)
 
     def _make(self) -> None:
-        """Create a private folder. Inside a git repository, add a .gitignore to it."""
-        if self.path.is_dir():
-            return
-        self.path.mkdir(mode=0o700)
-        self.made = True
-        if any((parent / ".git").exists() for parent in self.path.resolve().parents):
-            (self.path / ".gitignore").write_text("*\n", encoding="ascii")
-        disk.sync(self.path.parent)
+        if not self.path.is_dir():
+            self.path.mkdir(mode=0o700)
+            self.made = True
+            disk.sync(self.path.parent)
+            if not self.for_git:
+                gitignore.ignore(self.path)
 
     def _refuse_another(self, place: Path, source: Path) -> None:
         """Refuse unless the existing file is identical to the new one."""

@@ -3,8 +3,8 @@
 A file without its manifest is a snapshot, not yet a backup: its cluster is unknown, and so is whether it can be restored.
 
 Any user with write access to a store can put a manifest there. So each value is validated. Format 2 is format 1 with
-a signature (`provenance`). Format 3 adds the `agreement`, and is signed if there is a key. A manifest keeps its format, so
-that its signature stays valid; an older one is read as not compared.
+a signature (`provenance`). Format 3 adds `agreement` and `last_change`, and is signed if there is a key. A manifest keeps
+its format, so that its signature stays valid; an older one is read as not compared.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from .agreement import Agreement
 
 PLAIN, WITH_SIGNATURE, FORMAT = 1, 2, 3
 LARGEST = 1 << 20
-"""Bytes; a manifest has about one thousand."""
+"""Bytes; a manifest has a few thousand."""
 SUFFIX = ".json"
 """Added to the name of a backup to name its manifest."""
 PKI = ".pki.age"
@@ -45,6 +45,7 @@ _KEPT = (
 )
 """The keys that every manifest has, whichever release wrote it."""
 _FILE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,199}")
+_ASCII = re.compile(r"[ -~]+")
 _SIGNATURE = re.compile(r"[0-9a-f]{128}")
 
 
@@ -105,6 +106,8 @@ class Manifest:
     """The Ed25519 signature of `text`, in hex; empty if it is unsigned."""
     agreement: Agreement | None = None
     """None before format 3, and for the backups that hosts take on their own."""
+    last_change: str = ""
+    """The hosts' record at that time, as `observed/change_record.py` writes and validates it; empty if they had none."""
 
     @property
     def drilled(self) -> bool:
@@ -217,6 +220,8 @@ def _document(found: Manifest) -> dict[str, Any]:
         "seconds": float(found.seconds),
     }
     del document["agreement"]
+    if not found.last_change:
+        del document["last_change"]
     return {**document, "agreement": found.agreement.document()} if found.agreement else document
 
 
@@ -242,6 +247,7 @@ def _read(found: Mapping[str, Any]) -> Manifest:
         "pki_sha256": fields.text("pki_sha256", found.get("pki_sha256", ""), SHA256, empty=True),
         "signature": fields.text("signature", found.get("signature", ""), _SIGNATURE, empty=True),
         "agreement": Agreement.read(found["agreement"]) if "agreement" in found else None,
+        "last_change": fields.text("last_change", found.get("last_change", ""), _ASCII, empty=True),
     }
     return Manifest(**{**found, **read})
 

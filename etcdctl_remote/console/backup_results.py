@@ -97,6 +97,7 @@ def verified_document(found: Verification) -> dict[str, object]:
 
 
 def manifest_document(manifest: Manifest) -> dict[str, object]:
-    """Return a manifest as it is stored."""
+    """Return a manifest as it is stored, without the hosts' record."""
     document: dict[str, object] = json.loads(manifest.encode())
+    document.pop("last_change", None)
     return {**document, "drilled": manifest.drilled}

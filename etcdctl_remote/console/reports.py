@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
+from typing import TYPE_CHECKING
 
 from ..codes import code_of
 from ..observed.findings import Finding, Grade, ordered
@@ -11,6 +12,9 @@ from ..observed.health import EndpointHealth, StatusRow
 from ..observed.report import HealthReport, Status
 from ..quantities import counted, go_duration, size
 from .tables import Cell, Table
+
+if TYPE_CHECKING:
+    from ..observed.change_record import Record
 
 HEADINGS = (
     "NODE",
@@ -37,11 +41,17 @@ def status_table(status: Status, *, terminal: bool = False) -> Table:
     """Show one row for each member, then how many more may fail, then what to do. A terminal also gets the endpoints."""
     urls = [row.endpoint for row in status.members if row.endpoint and row.role != "learner"]
     endpoints = [Cell(f"endpoints: {','.join(urls)}")] if urls and terminal else []
+    changed = [Cell(f"last change: by {status.last_change.by}")] if status.last_change else []
     return Table(
         HEADINGS,
         tuple(_status_row(row) for row in status.members),
         before=(Cell(_state(status), STATE_COLOURS[status.state]), Cell(_headline(status), "bold")),
-        after=(*endpoints, _tolerance(status), *(Cell(f"→ {line}", "yellow") for line in status.advice)),
+        after=(
+            *endpoints,
+            *changed,
+            _tolerance(status),
+            *(Cell(f"→ {line}", "yellow") for line in status.advice),
+        ),
         optional=(">INDEX", ">TERM", "MEMBER ID", ">IN USE", ">CERT DAYS", ">LAG"),
     )
 
@@ -134,7 +144,12 @@ def status_document(status: Status) -> dict[str, object]:
         ],
         "advice": list(status.advice),
         "advice_codes": [line.code for line in status.advice],
+        "last_change": status.last_change and _last_change(status.last_change),
     }
+
+
+def _last_change(record: Record) -> dict[str, object]:
+    return {**vars(record.by), "store": record.store and record.store.number}
 
 
 def _error(error: str) -> dict[str, object]:

@@ -25,6 +25,7 @@ class Layout:
     BACKUPS = "/var/backups"
     OWN = "/var/lib/etcdctl-remote"  # root's, for a task's files; every user can write to /var/tmp
     PENDING_CHANGE = f"{OWN}/member-change"
+    LAST_CHANGE = f"{OWN}/last-change"
     ADOPTED_CONFIG = (
         "/etc/etcdctl-remote"  # `config` after `adopt`: others may read the old installation's /etc/etcd
     )

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from ..errors import Refused
+from ..pki import gitignore
 from . import releases
 from .hosts import execute, write
 from .model import Lab, LabNode, each
@@ -30,6 +31,7 @@ def make_key(folder: Path) -> None:
             "remove it, or run the task in another folder",
         )
     folder.chmod(0o700)
+    gitignore.ignore(folder)
     key = Ed25519PrivateKey.generate()
     private = key.private_bytes(ser.Encoding.PEM, ser.PrivateFormat.OpenSSH, ser.NoEncryption())
     public = key.public_key().public_bytes(ser.Encoding.OpenSSH, ser.PublicFormat.OpenSSH)

@@ -79,8 +79,9 @@ class Grpc:
             )
         login = self._token.login
         answer = self._call(AUTHENTICATE, {"name": login.user, "password": login.password})
-        self._token.text = answer.get("token", "")
-        return self._call(path, body, self._token.text)
+        # While the key for tokens is replaced, this member rejects the one that another thread has just stored.
+        fresh = self._token.text = answer.get("token", "")
+        return self._call(path, body, fresh)
 
     def close(self) -> None:
         """Close it, from any thread."""

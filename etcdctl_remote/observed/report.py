@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from ..codes import Coded
 from ..desired.inventory.model import ClusterSpec
@@ -14,6 +14,9 @@ from .health import EndpointHealth, StatusRow
 from .member_state import CORRUPT
 from .rows import raised, rows
 from .state import ClusterState, quorum
+
+if TYPE_CHECKING:
+    from .change_record import Record
 
 State = Literal["healthy", "degraded", "down", "unknown"]
 
@@ -35,6 +38,7 @@ class Status:
     """The members that are unhealthy, or would not start again, and the nodes that the cluster has lost."""
     alarms: tuple[str, ...] = ()
     """The kinds of the active alarms. Under any of them, etcd refuses writes."""
+    last_change: Record | None = None
 
     @property
     def state(self) -> State:

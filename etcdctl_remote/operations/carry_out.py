@@ -53,6 +53,38 @@ def carry_out(
     return True
 
 
+class Sequel:
+    """What a shared duty adds to a task's plan. One question covers both."""
+
+    def __init__(self, consent: Consent, forecast: Callable[[Plan], Plan]) -> None:
+        self._forecast = forecast
+        self._part: Plan | None = None
+        self._extend = consent.extend
+        self.consent = replace(consent, extend=self._show)
+        """For the task's own plan."""
+        self.asked = False
+
+    def part(self, own: Plan) -> Plan:
+        """Plan the addition, once."""
+        if self._part is None:
+            self._part = self._forecast(own)
+        return self._part
+
+    def after(self, own: Plan) -> Plan:
+        """Return the whole plan."""
+        return own.then(self.part(own))
+
+    def _show(self, own: Plan) -> Plan:
+        self.asked = True
+        return self._extend(self.after(own))
+
+    def confirmed(self, session: Session, own: Plan) -> Session:
+        """Return a session for the addition's steps. If the task had nothing to ask about, ask now. Not for a dry run."""
+        if not self.asked:
+            self.consent.given(own)
+        return confirmed(session, self.part(own))
+
+
 def confirmed(session: Session, part: Plan) -> Session:
     """Return a session without the canary, for a `part` of a confirmed plan that disturbs no member."""
     return replace(session, begin=lambda: None, confirmed=ConfirmedPlan(part))

@@ -5,13 +5,11 @@ An operation never learns how these were made: see `etcdctl_remote.open_session`
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ..background import started
@@ -28,6 +26,7 @@ from ..errors import (
     bare,
     none_reached,
 )
+from ..observed.change_record import Author, Records
 from ..observed.diagnosis.copied_data import without_copies
 from ..observed.diagnosis.other_clusters import inventory_cluster_id
 from ..observed.matching import case_matched
@@ -101,6 +100,15 @@ class Session:
     client_hosts: Callable[[], tuple[Fleet, Mapping[str, Problem]]] = _no_client_hosts
     """Connects to the hosts of the clients, once; also returns why the others are unreachable. They are never locked."""
 
+    records: Records = field(default_factory=Records)
+    """What earlier runs had left on the hosts when this one began."""
+    behind: Mapping[str, Author | None] = field(default_factory=dict)
+    """The parts of the certificate store that another folder has changed: see `records/store_check.py`."""
+    without_store: bool = False
+    """Whether to act as a computer that has no certificate store, because this one is outdated."""
+    record_change: Callable[[], None] = lambda: None
+    """Leaves the record of this run on the hosts."""
+
     def past(self) -> Iterator[Entry]:
         """Read the journal entries of earlier runs, and report damaged ones."""
         try:
@@ -150,7 +158,7 @@ class Session:
 
     def held(self) -> Generation | None:
         """Read the certificates this laptop holds, as they are; None if there are none."""
-        return self.store().load()
+        return None if self.without_store else self.store().load()
 
     def readable(self) -> Generation | None:
         """Like `held`, but also None if they are damaged: for tasks that work without certificates."""
@@ -283,6 +291,7 @@ class Session:
         if self.confirmed:
             plan = self.confirmed.admit(plan)
         self.begin()
+        self.record_change()
         if self.journal:
             self.journal.plan(plan)
         executor = Executor(
@@ -334,16 +343,6 @@ class Session:
         from ..plan.explain import explain
 
         return explain(self.cluster, self.examined(now), reason)
-
-
-def cache_dir() -> Path:
-    """Return the folder on this laptop where releases are kept between runs."""
-    return Path(os.environ.get("XDG_CACHE_HOME") or "~/.cache").expanduser() / "etcdctl-remote" / "releases"
-
-
-def spool_dir() -> Path:
-    """Return the folder on this laptop for snapshots that are being worked on."""
-    return cache_dir().with_name("spool")
 
 
 def resolved(cluster: ClusterSpec) -> ClusterSpec:

@@ -24,3 +24,5 @@ class UserInterface:
     """Follows a plan's events: a progress display."""
     canary: bool = False
     """Whether to measure what applications see while a plan disturbs members."""
+    warn: Callable[[str], None] = lambda line: None
+    """Shows a warning, also where cron has asked for silence."""

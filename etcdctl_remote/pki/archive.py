@@ -16,7 +16,7 @@ from pathlib import Path, PurePosixPath
 
 from ..errors import UsageError
 from ..secret import Secret
-from . import disk
+from . import disk, gitignore
 from .disk import PARTIAL
 
 LARGEST = 256 << 20
@@ -44,14 +44,14 @@ class StoreArchive:
 
 
 def tree(root: Path) -> Tree:
-    """Read a whole store, except its lock and the leftovers of interrupted runs."""
+    """Read a whole store, except its lock, its .gitignore and the leftovers of interrupted runs."""
     return dict(sorted(_walk(root, root)))
 
 
 def _walk(root: Path, folder: Path) -> Iterator[tuple[str, bytes | str]]:
     for path in folder.iterdir():
         name = str(path.relative_to(root))
-        if path.name.startswith(PARTIAL) or name == _LOCK:
+        if path.name.startswith(PARTIAL) or name in (_LOCK, gitignore.FILE):
             continue
         if path.is_symlink():
             yield name, str(path.readlink())
@@ -127,6 +127,8 @@ def write(archive: StoreArchive, root: Path) -> None:
     """Write a store to `root`, durably. `root` must not be in use: anything there is removed."""
     shutil.rmtree(root, ignore_errors=True)
     disk.directory(root)
+    if gitignore.FILE not in archive.tree:
+        gitignore.ignore(root)
     for name, content in archive.tree.items():
         path = root / name
         disk.directory(path.parent)

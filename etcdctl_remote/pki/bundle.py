@@ -15,7 +15,7 @@ from pathlib import Path
 from cryptography import x509
 
 from ..errors import Refused, UsageError
-from . import chain, safe_write
+from . import chain, gitignore, safe_write
 from .applications import Application, stem
 from .disk import writing
 from .issued import Issued, issued
@@ -55,6 +55,8 @@ class Bundle:
         hint = "the certificate is in the certificate store; fix the disk problem, then write the files with `certs.export`"
         with writing("the files", self.folder, hint), self._opened(make=True) as folder:
             before = self._present(folder)
+            if any(name.endswith(".key") for name in files):
+                gitignore.ignore(self.folder, ("*.key",))
             safe_write.put(folder, files, before)
         return before
 

@@ -9,7 +9,7 @@ from datetime import datetime
 from ..desired.inventory.model import ClientSpec, ClusterSpec
 from . import issued
 from .applications import KINDS, Application, IssueOptions, application
-from .generation import Due, Generation
+from .generation import Authorities, Due, Generation, State
 from .inspect import read_leaf, why_renew
 from .issued import Issued
 from .outgoing_csr import Request
@@ -19,6 +19,13 @@ from .store import Store
 def newest(store: Store) -> dict[str, Issued]:
     """Return the newest certificate of each client that was ever in the inventory."""
     return {one.name: one for one in issued.issued(store.root) if one.declared}
+
+
+def signers(held: Generation) -> Authorities:
+    """Return the CAs that sign for clients. If the old key is lost, the new CA signs as soon as members trust it."""
+    begun = held.rotation
+    early = begun and begun.state is State.TRUST_BOTH and held.authorities.client.key_lost
+    return begun.other if begun and early else held.authorities
 
 
 def due(
@@ -34,7 +41,7 @@ def due(
             return "revoked"
         if one.leaf.subject != profile.common_name:
             return "its kind changed"
-        reasons = why_renew(one.leaf, profile, held.authorities.client, now, asked.within)
+        reasons = why_renew(one.leaf, profile, signers(held).client, now, asked.within)
         return "; ".join(map(str, reasons)) or "requested" * asked.force
 
     return {client.name: reason for client in cluster.clients if (reason := why(client))}
@@ -44,14 +51,14 @@ def issue(
     store: Store, cluster: ClusterSpec, held: Generation, clients: Iterable[ClientSpec], now: datetime
 ) -> None:
     """Sign a certificate for each client, and enter it in the register. An external CA gets all requests at once."""
-    signer, wanted = held.authorities.client, [_application(cluster, client) for client in clients]
+    signer, wanted = signers(held).client, [_application(cluster, client) for client in clients]
     requests = [Request(one.name, "application", one.profile, signer) for one in wanted]
     answers = store.requested(cluster, requests, now) if signer.outside and requests else {}
     for one, request in zip(wanted, requests, strict=True):
         made = answers.get(request.label) or signer.issue(one.profile, now)
         pem, key = made.certificate_pem, made.key_pem
         entry = Issued(
-            "", one.name, one.kind, held.authorities.place, pem, key, read_leaf(pem, key), declared=True
+            "", one.name, one.kind, signers(held).place, pem, key, read_leaf(pem, key), declared=True
         )
         store.append(issued.entry_files(entry))
         store.tidy(cluster, [made])

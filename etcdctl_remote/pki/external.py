@@ -16,7 +16,7 @@ from pathlib import Path
 from ..desired.inventory.model import ExternalSpec
 from ..errors import Failed, Refused, UsageError
 from ..secret import Secret
-from . import disk, formats
+from . import disk, formats, gitignore
 from .authority import Credential
 from .disk import exclusive, writing
 from .outgoing_csr import KeyedCsr, Request, accepted
@@ -148,6 +148,7 @@ class RequestFolder:
         with writing("the requests", self.path, _DISK_HINT):
             for folder in (self.store / PENDING, self.path):
                 disk.directory(folder)
+            gitignore.ignore(self.store)
             with exclusive(self.store / ".lock"):
                 for label, asked in unanswered.items():
                     disk.put(self.store / PENDING / f"{label}.key", asked.key.reveal)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sized
+from dataclasses import replace
 from datetime import datetime
 
 from cryptography import x509
@@ -45,6 +46,13 @@ def generation_of(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) 
             f"the certificates on {', '.join(nodes)} cannot be read: {error}; nothing was changed",
             f"check `{Layout.CURRENT}` under `paths.config` on each host",
         ) from error
+
+
+def with_keys_of(old: Generation, found: Generation) -> Generation | None:
+    """Return the nodes' files as the next state of an outdated store; None if they have other CAs than it."""
+    if old.rotation or (old.ca_bundle, old.peer_ca_bundle) != (found.ca_bundle, found.peer_ca_bundle):
+        return None
+    return replace(found, authorities=old.authorities, seen=old.seen)
 
 
 def refuse_unreadable(node: str, files: Files) -> None:

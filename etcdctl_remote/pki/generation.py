@@ -137,6 +137,8 @@ class Generation:
 
     shared: Mapping[str, Secret] = field(default_factory=dict)
     """The secrets that all nodes get, by file name: see `shared_secrets`."""
+    former_shared: tuple[tuple[str, Secret], ...] = ()
+    """Those that were replaced. Hosts may still have them."""
 
     @property
     def login(self) -> Login | None:
@@ -200,7 +202,16 @@ class Generation:
         nodes, and the next cluster may have other nodes.
         """
         issued = (*self.issued, "cluster token (new)")
-        return replace(self, token=_token(), formed=None, credentials={}, leaves={}, shared={}, issued=issued)
+        return replace(
+            self,
+            token=_token(),
+            formed=None,
+            credentials={},
+            leaves={},
+            shared={},
+            former_shared=(),
+            issued=issued,
+        )
 
 
 def begin(cluster: ClusterSpec, now: datetime) -> Generation:

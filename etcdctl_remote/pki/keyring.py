@@ -10,6 +10,7 @@ import os
 import shlex
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -184,7 +185,7 @@ class Keyring:
                 f"cannot decrypt {place}: an age identity is required, but none is given",
                 "set `pki.ca_key.identity` to the identity file (for a backup, you can also use --identity)",
             )
-        return decrypt(content, place, self.spec.identity)
+        return decrypt(content, place, self.spec.identity, self.ask)
 
 
 def encrypt(content: Secret, to: Secret | Sequence[str]) -> bytes:
@@ -213,7 +214,7 @@ def work_factor(content: bytes) -> int:
     return int(content.split(b"\n", 2)[1].split()[-1]) if by_passphrase(content) else 0
 
 
-def decrypt(content: bytes, place: str, by: Secret | Path) -> Secret:
+def decrypt(content: bytes, place: str, by: Secret | Path, ask: Ask | None = None) -> Secret:
     """Decrypt with a passphrase or an identity file; UsageError names the one that failed."""
     import pyrage
 
@@ -221,7 +222,7 @@ def decrypt(content: bytes, place: str, by: Secret | Path) -> Secret:
     try:
         if isinstance(by, Secret):
             return _passphrase_decrypt(content, place, _text(by))
-        return Secret(pyrage.decrypt(content, identities(by)))
+        return Secret(pyrage.decrypt(content, identities(by, ask)))
     except pyrage.DecryptError as error:
         how = "the passphrase" if isinstance(by, Secret) else f"the identity {by}"
         raise UsageError(
@@ -273,8 +274,8 @@ def _wanted(text: str) -> str:
     return "give an age recipient (age1…, from `age-keygen -y`) or an SSH public key (ssh-ed25519 AAAA… or ssh-rsa AAAA…)"
 
 
-def identities(path: Path) -> list[object]:
-    """Read a file as `age-keygen` writes it, or an SSH private key without a passphrase."""
+def identities(path: Path, ask: Ask | None = None) -> list[object]:
+    """Read a file as `age-keygen` writes it, or an SSH private key. Its passphrase is asked for, if it has one."""
     import pyrage
 
     try:
@@ -286,9 +287,27 @@ def identities(path: Path) -> list[object]:
     try:
         if keys:
             return [pyrage.x25519.Identity.from_str(key) for key in keys]
-        return [pyrage.ssh.Identity.from_buffer(content)]
+        return [pyrage.ssh.Identity.from_buffer(_unlocked(content, path, ask) if ask else content)]
     except pyrage.IdentityError as error:
         raise UsageError(
             f"{path} does not contain a usable identity: {error}",
             "give an age identity file, or an SSH private key (ed25519, RSA) without a passphrase",
         ) from error
+
+
+def _unlocked(content: bytes, path: Path, ask: Ask) -> bytes:
+    """Return an SSH private key without its passphrase, which age's library cannot take."""
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives import serialization as keys
+
+    try:
+        with suppress(ValueError, UnsupportedAlgorithm):  # age's library says what is wrong with it
+            keys.load_ssh_private_key(content, None)
+        return content
+    except TypeError:
+        phrase = ask(f"Passphrase of {path}")
+    try:
+        key = keys.load_ssh_private_key(content, phrase.reveal)
+    except (ValueError, TypeError):
+        raise UsageError(f"the passphrase of {path} is wrong", "run the task again") from None
+    return key.private_bytes(keys.Encoding.PEM, keys.PrivateFormat.OpenSSH, keys.NoEncryption())

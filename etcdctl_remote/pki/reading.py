@@ -42,11 +42,18 @@ def load(root: Path, opener: Opener) -> Generation | None:
 
     Encrypted keys stay encrypted; `opener` decrypts them when something has to be signed.
     """
-    try:
+    with explained():
         return _load(root, opener)
+
+
+@contextmanager
+def explained() -> Iterator[None]:
+    """Turn an error of the disk into a UsageError that names the file."""
+    try:
+        yield
     except OSError as error:
         raise UsageError(
-            f"{error.filename or root} cannot be read: {error.strerror}",
+            f"{error.filename or 'the certificate store'} cannot be read: {error.strerror}",
             "run the task as the owner of the certificate store, or make yourself its owner with chown",
         ) from error
 
@@ -166,6 +173,12 @@ def _generation(root: Path, directory: Path, opener: Opener) -> Generation:
             for name in shared_secrets.TITLES
             if (content := private_key(shared_at(root, token) / name, root))
         },
+        former_shared=tuple(
+            (name, content)
+            for name in shared_secrets.TITLES
+            for path in sorted(shared_at(root, token).glob(f"former/[0-9]*/{name}"))
+            if (content := private_key(path, root))
+        ),
     )
 
 
@@ -195,8 +208,8 @@ def shared_at(root: Path, token: str) -> Path:
 
 
 def former_logins(root: Path) -> list[Login]:
-    """Return our logins in all clusters that this store has had. A backup of a destroyed one knows only its own."""
-    contents = (private_key(path, root) for path in sorted(root.glob(f"shared/*/{Layout.LOGIN}")))
+    """Return every login that our tasks have had with this store. A backup knows only that of its time."""
+    contents = (private_key(path, root) for path in sorted(root.glob(f"shared/**/{Layout.LOGIN}")))
     return [login for each in contents if each and (login := shared_secrets.login_in({Layout.LOGIN: each}))]
 
 

@@ -14,6 +14,7 @@ from typing import Literal
 
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused, UsageError
+from . import shared_secrets
 from .authority import Authority
 from .generation import Authorities, Generation, Rotation, State, new_authorities
 
@@ -59,10 +60,21 @@ def trust_both(
     lines = [
         f"{_named(ca)} (new, trusted in addition to the old one)" for ca in _new(held.authorities, coming)
     ]
+    held = _with_new_secrets(held) if "client" in which else held
     return replace(
         _trusting(held, held.authorities, coming),
         rotation=Rotation(State.TRUST_BOTH, coming),
         issued=(*held.issued, *lines),
+    )
+
+
+def _with_new_secrets(held: Generation) -> Generation:
+    """Replace what else gives root to whoever has read a host's files. Every member restarts in this state anyway."""
+    return replace(
+        held,
+        shared={name: shared_secrets.new(name, held.login) for name in held.shared},
+        former_shared=(*held.former_shared, *held.shared.items()),
+        issued=(*held.issued, *(f"{shared_secrets.TITLES[name]} (replaced)" for name in held.shared)),
     )
 
 

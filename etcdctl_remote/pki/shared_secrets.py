@@ -1,10 +1,12 @@
-"""The secrets for etcd's auth that all nodes of a cluster get beside their certificates. Each is made once."""
+"""The secrets for etcd's auth that all nodes of a cluster get beside their certificates."""
 
 from __future__ import annotations
 
+import re
 import secrets
 from collections.abc import Mapping
 
+from .. import untrusted
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..secret import Login, Secret
@@ -14,6 +16,7 @@ from .profiles import Kind, common_name
 
 USER = "etcdctl-remote"
 """The user of our tasks, where they log in with a password."""
+USERS = re.compile(rf"{USER}(@[0-9]{{1,9}})?")
 TITLES = {Layout.TOKEN_KEY: "key that signs etcd's tokens", Layout.LOGIN: f"password of the etcd user {USER}"}
 
 
@@ -31,11 +34,12 @@ def needed(cluster: ClusterSpec, leaves: Mapping[tuple[str, Kind], Leaf]) -> tup
     return (Layout.TOKEN_KEY, *([Layout.LOGIN] if adopted or not cluster.knows_certificates else []))
 
 
-def new(name: str) -> Secret:
-    """Create the content of one of the files."""
+def new(name: str, after: Login | None = None) -> Secret:
+    """Create the content of one of the files. A new password has a new user: the old one works until all hosts have it."""
     if name == Layout.TOKEN_KEY:
         return key_pem(new_key("ecdsa-p256"))
-    return Secret(b"%s:%s\n" % (USER.encode(), password().reveal))
+    user = f"{USER}@{int(after.user.partition('@')[2] or 1) + 1}" if after else USER
+    return Secret(b"%s:%s\n" % (user.encode(), password().reveal))
 
 
 def password() -> Secret:
@@ -46,4 +50,7 @@ def password() -> Secret:
 def login_in(shared: Mapping[str, Secret]) -> Login | None:
     """Read the login among these files, if there is one."""
     content = shared.get(Layout.LOGIN)
-    return Login(USER, Secret(content.reveal.partition(b":")[2].strip())) if content else None
+    if content is None:
+        return None
+    user, _, word = content.reveal.partition(b":")
+    return Login(untrusted.matching(USERS, user.decode(errors="replace")) or USER, Secret(word.strip()))

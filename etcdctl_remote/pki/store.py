@@ -7,11 +7,12 @@
                        ca.crl, peer-ca.crl once something is revoked
     pending/           keys of requests that wait for an external CA
     formed/TOKEN/      cluster.json: the cluster with this token was seen running
-    shared/TOKEN/      token.key, login.key: what all its nodes get for etcd's auth
+    shared/TOKEN/      token.key, login.key: what all its nodes get for etcd's auth; former/0001/ once replaced
     issued/0001/       a certificate of an application: issued.json NAME.crt, and NAME.key if it was made here
     given/0001/        given.json: into which folder one was written, and with which CAs
     passwords.key      of the clients; passwords.key.age if the CA keys are encrypted
     backups.key        signs backups; made with the first one that is signed
+    history.json       the states that it descends from: see `history`
     current            → generations/0003
     .lock
 
@@ -32,7 +33,7 @@ from pathlib import Path
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused, UsageError
 from ..secret import Secret
-from . import backup_key, disk, external, issued, reading, shared_secrets
+from . import backup_key, disk, external, gitignore, issued, reading, shared_secrets
 from .authority import Authority, Credential
 from .disk import PARTIAL, exclusive, writing
 from .generation import (
@@ -233,6 +234,7 @@ class Store:
                     "run the task again: it starts from the current certificates",
                 )
             self._sweep()
+            gitignore.ignore(self.root)
             self._save_shared(generation)
             meta: dict[str, object] = {
                 "format": reading.FORMAT,
@@ -252,7 +254,9 @@ class Store:
     def _save_shared(self, generation: Generation) -> None:
         place = reading.shared_at(self.root, generation.token)
         for name, content in generation.shared.items():
-            if reading.private_key(place / name, self.root) != content:
+            if (before := reading.private_key(place / name, self.root)) != content:
+                if before:
+                    self._add(str((place / "former").relative_to(self.root)), {name: before.reveal})
                 disk.directory(place)
                 disk.put(place / name, content.reveal)
 

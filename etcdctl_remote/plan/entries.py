@@ -23,7 +23,7 @@ _KINDS: dict[type | tuple[type, ...], str] = {
     int: "pid exit changes number total revision before after acknowledged lost",
     (int, float): "clock seconds longest_gap",
     dict: "arguments",
-    list: "stages hosts",
+    list: "stages hosts runs",
 }
 """The type of each field, in any event. Unknown fields come from a newer version of this program."""
 _FIELDS = {name: kind for kind, names in _KINDS.items() for name in names.split()}

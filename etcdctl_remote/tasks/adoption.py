@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import functools
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
 from ..errors import Failed, UsageError
+from ..operations.duties import Duties
 from .certificate_store import passphrase_from
 from .flags import helps
 from .inventory_choice import DEFAULT
@@ -20,6 +22,8 @@ if TYPE_CHECKING:
     from ..operations.certificates.init import Imports
     from ..operations.session import Session
     from ..pki.keyring import Passphrase
+
+ADOPT = Duties("adopt", clients=None, needs_users=False, adopts=True)
 
 
 @changing
@@ -96,7 +100,7 @@ def _take_over(asked: ChangeFlags, imports: Imports, root: Passphrase) -> None:
 
     run = functools.partial(take_over, imports=imports, root_password=root, backup=_backup)
     noted = {"import": bool(imports.client or imports.peer)}
-    change("adopt", run, asked, "every member runs from our unit", noted=noted, adopting=True)
+    change(ADOPT, run, asked, "every member runs from our unit", noted=noted)
 
 
 def _end(asked: ChangeFlags, *, undo: bool) -> None:
@@ -104,14 +108,8 @@ def _end(asked: ChangeFlags, *, undo: bool) -> None:
     from ..operations.adoption.undo import undo as give_back
 
     done = "every member runs from its old unit" if undo else "done"
-    change(
-        "adopt",
-        give_back if undo else finish,
-        asked,
-        done,
-        noted={"undo" if undo else "finish": True},
-        adopting=True,
-    )
+    duties = replace(ADOPT, writes_units=False)
+    change(duties, give_back if undo else finish, asked, done, noted={"undo" if undo else "finish": True})
 
 
 def _backup(session: Session) -> None:
@@ -120,7 +118,7 @@ def _backup(session: Session) -> None:
     from ..backups.spool import spool
     from ..console.backup_results import saved
     from ..operations.backups.save import backup, refuse_locked_out
-    from ..operations.session import spool_dir
+    from ..operations.cache import spool_dir
 
     refuse_locked_out(session.cluster)
     with spool(spool_dir()) as folder:

@@ -9,6 +9,7 @@ from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..operations.duties import looking
 from .flags import command, helps, inventory_path
 from .running import changing_without_question, screen, user_interface
 from .schedule import backup_schedule
@@ -43,22 +44,24 @@ def backup_save(
     from ..console.backup_results import saved, saved_document
     from ..console.progress import progress
     from ..desired.inventory.reader import load
-    from ..open_session import session
+    from ..open_session import catch_up, session
     from ..operations.backups.save import backup as operation
     from ..operations.backups.save import refuse_locked_out, sealed_pki
+    from ..operations.cache import spool_dir
     from ..operations.members import arguments
-    from ..operations.session import spool_dir
 
     out, path = screen(output), inventory_path(inventory)
     arguments.known(path, node)
     cluster = load(path)
     refuse_locked_out(cluster)
     stores = stores_of(cluster, user_interface(out).password)
+    if with_pki:
+        catch_up(path, user_interface(out))
     pki = sealed_pki(cluster) if with_pki else b""
     noted = {"node": node, "drill": drill, "with_pki": with_pki}
     with progress(out) as listen, spool(spool_dir()) as folder:
         ui = user_interface(out, listen)
-        with session(path, "backup", "command", partial=True, ui=ui, arguments=noted) as opened:
+        with session(path, looking("backup", "command"), ui=ui, arguments=noted) as opened:
             found = operation(opened, stores, folder, drill=drill, node=node, pki=pki)
             if found.problems and opened.journal:
                 opened.journal.exit = 1
@@ -90,13 +93,13 @@ def backup_verify(
     from ..console.progress import progress
     from ..open_session import session
     from ..operations.backups.verify import verify as operation
-    from ..operations.session import spool_dir
+    from ..operations.cache import spool_dir
 
     out, path = screen(output), inventory_path(inventory)
     noted = {"name": name, "all": all_}
     with progress(out) as listen, spool(spool_dir()) as folder:
         ui = user_interface(out, listen)
-        with session(path, "backup.verify", "command", partial=True, ui=ui, arguments=noted) as opened:
+        with session(path, looking("backup.verify", "command"), ui=ui, arguments=noted) as opened:
             found = operation(opened, stores_of(opened.cluster, ui.password), folder, name, everything=all_)
             if not found.ok and opened.journal:
                 opened.journal.exit = 1

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..errors import UsageError
+from ..operations.duties import StoreUse, looking
 from ..quantities import counted
 from .flags import helps, inventory_path
 from .running import changing_without_question, screen, user_interface
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
     from ..console.output import Output
     from ..operations.user_interface import UserInterface
     from ..pki.keyring import Ask, Passphrase
+
+RESTORE = looking("certs.restore", "command", StoreUse.REPLACES)
 
 
 @changing_without_question
@@ -44,7 +47,7 @@ def certs_init(
 
     Example: `etcdctl-remote certs.init --import ca.crt,ca.key`
     """
-    from ..open_session import offline, session
+    from ..open_session import changing_store, session
     from ..operations.certificates.init import Imports, refuse_second
     from ..operations.certificates.init import certs_init as operation
     from ..operations.rollout.lost_certificates import deployed
@@ -55,10 +58,10 @@ def certs_init(
     imports = Imports(import_, import_peer, passphrase_from(passphrase, ui.password))
     noted = {"import": bool(import_), "import_peer": bool(import_peer), "dry_run": dry_run}
     path = inventory_path(inventory)
-    with offline(path, "certs.init", noted, ui) as (cluster, keys):
+    with changing_store(path, "certs.init", noted, ui) as (cluster, keys):
         store = Store.beside(cluster, keys)
         if store.load() is None and deployed(cluster):
-            with session(path, "certs.init", partial=True, ui=ui) as opened:
+            with session(path, looking("certs.init"), ui=ui) as opened:
                 refuse_second(opened)
         result = operation(cluster, store, imports, dry_run=dry_run)
     for warning in result.warnings:
@@ -116,14 +119,16 @@ def certs_backup(
 @helps(
     from_="the backup file, written by `certs.backup` or `backup --with-pki`",
     from_hosts="rebuild the certificate store from the nodes, without the CA keys",
+    from_shared="take the store from `pki.shared` that the hosts vouch for, even if this one has changed too",
     identity="the age identity or SSH private key file that decrypts the backup "
-    "(default: pki.ca_key.identity, or backup.identity for a file from `backup --with-pki`)",
+    "(default: pki.ca_key.identity or pki.shared.identity, or backup.identity for a file from `backup --with-pki`)",
     passphrase="where to read the backup's passphrase, if it has one: ask, env:NAME or fd:NUMBER (default: ask)",  # noqa: S106 (help)
 )
 def certs_restore(
     context: Context,
     from_: str = "",
     from_hosts: bool = False,
+    from_shared: bool = False,
     identity: str = "",
     passphrase: str = "",
     inventory: str = "",
@@ -131,9 +136,10 @@ def certs_restore(
 ) -> None:
     """Restore the certificate store on this computer.
 
-    With --from, an existing certificate store is moved aside. If you have no
-    backup, use --from-hosts. The nodes do not have the CA keys, so you then
-    need `rotate-certs --ca` before you can issue or renew certificates.
+    An existing certificate store is moved aside. If you have no backup, or only
+    an outdated one, use --from-hosts. The nodes do not have the CA keys. Unless
+    the existing store has them, you then need `rotate-certs --ca` before you
+    can issue or renew certificates.
 
     Example: `etcdctl-remote certs.restore --from demo-certs.tar.age`
     """
@@ -142,9 +148,9 @@ def certs_restore(
     from ..operations.certificates.backup import restore as operation
     from ..pki.store import Store
 
-    if bool(from_) == from_hosts:
+    if bool(from_) + from_hosts + from_shared != 1:
         raise UsageError(
-            "certs.restore needs exactly one of --from and --from-hosts",
+            "certs.restore needs exactly one of --from, --from-hosts and --from-shared",
             "give --from FILE with a file from `certs.backup`; if you have none, run `certs.restore --from-hosts`",
         )
     out = screen(output)
@@ -152,9 +158,13 @@ def certs_restore(
     if from_hosts:
         _restore_from_hosts(inventory, out, ui)
         return
+    if from_shared:
+        _restore_from_shared(inventory, out, ui)
+        return
     phrase = passphrase_from(passphrase or "ask", ui.password)
     with offline(inventory_path(inventory), "certs.restore", {}, ui) as (cluster, keys):
         own = cluster.backup.identity if from_.endswith(PKI) else cluster.pki.ca_key.identity
+        own = own or (cluster.pki.shared.identity if cluster.pki.shared else None)
         key = Path(identity).expanduser() if identity else own
         keys = replace(keys, spec=replace(keys.spec, identity=key))
         keys.passphrase = phrase
@@ -170,14 +180,21 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
     from ..operations.certificates.from_hosts import restore_from_hosts
 
     path, noted = inventory_path(inventory), {"from_hosts": True}
-    with session(
-        path, "certs.restore", "command", partial=True, regaining=True, ui=ui, arguments=noted
-    ) as opened:
+    with session(path, RESTORE, ui=ui, arguments=noted) as opened:
         found = restore_from_hosts(opened, datetime.now(UTC))
     for note in found.notes:
         out.warn(note)
     done = found.done or "nothing to do: this computer already has the cluster's certificates"
     out.result(done, {"restored": bool(found.done), "what": found.done, "notes": list(found.notes)})
+
+
+def _restore_from_shared(inventory: str, out: Output, ui: UserInterface) -> None:
+    from ..open_session import session
+    from ..operations.records.shared_store import restore_from_shared
+
+    with session(inventory_path(inventory), RESTORE, ui=ui, arguments={"from_shared": True}) as opened:
+        done = restore_from_shared(opened, RESTORE)
+    out.result(done, {"restored": True, "what": done})
 
 
 def passphrase_from(source: str, ask: Ask | None, flag: str = "--passphrase") -> Passphrase:

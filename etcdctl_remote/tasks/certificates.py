@@ -12,6 +12,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..errors import UsageError, collecting, refuse_mistakes
+from ..operations.duties import Duties, StoreUse, looking
 from .certificate_store import certs_backup, certs_init, certs_restore
 from .flags import command, helps, inventory_path
 from .running import (
@@ -62,7 +63,7 @@ def certs_list(
     from ..operations.certificates.list import certs as operation
 
     window, limit, file = _monitoring(within, fail_within, metrics)
-    found = look("certs", lambda opened: operation(opened, window), inventory, output)
+    found = look("certs", lambda opened: operation(opened, window), inventory, output, StoreUse.UNCHECKED)
     screen(output).result(CertificatesView(found, limit), document(found, limit))
     if file:
         textfile.write(file, found)
@@ -123,20 +124,20 @@ def certs_issue(
 
     Give --name or --kind. The certificate and its key are saved in the
     certificate store. With --csr the application keeps its own key, and the
-    certificate is printed unless you give --out. Contacts no host, except to
-    ask for --kind patroni whether etcd's auth is on.
+    certificate is printed unless you give --out. Contacts no host, except with
+    `pki.shared`, and to ask for --kind patroni whether etcd's auth is on.
 
     Example: `etcdctl-remote certs.issue --name billing --out billing-certs`
     """
     from ..console import applications
-    from ..open_session import offline
+    from ..open_session import changing_store
     from ..operations.certificates.issue import issue as operation
     from ..pki.applications import IssueOptions
 
     screened, wanted = screen(output), IssueOptions(name, kind, usage, names, days, out, csr)
     noted = {"name": name, "kind": kind, "usage": usage, "out": bool(out), "csr": bool(csr)}
     path, ui = inventory_path(inventory), user_interface(screened)
-    with offline(path, "certs.issue", noted, ui) as (cluster, keys):
+    with changing_store(path, "certs.issue", noted, ui) as (cluster, keys):
         handed = operation(cluster, wanted, datetime.now(UTC), keys)
     handed = _with_auth_state(cluster, handed, path, ui)
     document = applications.document(cluster, handed)
@@ -164,13 +165,13 @@ def certs_export(
     Example: `etcdctl-remote certs.export --out client`
     """
     from ..console import applications
-    from ..open_session import addressed, offline
+    from ..open_session import addressed, changing_store
     from ..operations.certificates.export import export as operation
     from ..pki.applications import IssueOptions
 
     screened, path = screen(output), inventory_path(inventory)
     ui = user_interface(screened)
-    with offline(path, "certs.export", {"name": name}, ui) as (cluster, keys):
+    with changing_store(path, "certs.export", {"name": name}, ui) as (cluster, keys):
         known = addressed(cluster, path, ui)
         handed = operation(known, IssueOptions(name, out=out), datetime.now(UTC), keys)
     handed = _with_auth_state(known, handed, path, ui)
@@ -182,7 +183,7 @@ def _with_auth_state(cluster: ClusterSpec, handed: Issuance, path: Path, ui: Use
     from ..open_session import session
     from ..operations.certificates.auth_state import with_auth_state
 
-    return with_auth_state(cluster, handed, lambda: session(path, "read auth state", partial=True, ui=ui))
+    return with_auth_state(cluster, handed, lambda: session(path, looking("read auth state"), ui=ui))
 
 
 @changing
@@ -205,15 +206,18 @@ def certs_revoke(
 
     Example: `etcdctl-remote certs.revoke --name billing`
     """
+    from ..open_session import catch_up
     from ..operations.certificates.revocation import RevokeOptions, refuse_bad_input
     from ..operations.certificates.revoke import revoke as operation
 
     wanted = RevokeOptions(name, serial, crl)
+    catch_up(inventory_path(asked.inventory), user_interface(screen(asked.output)))
     refuse_bad_input(inventory_path(asked.inventory), wanted)
     run = functools.partial(operation, wanted=wanted)
     noted = {"name": name, "serial": serial, "crl": bool(crl)}
     done = "on new connections, every member rejects the revoked certificate and accepts a valid one"
-    change("certs.revoke", run, asked, done, noted=noted)
+    store = StoreUse.IMPORTS_REVOCATIONS if crl else StoreUse.INSTALLS
+    change(Duties("certs.revoke", store=store, clients=None), run, asked, done, noted=noted)
 
 
 namespace = Collection("certs")

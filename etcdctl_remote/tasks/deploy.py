@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import functools
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..errors import UsageError
+from ..operations.duties import Duties, Job, StoreUse, looking, rebuilding, upkeep
 from .flags import command, helps, inventory_path
 from .printed_commands import naming
 from .running import (
     ChangeFlags,
     Deferred,
-    and_clients,
     change,
     changing,
     consent_on,
@@ -25,6 +26,9 @@ from .running import (
 
 if TYPE_CHECKING:
     from .running import Operation
+
+DEPLOY = Duties("deploy", clients=Job(sets_auth=True), sets_recipients=True)
+START = replace(upkeep("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True)
 
 
 @command
@@ -92,7 +96,7 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
     out = screen(output)
     with progress(out) as listen:
         ui = user_interface(out, listen)
-        with session(inventory_path(inventory), "check", "command", partial=True, ui=ui) as opened:
+        with session(inventory_path(inventory), looking("check", "command"), ui=ui) as opened:
             findings = operation(opened)
             failing = any(finding.result is Grade.FAIL for finding in findings)
             if failing and opened.journal:
@@ -115,11 +119,13 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
     Example: `etcdctl-remote plan`
     """
     from ..open_session import session
+    from ..operations.connect.perform import perform
     from ..operations.deploy.deploy import deploy as operation
 
     out = screen(output)
-    with session(inventory_path(inventory), "plan", ui=user_interface(out)) as opened:
-        todo = and_clients(operation, sets_auth=True)(opened, consent_on(out, yes=False, dry_run=True))
+    duties = replace(DEPLOY, task="plan", mode="read", needs_users=False)
+    with session(inventory_path(inventory), duties, ui=user_interface(out)) as opened:
+        todo = perform(opened, consent_on(out, yes=False, dry_run=True), duties, operation)
     show_plan(out, todo)
     if todo:
         raise Exit(code=5)
@@ -141,12 +147,12 @@ def deploy(context: Context, asked: ChangeFlags) -> None:
     def operation() -> Operation:
         from ..operations.deploy.deploy import deploy
 
-        return and_clients(deploy, sets_auth=True)
+        return deploy
 
     done = (
         "every member is healthy. Next: `health`, `status`; keep a copy of the certs folder in a safe place"
     )
-    change("deploy", operation, asked, done)
+    change(DEPLOY, operation, asked, done)
 
 
 @command
@@ -163,7 +169,7 @@ def start(
     from ..operations.deploy.start_stop import start as operation
 
     asked = ChangeFlags(inventory, output, yes, dry_run)
-    change("start", operation, asked, "every started member is healthy", partial=True)
+    change(START, operation, asked, "every started member is healthy")
 
 
 @command
@@ -186,7 +192,12 @@ def stop(
     from ..operations.deploy.start_stop import stop as operation
 
     asked = ChangeFlags(inventory, output, yes, dry_run, confirm)
-    change("stop", operation, asked, "every member is stopped. Next: `start`")
+    change(
+        replace(START, task="stop", needs_all_hosts=True),
+        operation,
+        asked,
+        "every member is stopped. Next: `start`",
+    )
 
 
 @changing
@@ -220,7 +231,7 @@ def restart(
 
     refuse_unknown(node, load(inventory_path(asked.inventory)))
     done = "every restarted member is healthy"
-    change("restart", run, asked, done, partial=True, noted={"node": node, "again": again})
+    change(upkeep("restart"), run, asked, done, noted={"node": node, "again": again})
 
 
 @changing
@@ -258,7 +269,7 @@ def reboot(
     request = RebootRequest(node, run or "", if_needed, parse_duration(within, "--within").total_seconds())
     noted = {"node": node, "run": bool(run), "if_needed": if_needed}
     done = "every member is back and healthy"
-    change("reboot", functools.partial(operation, request=request), asked, done, partial=True, noted=noted)
+    change(upkeep("reboot"), functools.partial(operation, request=request), asked, done, noted=noted)
 
 
 @command
@@ -275,6 +286,7 @@ def destroy(
     delete_data: bool = False,
     undo: bool = False,
     date: str = "",
+    outdated: bool = False,
     yes: bool = False,
     dry_run: bool = False,
 ) -> None:
@@ -292,15 +304,22 @@ def destroy(
     asked = ChangeFlags(inventory, output, yes, dry_run, confirm)
     if (undo and delete_data) or (date and not undo):
         raise UsageError("--undo cannot be used with --delete-data, and --date needs --undo")
+    duties = rebuilding("destroy", outdated=outdated)
     if undo:
         done = "the cluster runs with its data again. Next: `health`, and `backup.schedule` if you had one"
-        change("destroy", functools.partial(undo_destroy, date=date), asked, done, noted={"undo": True})
+        change(duties, functools.partial(undo_destroy, date=date), asked, done, noted={"undo": True})
         return
     done = (
         f"the cluster is removed from its hosts{'' if delete_data else '; `destroy --undo` brings it back'}"
     )
     run = functools.partial(operation, delete_data=delete_data)
-    change("destroy", run, asked, done, noted={"delete_data": delete_data})
+    change(
+        replace(duties, writes_units=False, clients=None),
+        run,
+        asked,
+        done,
+        noted={"delete_data": delete_data},
+    )
 
 
 TASKS = (init, check, plan, deploy, start, stop, restart, reboot, destroy)

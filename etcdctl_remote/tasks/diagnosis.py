@@ -9,6 +9,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..errors import Problem, UsageError
+from ..operations.duties import looking
 from .flags import command, helps, inventory_path
 from .recovery import fetched
 from .running import look, screen, user_interface
@@ -70,8 +71,8 @@ def usage(
 
     from ..backups.spool import spool
     from ..console.usage import UsageView, document
+    from ..operations.cache import spool_dir
     from ..operations.keys.usage import usage as operation
-    from ..operations.session import spool_dir
     from ..untrusted import typed_key
 
     if from_ and node:
@@ -97,7 +98,7 @@ def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[st
     known(inventory, node)
     with (
         progress(out) as listen,
-        session(inventory, "usage", "command", partial=True, ui=user_interface(out, listen)) as opened,
+        session(inventory, looking("usage", "command"), ui=user_interface(out, listen)) as opened,
     ):
         opened.require_a_host()
         source, path = fresh_snapshot(opened, folder, node)
@@ -125,9 +126,7 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
     from ..operations.rollout.stability import settled
 
     out = screen(output)
-    with session(
-        inventory_path(inventory), "compare", "command", partial=True, ui=user_interface(out)
-    ) as opened:
+    with session(inventory_path(inventory), looking("compare", "command"), ui=user_interface(out)) as opened:
         opened.require_a_host()
         found = operation(opened, settled(opened))
         if not found.ok and opened.journal:

@@ -35,6 +35,7 @@ HELP = {
     "yes": "do not ask for confirmation; does not replace --confirm",
     "dry_run": "show what would be done, and change nothing",
     "confirm": "the cluster's name; confirms a plan that can lose data, stop the cluster or leave no spare member",
+    "outdated": "go on although another folder has changed certificates or access since; the plan lists what comes back",
     "diff": "show the plan with all its diffs",
     "no_canary": "do not run the canary (test writes and reads that measure what applications see during the change)",
 }

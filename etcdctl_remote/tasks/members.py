@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..operations.duties import Duties, Job, upkeep
 from .flags import command, helps, inventory_path
-from .running import ChangeFlags, and_clients, change, changing, look, screen
+from .running import ChangeFlags, change, changing, look, screen
 
 if TYPE_CHECKING:
     from ..operations.consent import Consent
@@ -50,7 +51,7 @@ def move_leader(context: Context, asked: ChangeFlags, to: str = "") -> None:
     mistakes.known(inventory_path(asked.inventory), to)
     run = functools.partial(operation, to=to)
     done = f"{to or 'another member'} is the leader"
-    change("move-leader", run, asked, done, partial=True, noted={"to": to})
+    change(upkeep("move-leader"), run, asked, done, noted={"to": to})
 
 
 @changing
@@ -74,7 +75,7 @@ def add_node(
     mistakes.known(inventory_path(asked.inventory), *name)
     run = functools.partial(operation, named=tuple(dict.fromkeys(name)))
     done = "every new member is a healthy voter, confirmed by a majority. Next: `members`"
-    change("add-node", and_clients(run), asked, done, partial=True, noted={"name": name})
+    change(Duties("add-node", needs_all_hosts=False), run, asked, done, noted={"name": name})
 
 
 @changing
@@ -93,7 +94,8 @@ def promote(context: Context, asked: ChangeFlags, name: str = "") -> None:
 
     mistakes.known(inventory_path(asked.inventory), name)
     run = functools.partial(operation, name=name)
-    change("promote", and_clients(run), asked, "the member is a voter", partial=True, noted={"name": name})
+    duties = Duties("promote", needs_all_hosts=False, writes_units=False)
+    change(duties, run, asked, "the member is a voter", noted={"name": name})
 
 
 @changing
@@ -115,7 +117,8 @@ def remove_node(context: Context, asked: ChangeFlags, name: str = "") -> None:
     run = functools.partial(operation, name=name)
     noted = {"name": name}
     done = "the member is removed from the cluster, confirmed by a majority"
-    change("remove-node", and_clients(run, leaving=name), asked, done, partial=True, noted=noted)
+    duties = Duties("remove-node", needs_all_hosts=False, writes_units=False, clients=Job(leaving=name))
+    change(duties, run, asked, done, noted=noted)
 
 
 @changing
@@ -141,7 +144,8 @@ def replace_node(context: Context, asked: ChangeFlags, name: str = "", with_: st
     noted = {"name": name, "with": with_}
     done = "the new member is a healthy voter, confirmed by a majority"
     leaving = name if with_ not in ("", name) else ""
-    change("replace-node", and_clients(run, leaving=leaving), asked, done, partial=True, noted=noted)
+    duties = Duties("replace-node", needs_all_hosts=False, clients=Job(leaving=leaving))
+    change(duties, run, asked, done, noted=noted)
 
 
 @changing
@@ -161,9 +165,9 @@ def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str
     Example: `etcdctl-remote readdress --name n2 --address 10.0.1.12`
     """
     from ..backups.spool import spool
+    from ..operations.cache import spool_dir
     from ..operations.members import arguments as mistakes
     from ..operations.recovery.rebuild import hint_on_lost_host
-    from ..operations.session import spool_dir
 
     mistakes.readdress(inventory_path(asked.inventory), name, address)
 
@@ -182,7 +186,7 @@ def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str
         "Next: give the new endpoints to applications that are not under `clients`"
     )
     with hint_on_lost_host("readdress"):
-        change("readdress", and_clients(run), asked, done, noted=noted)
+        change(Duties("readdress"), run, asked, done, noted=noted)
 
 
 TASKS = (members, move_leader, add_node, promote, remove_node, replace_node, readdress)

@@ -10,6 +10,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..errors import Problem, UsageError
+from ..operations.duties import looking
 from .flags import command, helps, inventory_path
 from .printed_commands import commands, naming
 from .running import screen, user_interface
@@ -39,7 +40,7 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
 
     def look(path: Path) -> Summary:
         try:
-            with session(inventory_path(str(path)), "overview", partial=True) as opened:
+            with session(inventory_path(str(path)), looking("overview")) as opened:
                 found = summary(opened, path)
         except Problem as problem:
             found = Summary(path, problem=problem)

@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..errors import UsageError
+from ..operations.duties import rebuilding, upkeep
 from .flags import helps, inventory_path
-from .running import ChangeFlags, and_clients, change, changing, consent_on, screen, user_interface
+from .running import ChangeFlags, change, changing, consent_on, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.output import Output
@@ -39,6 +40,7 @@ def restore(
     key: list[str] = [],  # noqa: B006
     revision: int = 0,
     overwrite: bool = False,
+    outdated: bool = False,
 ) -> None:
     """Restore some keys, or the whole cluster.
 
@@ -56,6 +58,7 @@ def restore(
     if prefix or key or revision or overwrite:
         mistakes = {
             "--undo cannot be used for some keys": undo,
+            "--outdated cannot be used for some keys": outdated,
             "--revision and --overwrite need --prefix or --key": not (prefix or key),
             "--prefix and --key cannot be empty": "" in (*prefix, *key),
             "give either --from or --revision": bool(from_) == bool(revision),
@@ -70,9 +73,9 @@ def restore(
             "use --undo alone to put back the data from before the last restore",
         )
     if undo:
-        _undo(asked)
+        _undo(asked, outdated=outdated)
     elif from_:
-        _restore(asked, from_, foreign=foreign)
+        _restore(asked, from_, foreign=foreign, outdated=outdated)
     else:
         raise UsageError(
             "restore needs a backup",
@@ -80,20 +83,19 @@ def restore(
         )
 
 
-def _restore(asked: ChangeFlags, source: str, *, foreign: bool) -> None:
+def _restore(asked: ChangeFlags, source: str, *, foreign: bool, outdated: bool) -> None:
     from ..backups.spool import spool
+    from ..operations.cache import spool_dir
     from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.recovery.restore import restore as operation
-    from ..operations.session import spool_dir
 
     with spool(spool_dir()) as folder:
         backup = _accepted(asked, source, folder, foreign=foreign)
-        run = and_clients(
-            functools.partial(operation, backup=backup, folder=folder), sets_auth=True, rebuilds=True
-        )
+        run = functools.partial(operation, backup=backup, folder=folder)
+        duties = rebuilding("restore", outdated=outdated, backup=backup.record)
         done = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
         with hint_on_lost_host("restore"):
-            change("restore", run, asked, done, noted={"from": backup.name, "foreign": foreign})
+            change(duties, run, asked, done, noted={"from": backup.name, "foreign": foreign})
 
 
 def _restore_keys(
@@ -107,8 +109,8 @@ def _restore_keys(
 ) -> None:
     from ..backups.spool import spool
     from ..observed.keys import Selection
+    from ..operations.cache import spool_dir
     from ..operations.keys.restore import KeyRequest, restore_keys
-    from ..operations.session import spool_dir
     from ..untrusted import typed_key
 
     selection = Selection(tuple(map(typed_key, prefixes)), tuple(map(typed_key, keys)))
@@ -119,7 +121,7 @@ def _restore_keys(
         )
         run = functools.partial(restore_keys, request=request)
         noted = {"from": request.origin, "overwrite": overwrite}
-        change("restore keys", run, asked, "the keys in the plan are back", partial=True, noted=noted)
+        change(upkeep("restore keys"), run, asked, "the keys in the plan are back", noted=noted)
 
 
 def fetched(
@@ -137,12 +139,14 @@ def fetched(
 
 
 def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
-    """Fetch the backup into `folder` and check it, before any host is contacted."""
+    """Fetch the backup into `folder` and check it, before any host is locked."""
     from ..desired.inventory.reader import load
+    from ..open_session import catch_up
     from ..operations.recovery.restore import accept
     from ..pki.store import Store
 
     cluster, out = load(inventory_path(asked.inventory)), screen(asked.output)
+    catch_up(cluster.source, user_interface(out))
     with_pki = Store.beside(cluster).load() is None
     backup = fetched(asked.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
 
@@ -157,21 +161,21 @@ def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -
     return backup
 
 
-def _undo(asked: ChangeFlags) -> None:
+def _undo(asked: ChangeFlags, *, outdated: bool) -> None:
     from ..backups.spool import spool
+    from ..operations.cache import spool_dir
     from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.recovery.undo import undo as operation
-    from ..operations.session import spool_dir
 
     done = "the cluster runs with the data from before the restore. Next: `health`, `backup`"
     with spool(spool_dir()) as folder, hint_on_lost_host("restore --undo"):
-        run = and_clients(functools.partial(operation, folder=folder), sets_auth=True, rebuilds=True)
-        change("restore", run, asked, done, noted={"undo": True})
+        run = functools.partial(operation, folder=folder)
+        change(rebuilding("restore", outdated=outdated), run, asked, done, noted={"undo": True})
 
 
 @changing
 @helps(node="use this node's data (default: the node with the most recent raft log)")
-def recover(context: Context, asked: ChangeFlags, node: str = "") -> None:
+def recover(context: Context, asked: ChangeFlags, node: str = "", outdated: bool = False) -> None:
     """Rebuild a cluster that lost its quorum permanently.
 
     Builds a new cluster from the data of one surviving member. Writes that
@@ -184,19 +188,18 @@ def recover(context: Context, asked: ChangeFlags, node: str = "") -> None:
     Example: `etcdctl-remote recover --dry-run`
     """
     from ..backups.spool import spool
+    from ..operations.cache import spool_dir
     from ..operations.members import arguments
     from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.recovery.recover import recover as operation
-    from ..operations.session import spool_dir
 
     path = inventory_path(asked.inventory)
     arguments.known(path, node)
     with spool(spool_dir()) as folder, hint_on_lost_host("recover"):
-        run = and_clients(
-            functools.partial(operation, folder=folder, node=node), sets_auth=True, rebuilds=True
-        )
+        run = functools.partial(operation, folder=folder, node=node)
+        duties = replace(rebuilding("recover", outdated=outdated), needs_all_hosts=not asked.dry_run)
         done = "every member is healthy. Next: `health`, `backup`"
-        change("recover", run, asked, done, partial=asked.dry_run, noted={"node": node})
+        change(duties, run, asked, done, noted={"node": node})
 
 
 TASKS = (restore, recover)

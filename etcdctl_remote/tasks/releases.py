@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..errors import UsageError
+from ..operations.duties import Duties
 from .flags import command, helps, inventory_path
 from .running import ChangeFlags, change, changing, look, screen
 
@@ -68,7 +69,7 @@ def upgrade(context: Context, asked: ChangeFlags, to: str = "", pause: bool = Fa
     target = asked_for(to)
     load(inventory_path(asked.inventory))
     run = functools.partial(operation, request=UpgradeRequest(target, pause))
-    change("upgrade", run, asked, "done", noted={"to": to, "pause": pause})
+    change(Duties("upgrade", clients=None), run, asked, "done", noted={"to": to, "pause": pause})
 
 
 @changing
@@ -98,7 +99,7 @@ def downgrade(context: Context, asked: ChangeFlags, to: str = "") -> None:
             return upgrade(opened, consent, UpgradeRequest(target, older_patch=True))
         return operation(opened, consent, target)
 
-    change("downgrade", run, asked, "done", noted={"to": to})
+    change(Duties("downgrade", clients=None), run, asked, "done", noted={"to": to})
 
 
 TASKS = (versions, upgrade, downgrade)

@@ -4,21 +4,24 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
 from ..errors import UsageError, collecting, refuse_mistakes
+from ..operations.duties import Duties, Job
 from .flags import helps, inventory_path
-from .running import ChangeFlags, Deferred, and_clients, change, changing
+from .running import ChangeFlags, Deferred, change, changing
 
 if TYPE_CHECKING:
     from ..operations.certificates.replace_ca import CaRequest
     from ..pki.generation import Due
     from .running import Operation
 
+RENEWAL = Duties("rotate-certs", needs_all_hosts=False, writes_units=False)
 ONE_CA = ("client", "peer")
-"""The values of --ca-only. Checking them needs no X.509 code, which loads later, during the logins."""
+"""The values of --ca-only."""
 
 
 @changing
@@ -30,7 +33,7 @@ ONE_CA = ("client", "peer")
     if_needed="print nothing if no certificate is due (for cron)",
     back="undo the last change of certificates; after --ca, members then trust the old CA again",
     passwords="change the passwords of the clients; no member is touched",
-    ca="replace the CAs and all node certificates",
+    ca="replace the CAs, all node certificates, and the nodes' secrets for etcd's auth",
     ca_only="replace only one CA: client or peer",
     pause_before_leaves="with --ca: pause when members trust both CAs, so you can give clients the new CA bundle",
     pause_before_drop="with --ca: pause before the old CA is dropped, so you can give clients new certificates",
@@ -80,28 +83,30 @@ def rotate_certs(
     if passwords:
         from ..operations.clients.with_clients import new_passwords
 
-        run = and_clients(new_passwords, sets_auth=True, new_passwords=True)
-        change("rotate-certs", run, asked, "done", partial=True, noted={"passwords": True})
+        duties = replace(RENEWAL, clients=Job(sets_auth=True, new_passwords=True))
+        change(duties, new_passwords, asked, "done", noted={"passwords": True})
         return
     if replaces:
         from ..operations.certificates.replace_ca import replace_ca
 
         task = _replacement(ca_only, leaves=pause_before_leaves, drop=pause_before_drop)
-        run = and_clients(functools.partial(replace_ca, task=task))
-        change("rotate-certs", run, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause})
+        run = functools.partial(replace_ca, task=task)
+        change(
+            Duties("rotate-certs"), run, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause}
+        )
         return
     noted = {"only": only, "node": node, "within": within, "force": force, "back": back}
-    operation = Deferred(lambda: _renewal(_due(only, node, within, force=force), back=back))
-    change("rotate-certs", operation, asked, "done", partial=True, noted=noted, quiet=if_needed)
+    due = _due(only, node, within, force=force)
+    for_clients = not node and (not only or "client" in _words(only))
+    duties = replace(RENEWAL, writes_units=back, clients=Job(due=due if for_clients and not back else None))
+    change(duties, Deferred(lambda: _renewal(due, back=back)), asked, "done", noted=noted, quiet=if_needed)
 
 
 def _renewal(due: Due, *, back: bool) -> Operation:
     from ..operations.certificates.roll_back import roll_back
     from ..operations.certificates.rotate import rotate
-    from ..pki.profiles import Kind
 
-    for_clients = {} if due.only or Kind.CLIENT not in due.kinds else {"due": due}
-    return and_clients(roll_back) if back else and_clients(functools.partial(rotate, due=due), **for_clients)
+    return roll_back if back else functools.partial(rotate, due=due)
 
 
 def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due:

@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..operations.duties import Duties, StoreUse, looking
 from .flags import ShortFlagTask, command, inventory_path
 from .printed_commands import commands
 
 if TYPE_CHECKING:
-    from ..checked_session import Mode
     from ..console.output import Output
     from ..operations.consent import Consent
     from ..operations.session import Session
@@ -124,32 +124,35 @@ def screen(output: str) -> Output:
     return Output("json" if output == "json" else "text", commands=commands())
 
 
-def look(task: str, operation: Callable[[Session], T], inventory: str, output: str) -> T:
+def look(
+    task: str,
+    operation: Callable[[Session], T],
+    inventory: str,
+    output: str,
+    store: StoreUse = StoreUse.OPTIONAL,
+) -> T:
     """Run an operation that changes nothing. Unreachable hosts are skipped."""
     from ..open_session import session
 
     ui = user_interface(screen(output))
     with session(
-        inventory_path(inventory), task, partial=True, ui=ui, meanwhile=lambda: _load(operation)
+        inventory_path(inventory), looking(task, store=store), ui=ui, meanwhile=lambda: _load(operation)
     ) as opened:
         return operation(opened)
 
 
 def change(
-    task: str,
+    duties: Duties,
     operation: Operation,
     asked: ChangeFlags,
     done: str,
     *,
-    partial: bool = False,
     noted: Mapping[str, object] | None = None,
     quiet: bool = False,
-    adopting: bool = False,
 ) -> None:
     """Run an operation that changes something: progress, consent, journal, a closing line.
 
-    With `quiet`, print nothing if there is nothing to do (for cron). With `adopting`, hosts of another installation are
-    accepted.
+    With `quiet`, print nothing if there is nothing to do (for cron).
     """
     from ..console.progress import progress
     from ..open_session import session
@@ -161,22 +164,19 @@ def change(
         ui = replace(user_interface(out, broadcast(listen, seen)), canary=asked.canary)
         if quiet:
             ui = replace(ui, tell=lambda line: None)
-        mode: Mode = "read" if asked.dry_run else "change"
+        duties = replace(duties, mode="read") if asked.dry_run else duties
         arguments = {**asked.noted, **(noted or {})}
         with session(
             path,
-            task,
-            mode,
-            partial=partial,
-            adopting=adopting,
+            duties,
             ui=ui,
             arguments=arguments,
-            meanwhile=lambda: _load(operation, "..operations.auth.node_users", "jinja2"),
+            meanwhile=lambda: _load(
+                operation, "..operations.connect.perform", "..operations.records.recorder", "jinja2"
+            ),
         ) as opened:
-            from ..operations.auth import node_users
-            from ..operations.rollout.restore_state import refuse_task
+            from ..operations.connect.perform import perform
 
-            refuse_task(opened, task)
             consent = replace(
                 consent_on(
                     out, yes=asked.yes, dry_run=asked.dry_run, journal=opened.journal, diffs=asked.diff
@@ -185,8 +185,7 @@ def change(
                 confirm=asked.confirm,
                 unedited=opened.unedited,
             )
-            node_users.before_task(opened, consent, task)
-            todo = operation(opened, consent)
+            todo = perform(opened, consent, duties, operation)
             if (todo.incomplete or (seen.report and seen.report.lost_writes)) and opened.journal:
                 opened.journal.exit = 1
     if quiet and not todo and not todo.incomplete and asked.output != "json":
@@ -195,14 +194,6 @@ def change(
         show_plan(out, todo, diffs=asked.diff or not out.width)
     else:
         finish(out, todo, done, seen.report, seen.stopped)
-
-
-def and_clients(operation: Operation, **job: Any) -> Operation:
-    """Let an operation look after the inventory's clients too. `job` has the fields of `clients.desired.Job`."""
-    from ..operations.clients.desired import Job
-    from ..operations.clients.with_clients import with_clients
-
-    return with_clients(operation, Job(**job))
 
 
 class CanaryListener:
@@ -271,7 +262,9 @@ def user_interface(out: Output, listen: Listener | None = None) -> UserInterface
 
     asker = TerminalAsker(out)
     password = asker.password if asker.present else None
-    return UserInterface(tell=out.note, password=password, listen=listen or (lambda event: None))
+    return UserInterface(
+        tell=out.note, warn=out.warn, password=password, listen=listen or (lambda event: None)
+    )
 
 
 def consent_on(

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..operations.duties import upkeep
 from .flags import command, helps, inventory_path
 from .running import ChangeFlags, change, look, screen
 
@@ -70,7 +71,7 @@ def backup_schedule(
     )
     noted = {"every": every, "keep": keep, "days": days, "max_size": max_size, "remove": remove}
     asked = ChangeFlags(inventory, output, yes, dry_run)
-    change("backup.schedule", run, asked, done, partial=True, noted=noted)
+    change(upkeep("backup.schedule"), run, asked, done, noted=noted)
     if not remove:
         line = operation.cron(load(inventory_path(inventory)), _program())
         screen(output).note(

@@ -11,6 +11,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..errors import UsageError
+from ..operations.duties import StoreUse, looking
 from .flags import command, helps, inventory_path
 from .running import Deferred, look, screen, user_interface
 
@@ -35,7 +36,7 @@ def health(context: Context, inventory: str = "", output: str = "text") -> None:
 
         return health
 
-    found = look("health", operation, inventory, output)
+    found = look("health", operation, inventory, output, StoreUse.UNCHECKED)
     from ..console.reports import health_document, health_table
 
     screen(output).result(health_table(found), health_document(found))
@@ -82,7 +83,7 @@ def _watch(inventory: str, output: str) -> None:
     typed = Passwords(ui.password)
     ui = replace(ui, password=typed.ask if ui.password else None)
     with (
-        session(inventory_path(inventory), "status", partial=True, ui=ui) as opened,
+        session(inventory_path(inventory), looking("status"), ui=ui) as opened,
         watching(opened, typed.repeat) as found,
     ):
         show(out, found)
@@ -145,7 +146,7 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     typed = sys.stdin is None or sys.stdin.isatty()
     stdin = None if typed else open(0, "rb", buffering=0, closefd=False)  # noqa: SIM115
     with session(
-        path, "etcdctl", "command", partial=True, ui=user_interface(out), arguments=arguments
+        path, looking("etcdctl", "command", StoreUse.UNCHECKED), ui=user_interface(out), arguments=arguments
     ) as opened:
         code = operation(
             opened, words, node, stdin=stdin, out=passthrough(sys.stdout), err=passthrough(sys.stderr)
@@ -192,7 +193,9 @@ def logs(
         raise UsageError(f"--level {level}: unknown level", f"choose from {', '.join(LEVELS)}")
     seconds = int(parse_duration(since, "--since").total_seconds()) if since else 0
     out, wanted = screen(output), LogFilter(lines or (SEARCHED if since else 100), follow, level, seconds)
-    with session(inventory_path(inventory), "logs", partial=True, ui=user_interface(out)) as opened:
+    with session(
+        inventory_path(inventory), looking("logs", store=StoreUse.UNCHECKED), ui=user_interface(out)
+    ) as opened:
         from ..console import logs as view
 
         found = {

@@ -9,6 +9,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..errors import UsageError
+from ..operations.duties import upkeep
 from .flags import command, helps, inventory_path
 from .running import ChangeFlags, change, changing, look, screen
 
@@ -48,7 +49,7 @@ def defrag(
     arguments.known(inventory_path(asked.inventory), *node)
     run = functools.partial(operation, worth=Thresholds(free, size), budget=budget, nodes=node)
     noted = {"node": node, "free": free, "size": size, "budget": budget}
-    change("defrag", run, asked, "every member has caught up", partial=True, noted=noted)
+    change(upkeep("defrag"), run, asked, "every member has caught up", noted=noted)
 
 
 @changing
@@ -81,7 +82,7 @@ def compact(context: Context, asked: ChangeFlags, revision: int = 0, older_than:
     run = functools.partial(operation, wanted=CompactRequest(revision, age))
     noted = {"revision": revision, "older_than": older_than}
     done = "the old history is discarded. Next: `defrag` frees the disk space"
-    change("compact", run, asked, done, partial=True, noted=noted)
+    change(upkeep("compact"), run, asked, done, noted=noted)
 
 
 @command
@@ -116,7 +117,7 @@ def alarms_resolve(context: Context, asked: ChangeFlags) -> None:
     from ..operations.upkeep.resolve_alarms import resolve as operation
 
     done = "the cluster accepts writes"
-    change("alarms.resolve", operation, asked, done, partial=True)
+    change(upkeep("alarms.resolve"), operation, asked, done)
 
 
 TASKS = (defrag, compact)

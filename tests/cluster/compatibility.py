@@ -32,9 +32,9 @@ def program(former: Installed) -> tuple[str, ...]:
 
 
 def deploy_without_restart(lab: Lab, former: Installed, folder: Path) -> None:
-    """Deploy with this checkout, through a copy of the released `tasks.py`: only `etcdctl.sh` may change."""
+    """Deploy with this checkout, through a copy of the released `tasks.py`: only `etcdctl.sh` and the record change."""
     shutil.copy(former.source / "tasks.py", folder)
-    with drive.untouched(lab, r"/var/lib/etcd|/usr/local/bin(/etcdctl\.sh)?$"):
+    with drive.untouched(lab, r"/var/lib(/etcd|$)|/usr/local/bin(/etcdctl\.sh)?$"):
         drive.must(lab, "deploy", "-y", program=(*drive.INVOKE, "--search-root", str(folder)))
         drive.assert_converged(lab)
 

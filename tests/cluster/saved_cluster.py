@@ -19,7 +19,7 @@ from tests.waiting import PATIENCE
 from . import drive, preinstalled
 
 KEEP = """systemctl stop etcd && cd / && tar --format=posix -cSpf /.lab/deployed.tar \
-    --exclude=etc/hosts --exclude=etc/hostname --exclude=etc/resolv.conf etc usr/local var/lib/etcd"""
+    --exclude=etc/hosts --exclude=etc/hostname --exclude=etc/resolv.conf etc usr/local var/lib/etcd var/lib/etcdctl-remote"""
 """In a folder that a reset leaves alone, with all there is of a file's time."""
 GIVE = "tar -C / -xpf /.lab/deployed.tar && systemctl daemon-reload"
 

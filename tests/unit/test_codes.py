@@ -40,19 +40,21 @@ certificate-expired, certificate-expiring, client-port-closed,
 cloned-host, corrupt, data-differs,
 data-lost, destroyed, destroys, disk-unmounted,
 downgrade-unfinished, etcd-error, even-voters, existing-user, few-inodes, frozen, healthy-voter, host-busy, hosts-blank,
+inventory-outdated,
 just-booted, known-bugs, learner, locks-out, loses-writes, masked, member-change-unfinished, members-differ,
 mixed-versions, needs-repair, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
 no-quorum, no-response, no-spare, no-tls, not-a-member, not-adoptable, not-compared, not-in-inventory, not-in-plan,
 not-installed, not-ours, not-running, only-voter, other-version, outage, patroni-paused, plain-clients, quorum-unknown,
 quota-nearly-full, rebuilds, replaceable, restarting, restore-unfinished, revisions-go-back, security-holes,
-several-clusters, spare-in-use, start-unguarded, store-missing, tls-differs, too-few-voters, too-slow,
+several-clusters, spare-in-use, start-unguarded, store-missing, store-not-shared, store-outdated,
+tls-differs, too-few-voters, too-slow,
 unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreachable, unsigned-backup, unverified-backup,
 wrong-certificate, wrong-data, wrong-name
 """
 CHECKS = """
 access, address, architecture, certificates, clock, commands, config, data, disk, facts, firewall, fsync,
 inventory, latency, limits, member, memory, mounts, names, network, os, owner, package, ports, programs,
-proxy, release, sandbox, selinux, service, ssh, sudo, sudo log, systemd, unit
+proxy, release, sandbox, selinux, service, ssh, store, sudo, sudo log, systemd, unit
 """
 CERTIFICATES = """
 differs from disk, differs from laptop, expired, expiring, missing, not loaded, not seen, not yet valid, ok,

@@ -189,6 +189,16 @@ class ExternalSpec:
 
 
 @dataclass(frozen=True)
+class SharedSpec:
+    """Where the certificate store is also kept for other folders, and who can read it there."""
+
+    at: str
+    """A location, as in `BackupSpec.to`."""
+    recipients: tuple[str, ...]
+    identity: Path
+
+
+@dataclass(frozen=True)
 class PkiSpec:
     """What certificates look like. Lifetimes in days."""
 
@@ -200,6 +210,7 @@ class PkiSpec:
     """More SANs for every server and peer certificate: DNS names or IP addresses."""
     ca_key: CaKeySpec = CaKeySpec()
     external: ExternalSpec | None = None
+    shared: SharedSpec | None = None
 
 
 @dataclass(frozen=True)

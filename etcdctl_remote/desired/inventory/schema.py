@@ -29,6 +29,7 @@ from .schema_types import (
     Login,
     Name,
     OwnPath,
+    Place,
     Places,
     Port,
     Recipient,
@@ -214,6 +215,16 @@ class External(Section):
     )
 
 
+class Shared(Section):
+    """An encrypted copy of the certificate store, from which other folders catch up."""
+
+    at: Place = Field(description="where it is kept: a folder, sftp://, s3://, gs:// or az://")
+    recipients: list[Recipient] = Field(
+        min_length=1, description="age1… recipients and SSH public keys of all operators"
+    )
+    identity: LocalPath = Field(description="file with your own age identity or SSH private key")
+
+
 class Pki(Section):
     """Certificate settings."""
 
@@ -234,6 +245,9 @@ class Pki(Section):
     ca_key: Annotated[CaKey, BeforeValidator(section)] = Field(default_factory=CaKey)
     external: External | None = Field(
         None, description="an external CA that signs, so that no CA key is on this computer"
+    )
+    shared: Shared | None = Field(
+        None, description="keep the certificate store where other folders can get it"
     )
 
 

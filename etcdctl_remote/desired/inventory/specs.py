@@ -24,6 +24,7 @@ from .model import (
     PkiSpec,
     PortsSpec,
     ReleaseSpec,
+    SharedSpec,
     SshSpec,
     TlsSpec,
 )
@@ -73,9 +74,18 @@ def _listen(model: schema.Listen, port: schema.MetricsPort | None) -> ListenSpec
 def _pki(model: schema.Pki, cluster: str, home: Path) -> PkiSpec:
     key = model.ca_key
     sealing = CaKeySpec(key.protect, key.passphrase, tuple(key.recipients), _local(key.identity, home))
-    plain = model.model_dump(exclude={"names", "ca_key", "external"})
+    plain = model.model_dump(exclude={"names", "ca_key", "external", "shared"})
     external = _external(model.external, cluster, home) if model.external else None
-    return PkiSpec(**plain, names=tuple(model.names), ca_key=sealing, external=external)
+    shared = _shared(model.shared, home) if model.shared else None
+    return PkiSpec(**plain, names=tuple(model.names), ca_key=sealing, external=external, shared=shared)
+
+
+def _shared(model: schema.Shared, home: Path) -> SharedSpec:
+    return SharedSpec(_location(model.at, home), tuple(model.recipients), _anchored(model.identity, home))
+
+
+def _location(text: str, home: Path) -> str:
+    return text if places.is_address(text) else str(_anchored(text, home))
 
 
 def _external(model: schema.External, cluster: str, home: Path) -> ExternalSpec:
@@ -91,7 +101,7 @@ def _external(model: schema.External, cluster: str, home: Path) -> ExternalSpec:
 
 def _backup(model: schema.Backup, home: Path) -> BackupSpec:
     return BackupSpec(
-        to=tuple(each if places.is_address(each) else str(_anchored(each, home)) for each in model.to),
+        to=tuple(_location(each, home) for each in model.to),
         encrypt=tuple(model.encrypt),
         identity=_local(model.identity, home),
         keep=KeepSpec(**model.keep.model_dump()),

@@ -105,6 +105,7 @@ def _removal(cluster: ClusterSpec, host: HostState) -> tuple[Step, ...]:
         Layout.STAGED_UNIT,
         Layout.BACKUP_DROPIN,
         Layout.release(cluster.version),
+        Layout.LAST_CHANGE,
         Layout.ADOPTION,
     )
     parents = (dirname(Layout.BACKUP_DROPIN), paths.pki, paths.config, Layout.RELEASES, Layout.OWN)

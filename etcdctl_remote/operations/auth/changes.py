@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 from ... import untrusted
 from ...observed.accounts import MARK, ROLE_PREFIX, Accounts, Permission
+from ...pki.shared_secrets import password
 from ...plan.steps.auth import Request
 from ...secret import Login, Secret
 
@@ -67,6 +68,13 @@ def removing(
     for name in sorted(has.roles) if kept_roles is not None else ():
         if (name == MARK or name.startswith(ROLE_PREFIX)) and name not in (kept_roles or ()):
             yield Change(f"delete the role {untrusted.clean(name)}", (("role/delete", {"role": name}),))
+
+
+def ending(login: Login) -> Change:
+    """Give a user a password that is stored nowhere. etcd cannot take one away, and a new user would mean a gap."""
+    return Change(
+        f"end the password of the user {login.user}", (_password(Account(login.user, password=password())),)
+    )
 
 
 def _role(account: Account, has: Accounts) -> Iterator[Request]:

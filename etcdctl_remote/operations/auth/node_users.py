@@ -24,9 +24,6 @@ from ..session import Session
 from . import admin, tokens
 from .changes import Account, granting
 
-WITHOUT_USERS = ("start", "stop", "destroy", "restore", "recover", "adopt")
-"""The tasks that ask nothing of etcd's auth first, or look after the users themselves."""
-
 
 def accounts(held: Generation | None, nodes: Collection[str]) -> list[Account]:
     """Return the accounts that these nodes need. An adopted certificate gets none."""
@@ -52,12 +49,12 @@ def first(session: Session, now: ClusterState, held: Generation, nodes: Collecti
     return replace(todo, stages=(*missing(session, now, held, nodes).stages, *todo.stages))
 
 
-def before_task(session: Session, consent: Consent, task: str) -> None:
+def before_task(session: Session, consent: Consent) -> None:
     """Create the users that the members lack, as a small plan of its own: without them nothing can be observed.
 
     If that is impossible, say what helps. The task refuses by itself if it needs them.
     """
-    held = None if task in WITHOUT_USERS else session.readable()
+    held = session.readable()
     if held is None or not _auth_seen(session):
         return
     now = settled(session, within=SHORT_SETTLE)

@@ -18,8 +18,9 @@ from ...desired.layout import Layout
 from ...errors import Failed, Refused, Unreachable
 from ...observed.state import ClusterState, HostState
 from ...quantities import counted
+from ..cache import cache_dir, spool_dir
 from ..compare.hashes import may_hash
-from ..session import Session, cache_dir, spool_dir
+from ..session import Session
 
 
 @dataclass(frozen=True)

@@ -28,6 +28,7 @@ from ...pki.archive import LARGEST
 from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
 from ...untrusted import URL, line
+from ..duties import BackupRecord
 from .copies import CHANGED, Copy, latest, named
 
 LATEST = "latest"
@@ -62,6 +63,12 @@ class FetchedBackup:
     def content(self) -> Content | None:
         """What its manifest says it holds."""
         return self.manifest.content if self.manifest else None
+
+    @property
+    def record(self) -> BackupRecord | None:
+        if self.manifest is None:
+            return None
+        return BackupRecord(self.name, self.manifest.last_change, proven=not self.doubt)
 
     @property
     def unproven(self) -> str:

@@ -31,6 +31,7 @@ from ...backups.seal import seal
 from ...backups.spool import write
 from ...codes import Coded, coded
 from ...desired.inventory.model import ClusterSpec, Version
+from ...desired.inventory.summary import recipient_key
 from ...errors import Problem, Refused, UsageError
 from ...observed.state import ClusterState
 from ...pki.archive import StoreArchive, pack, tree
@@ -87,6 +88,11 @@ def backup(
         found, problems = _drill(doing, now, found, path)
     if cluster.backup.encrypt:
         found, path = _sealed(found, path, cluster.backup.encrypt)
+    if pki and _encrypts_for_former_operator(session):
+        said = "the certificate store is left out, because `backup.encrypt` has a key that was removed from `pki.shared`"
+        pki, problems = b"", (*problems, Coded("inventory-outdated", f"{said}: remove it there too"))
+    if pki and session.behind:
+        session.ui.warn("the certificate store in this backup is an old copy: `status` says how to catch up")
     if pki:
         found = replace(found, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())
     found = sign_and_record(session, found)
@@ -95,6 +101,14 @@ def backup(
     made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
     problems = (*_disagreement(found), *problems, *coded("backup-not-stored", refused))
     return Saved(found, stored, problems, tuple(made))
+
+
+def _encrypts_for_former_operator(session: Session) -> bool:
+    """An old inventory takes the newest shared store by itself, and must not pass it on."""
+    last = session.records.last
+    removed = {key for key, entry in last.inventory.items() if not entry.value} if last else set()
+    shared = session.cluster.pki.shared is not None
+    return shared and not removed.isdisjoint(map(recipient_key, session.cluster.backup.encrypt))
 
 
 def fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple[str, Path]:
@@ -207,6 +221,7 @@ def _take(doing: StageReporter, now: ClusterState, node: str, path: Path, taken_
         stored_sha256=taken.sums.sha256,
         seconds=round(time.monotonic() - began, 3),
         agreement=taken.agreement,
+        last_change=last.encode() if (last := doing.session.records.last) else "",
     )
 
 

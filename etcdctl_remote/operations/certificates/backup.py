@@ -13,7 +13,7 @@ from pathlib import Path
 from ...desired.inventory.encoding import whole
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
-from ...pki import disk
+from ...pki import disk, gitignore
 from ...pki.archive import LARGEST, StoreArchive, Tree, pack, tree, unpack, write
 from ...pki.backup_key import FILE
 from ...pki.disk import PARTIAL, exclusive, writing
@@ -80,12 +80,14 @@ def restore(
 def staged(store: Store) -> Iterator[Store]:
     """Provide an empty store next to this one, to be filled and swapped in. Leftovers are removed."""
     partial = store.root.with_name(f"{PARTIAL}restore-{store.root.name}")
-    shutil.rmtree(partial, ignore_errors=True)
-    try:
-        with writing("the certificates", store.root, _DISK_HINT):
-            yield replace(store, root=partial)
-    finally:
-        shutil.rmtree(partial, ignore_errors=True)
+    with writing("the certificates", store.root, _DISK_HINT):
+        disk.directory(partial.parent)
+        with disk.one_at_a_time(partial.parent):
+            shutil.rmtree(partial, ignore_errors=True)
+            try:
+                yield replace(store, root=partial)
+            finally:
+                shutil.rmtree(partial, ignore_errors=True)
 
 
 def signing_key_file(root: Path) -> Tree:
@@ -127,7 +129,10 @@ def swap_in(store: Store, partial: Path, now: datetime) -> str:
         disk.sync(root.parent)
         return f"{root} restored"
     aside = root.with_name(f"{root.name}{ASIDE}{now:%Y%m%dT%H%M%S}")
+    while aside.exists():  # a second one within a second
+        aside = aside.with_name(f"{aside.name}+")
     with exclusive(root / ".lock"):
+        gitignore.ignore(root)
         root.rename(aside)
         partial.rename(root)
         disk.sync(root.parent)

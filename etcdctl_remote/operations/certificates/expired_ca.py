@@ -33,6 +33,9 @@ from ..rollout.switch_certificates import running_with_other_cas
 from ..session import Session
 
 COST = "all members restart together: clients that are still connected lose service for some seconds"
+SECRETS_STAY = (
+    "the nodes' secrets for etcd's auth stay; if a host was compromised, run `rotate-certs --ca` afterwards"
+)
 
 
 def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> Plan:
@@ -98,10 +101,16 @@ def plan(want: DesiredState, now: ClusterState) -> Plan:
             deadline=RESTART_DEADLINE,
         ),
     )
+    kept = [SECRETS_STAY] if want.generation.shared else []
     return Plan(
         f"replace the expired CA of {want.cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        (*want.generation.news, COST, *(_left_out(name, why) for name, why in now.unreachable.items())),
+        (
+            *want.generation.news,
+            COST,
+            *kept,
+            *(_left_out(name, why) for name, why in now.unreachable.items()),
+        ),
         left_out=tuple(now.unreachable),
         incomplete=bool(now.unreachable),
     )

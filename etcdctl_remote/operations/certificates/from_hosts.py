@@ -1,10 +1,11 @@
-"""Recover a cluster's certificates from its hosts, when the store is lost and there is no copy.
+"""Recover a cluster's certificates from its hosts, when the store is lost or outdated and there is no copy.
 
 Dangers, and what is done about them:
 
 - Another cluster's certificates replace ours: the hosts must report this cluster's name, and all the same token.
 - The existing store has something that the hosts lack: it is moved aside, never deleted.
 - The CA keys are lost: the restored store works but cannot sign; a note explains how to get new CAs.
+- An outdated store has client keys and passwords that were replaced since: the clients get new ones.
 - A CA that only one host trusts becomes trusted by all: the majority decides, and dropped CAs are named.
 - Private keys are copied to this computer: refused on hosts where sudo logs the output of commands.
 """
@@ -13,19 +14,19 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
 
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...errors import Failed, Problem, Refused, UsageError, bare, gather
+from ...errors import Failed, Problem, Refused, bare, gather
 from ...observed.state import ClusterState, HostState
-from ...pki import from_nodes, shared_secrets
-from ...pki.archive import StoreArchive, write
+from ...pki import client_certificates, from_nodes, history, passwords, shared_secrets
+from ...pki.archive import StoreArchive, tree, write
 from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
+from ...pki.store import Store
 from ...remote.host import Command, Host
 from ...remote.sudo_log import LOOK, recording
 from ..ownership import has_our_name
@@ -33,6 +34,11 @@ from ..rollout import lost_certificates
 from ..rollout.switch_certificates import other_secrets
 from ..session import Session
 from .backup import signing_key_file, staged, swap_in
+
+UNKNOWN = (
+    "certificates that only the newer store knew stay valid, and a revocation by name misses them. Run `deploy` now; "
+    "if that store may be in the wrong hands, then run `rotate-certs --ca`"
+)
 
 
 @dataclass(frozen=True)
@@ -57,19 +63,42 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
         name: host for name, host in seen.hosts.items() if has_our_name(cluster, host) and host.installed
     }
     token = _token(session, hosts)
-    if _store_is_complete(session, token):
+    old = _signing_store(session, token)
+    if old and not session.behind:
         return _with_shared_secrets(session, replace(seen, hosts=hosts))
     files, without = _read(session, hosts)
+    generation = from_nodes.generation_of(cluster, token, files)
     with staged(store) as restored:
-        write(StoreArchive(cluster.name, signing_key_file(store.root)), restored.root)
-        generation = from_nodes.generation_of(cluster, token, files)
-        restored.save(generation)
+        if old and (same_cas := from_nodes.with_keys_of(old, generation)):
+            generation = same_cas
+            _update_copy(session, restored, generation, now)
+        else:
+            # If the CAs were replaced because the store had leaked, so had its key for backups.
+            key = {} if history.CAS in session.behind else signing_key_file(store.root)
+            write(StoreArchive(cluster.name, key), restored.root)
+            restored.save(generation)
+        if (last := session.records.last) and last.store:
+            history.extend(restored.root, [last.store.stamp], [last.shared.name] if last.shared else [])
         done = swap_in(store, restored.root, now)
     session.remember(generation, seen)
     return Recovered(
         f"{done} (certificates read from {' '.join(files)})",
-        tuple(_notes(cluster, generation, files, {**seen.unreachable, **without})),
+        (*_notes(cluster, generation, files, {**seen.unreachable, **without}), *([UNKNOWN] if old else [])),
     )
+
+
+def _update_copy(session: Session, copy: Store, generation: Generation, now: datetime) -> None:
+    """Fill `copy` with this store and the hosts' generation. What the hosts cannot give back is made anew."""
+    cluster, behind = session.cluster, session.behind
+    if history.CLIENTS in behind or None in behind.values():
+        # Not in the copy: requests to an external CA must outlast this run.
+        client_certificates.issue(session.store(), cluster, generation, cluster.clients, now)
+    stale = (passwords.FILE, passwords.SEALED) if history.PASSWORDS in behind else ()
+    files = {
+        name: each for name, each in tree(session.store().root).items() if name not in (*stale, history.FILE)
+    }
+    write(StoreArchive(cluster.name, files), copy.root)
+    copy.save(generation)
 
 
 def _with_shared_secrets(session: Session, seen: ClusterState) -> Recovered:
@@ -120,13 +149,10 @@ def _token(session: Session, hosts: Mapping[str, HostState]) -> str:
     return next(iter(tokens.values()))
 
 
-def _store_is_complete(session: Session, token: str) -> bool:
-    """Whether the store has this very cluster's certificates, and can sign new ones."""
-    with suppress(UsageError):
-        held = session.held()
-        if held and held.token == token:
-            return not held.authorities.client.key_lost
-    return False
+def _signing_store(session: Session, token: str) -> Generation | None:
+    """Return the store's certificates if they are this very cluster's, and it can sign new ones."""
+    held = session.readable()
+    return held if held and held.token == token and not held.authorities.client.key_lost else None
 
 
 def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str, Files], Mapping[str, str]]:
@@ -177,7 +203,7 @@ def _notes(
         "The next `deploy` removes it there"
         for name, holders in from_nodes.minority_cas(files).items()
     ]
-    if not held.authorities.client.outside:
+    if held.authorities.client.key_lost:
         notes += [
             "the existing certificates keep working, but the CA keys are lost, "
             "so no new certificate can be signed. "

@@ -8,6 +8,7 @@ by deploy's plan. Dangers, and what is done about them:
 - An application without the new CA, or with a certificate of the old one, is cut off. The inventory's clients get their
   files after each state. For others the run stops, and names the commands that help (`applications`); only
   `--confirm CLUSTER` overrules that.
+- A compromised host also had the secrets for etcd's auth. The first state replaces them.
 - A restart breaks a link that only an old connection kept alive: new connections are tried first.
 - Restarts need a quorum and every host. An expired CA cannot be trusted beside a new one: see `expired_ca`.
 """
@@ -26,6 +27,7 @@ from ...pki import rotation
 from ...pki.generation import Generation, State, renewed
 from ...pki.rotation import Which
 from ...plan.step import Plan, Stage
+from ..auth import node_users
 from ..carry_out import carry_out
 from ..clients import ca_replacement
 from ..consent import Asker, Consent
@@ -68,7 +70,10 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
 
     applications = Applications(cluster.name, session.store().root, clock, overruled=bool(consent.confirm))
     route = applications.route(_up_to(task.pause, _remaining(want, task.which, clock)))
+    new_login = route.states[0].login != held.login
+    user = node_users.missing(session, now, route.states[0], ()) if new_login else Plan("")
     todo = _plan(cluster, route, now)
+    todo = replace(todo, stages=(*user.stages, *todo.stages))
     if route.waits and not todo:
         applications.refuse_lockout(route.states[-1])
     if consent.dry_run:
@@ -77,6 +82,8 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
 
     def run(session: Session) -> None:
         nonlocal reached
+        if user:
+            session.execute(user)
         reached = _enter(session, route.states[0])
         for _ in route.states[1:]:
             applications.refuse_lockout(reached)  # the register may have changed since the plan was made

@@ -9,9 +9,9 @@ from ...pki import rotation
 from ...pki.generation import Generation, State
 from ...plan.step import Plan
 from ..carry_out import announced
+from ..duties import Job
 from ..session import Session
 from .deliver import STEPS, deliver
-from .desired import Job
 
 
 def notes(cluster: ClusterSpec, first: Generation) -> Plan:

@@ -17,7 +17,6 @@ from typing import NoReturn, cast
 
 from ...errors import Failed, Problem, UsageError
 from ...pki import client_certificates
-from ...pki.generation import EXPIRED
 from ...pki.issued import issued
 from ...plan.step import Plan
 from ...plan.steps.auth import ChangeAuth
@@ -27,10 +26,11 @@ from ...remote.host import Host
 from ...remote.local import ThisComputer
 from ..auth.admin import Admin
 from ..auth.changes import DISABLE, ENABLE, Change
+from ..duties import Job
 from ..progress import LAPTOP
 from ..session import Session
 from . import desired, notes, patroni, planner, state, trial
-from .desired import DesiredClients, Job
+from .desired import DesiredClients
 from .state import ClientState, Place
 
 GRANT, RESTRICT = "Give the clients access in etcd", "Limit access to etcd"
@@ -41,7 +41,9 @@ STEPS = (ChangeAuth, WriteFiles, WriteFolder, Reload)
 def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredClients, ClientState]:
     """Observe, and work out what is wanted. With `ahead`, as if the members were those of the inventory already."""
     cluster, want = session.cluster, desired.stored(session, job)
-    seen = state.observe(session, [*want.logins.values(), *filter(None, [session.login()])])
+    seen = state.observe(
+        session, [*want.logins.values(), *want.retired.values(), *filter(None, [session.login()])]
+    )
     nodes = [node for node in cluster.nodes if node.name != job.leaving]
     listed = {member.name: member.client_urls[0] for member in seen.now.voters if member.started}
     planned = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
@@ -86,7 +88,7 @@ def deliver(session: Session, job: Job) -> dict[Place, str]:
     files = planner.deliveries(want, seen)
     failed = _deliver_files(session, want, seen, files)
 
-    settled = replace(job, due=EXPIRED, new_passwords=False)
+    settled = replace(job, due=None, new_passwords=False)
     want, seen = survey(session, settled)
     behind = planner.deliveries(want, seen).behind | failed
     last = planner.restrictions(want, seen, behind)

@@ -13,26 +13,16 @@ from ...desired.client_files import ClientFiles, ClientSecrets, client_files
 from ...desired.inventory.model import ClientSpec, ClusterSpec
 from ...observed.accounts import READ, READWRITE, ROLE_PREFIX, Accounts, Permission
 from ...pki import client_certificates, passwords, shared_secrets
-from ...pki.generation import EXPIRED, Due, Generation
+from ...pki.generation import EXPIRED, Generation
 from ...pki.issued import Issued
 from ...secret import Login, Secret
 from ..auth import node_users
 from ..auth.changes import ROOT, Account
+from ..duties import Job
 from ..session import Session
 
-
-@dataclass(frozen=True)
-class Job:
-    """What a task does for the clients, after its own plan."""
-
-    sets_auth: bool = False
-    """Whether it applies the inventory's `auth`. Other tasks only deliver files, and delete users that are replaced."""
-    rebuilds: bool = False
-    """Whether the task replaces etcd's data, and with it the users."""
-    due: Due = EXPIRED
-    new_passwords: bool = False
-    leaving: str = ""
-    """The node that the task removes."""
+RETIRED = "@retired"
+"""Follows a client's name in the file of passwords. No client's own name has an `@`."""
 
 
 @dataclass(frozen=True)
@@ -54,6 +44,8 @@ class DesiredClients:
     """The client URL of each member."""
     was_on: bool = False
     """Whether the clients had their passwords before this task replaced the data, so that auth waits for none."""
+    retired: Mapping[str, Login] = field(default_factory=dict)
+    """The last login of each client that is known by its certificate now. It is kept, since a restore revives it."""
 
     def files(self, client: ClientSpec) -> ClientFiles:
         """Return a client's files. A certificate that is still due is empty: such a plan is only shown."""
@@ -103,12 +95,13 @@ def _uses_keys(client: ClientSpec) -> bool:
 def stored(session: Session, job: Job) -> DesiredClients:
     """Read what the certificate store has for the clients, and work out which certificates are due."""
     cluster, held, store = session.cluster, session.held(), session.store()
-    present = client_certificates.newest(store) if cluster.clients else {}
-    due = client_certificates.due(cluster, held, present, datetime.now(UTC), job.due)
-    logins = passwords.read(store) if cluster.clients else {}
-    return DesiredClients(
-        cluster, held, cluster.auth if job.sets_auth else None, logins, present, due, was_on=job.rebuilds
-    )
+    present = client_certificates.newest(store) if cluster.clients or cluster.auth else {}
+    due = client_certificates.due(cluster, held, present, datetime.now(UTC), job.due or EXPIRED)
+    kept = passwords.read(store) if cluster.clients else {}
+    logins = {name: login for name, login in kept.items() if not name.endswith(RETIRED)}
+    retired = {name.removesuffix(RETIRED): login for name, login in kept.items() if name not in logins}
+    auth = cluster.auth if job.sets_auth else None
+    return DesiredClients(cluster, held, auth, logins, present, due, was_on=job.rebuilds, retired=retired)
 
 
 def with_logins(want: DesiredClients, has: Accounts, *, renew: bool) -> DesiredClients:
@@ -131,7 +124,9 @@ def with_logins(want: DesiredClients, has: Accounts, *, renew: bool) -> DesiredC
     names = [
         client.name for client in want.cluster.clients if want.auth and needs_password(want.cluster, client)
     ]
-    return replace(want, logins={name: login(name) for name in names})
+    others = {client.name for client in want.cluster.clients if want.auth} - {*names}
+    retired = {name: had for name, had in {**want.retired, **want.logins}.items() if name in others}
+    return replace(want, logins={name: login(name) for name in names}, retired=retired)
 
 
 def superseded(want: DesiredClients, has: Accounts, user: str) -> bool:
@@ -152,9 +147,10 @@ def _number(user: str) -> int:
 def saved(session: Session, want: DesiredClients) -> DesiredClients:
     """Issue the certificates that are due, and save them and the passwords: no host gets what the store lacks."""
     store, held = session.store(), want.held
-    if want.auth is not None and want.logins != passwords.read(store):
-        passwords.write(store, want.logins)
-    if held is None or held.authorities.client.key_lost or not want.due:
+    kept = {**want.logins, **{name + RETIRED: login for name, login in want.retired.items()}}
+    if want.auth is not None and kept != passwords.read(store):
+        passwords.write(store, kept)
+    if held is None or client_certificates.signers(held).client.key_lost or not want.due:
         return want
     due = [client for client in want.cluster.clients if client.name in want.due]
     client_certificates.issue(store, want.cluster, held, due, datetime.now(UTC))

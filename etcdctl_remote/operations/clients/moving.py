@@ -27,12 +27,12 @@ from ...plan.steps.membership import MoveMember, RemoveMember
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...plan.steps.restore import SwapData
 from ..carry_out import announced, confirmed
+from ..duties import Job
 from ..progress import StageReporter
 from ..rollout.stability import settled
 from ..session import Session
 from . import patroni, state
 from .deliver import STEPS, deliver
-from .desired import Job
 from .state import Place
 
 TOGETHER = 2.0

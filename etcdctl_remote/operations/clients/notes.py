@@ -7,12 +7,14 @@ from collections.abc import Iterator
 
 from ... import untrusted
 from ...codes import Coded
-from ...desired.client_files import CURRENT, ENDPOINTS
+from ...desired.client_files import CURRENT, ENDPOINTS, PASSWORD
 from ...desired.inventory.model import ClientSpec
+from ...observed import auth
 from ...observed.accounts import MARK, ROLE_PREFIX, Accounts
 from ...observed.connections import connected
 from ...observed.ports import ports_of
 from ...plan.step import Fact, Plan
+from ..auth.changes import ROOT
 from ..session import Session
 from .desired import DesiredClients, client_of
 from .planner import Deliveries
@@ -32,6 +34,11 @@ def notes(want: DesiredClients, seen: ClientState, todo: Deliveries) -> Iterator
             )
         if any(has.current and not has.has(endpoints) for has in changed):
             yield Fact(f"{client.name} gets the new endpoints {','.join(want.endpoints.values())}")
+        if client.name in want.retired and any(PASSWORD in has.files for has in changed):
+            yield (
+                f"{client.name} is known by its certificate from now on: its files `username` and `password` are "
+                "removed, and its password ends once all its hosts are reloaded"
+            )
         if any(has.current for has in changed) and not client.reload and client.kind != "prometheus":
             yield f"{client.name} has no `reload`: if it reads its files only when it starts, restart it afterwards"
     yield from _lost_access(want, seen.accounts)
@@ -55,10 +62,12 @@ def _lost_access(want: DesiredClients, has: Accounts) -> Iterator[str]:
 def dangers(want: DesiredClients, seen: ClientState) -> Iterator[Coded]:
     """Warn of a password that ends without a reload, and of a client's name that is another's user already."""
     has = seen.accounts
+    yield from _unknown_clients(want, has)
     for client in want.cluster.clients if want.auth else ():
         if (account := want.account(client)) is None:
             continue
         replaced = any(client_of(user) == client.name and user != account.user for user in has.ours)
+        replaced |= want.retired.get(client.name) in has.logins and not want.was_on
         if replaced and has.enabled and not client.reload:
             yield Coded(
                 "locks-out", f"{client.name} has no `reload`: it is locked out until it reads its new login"
@@ -66,6 +75,17 @@ def dangers(want: DesiredClients, seen: ClientState) -> Iterator[Coded]:
         if account.user in has.users and not has.users[account.user] & {MARK, account.role}:
             said = f"etcdctl-remote did not create the user {account.user}, but would give it the role {account.role}"
             yield Coded("existing-user", f"{said}; if that is another application's user, rename the client")
+
+
+def _unknown_clients(want: DesiredClients, has: Accounts) -> Iterator[Coded]:
+    """Warn before a client loses its access that this folder never had, even if the hosts have no record of it."""
+    known = {*want.certificates, *(client.name for client in want.cluster.clients)}
+    for name in sorted({*map(client_of, has.ours)} - known) if want.auth and has.enabled else ():
+        if name != ROOT and not name.startswith(auth.user("")):
+            said = (
+                f"the client {untrusted.line(name)} loses its access, but this certificate store never had it"
+            )
+            yield Coded("inventory-outdated", f"{said}: another folder may have added it")
 
 
 def shut_out(session: Session, want: DesiredClients, seen: ClientState, todo: Deliveries) -> Plan:

@@ -17,7 +17,8 @@ from ...observed.patroni import Scopes
 from ...plan.step import Fact
 from ...plan.steps.snapshot import Damaged, fetch_file
 from ...quantities import counted
-from ..session import Session, spool_dir
+from ..cache import spool_dir
+from ..session import Session
 
 NAMED = 5
 
@@ -70,9 +71,13 @@ def in_file(path: Path) -> OldKeys:
 
 
 def newest(session: Session, directories: Mapping[str, Sequence[str]]) -> OldKeys:
-    """Read the database files of several members of one cluster, and return the one with the last write."""
-    found = (on_host(session, node, *places) for node, places in directories.items())
-    return max(found, key=lambda each: each.revision or 0, default=OldKeys())
+    """Read the database files of one cluster's members. Only Patroni's keys are worth a download from each."""
+    found = OldKeys()
+    for node, places in sorted(directories.items()):
+        found = max(on_host(session, node, *places), found, key=lambda each: each.revision or 0)
+        if found.revision is not None and not found.scopes:
+            break
+    return found
 
 
 def on_host(session: Session, node: str, *directories: str) -> OldKeys:

@@ -17,9 +17,8 @@ from ...backups.spool import refuse_full
 from ...observed.patroni import CONFIG, LASTING, LEADER, SYNC, PatroniScope, Scopes, selection
 from ...plan.steps.edit_snapshot import request
 from ..session import Session
-from . import old_keys
+from . import old_keys, patroni
 from .old_keys import OldKeys
-from .patroni import in_cluster
 from .resume_patroni import OUR_PAUSE, RECORD, paused_by_us
 
 
@@ -36,7 +35,7 @@ class Pause:
     @classmethod
     def of(cls, session: Session, old: OldKeys, folder: Path) -> Pause:
         """Read the running cluster, for a rebuild from data with these keys."""
-        read = partial(in_cluster, session)
+        read = partial(patroni.in_cluster, session)
         return cls(old, read(), folder, read)
 
     @property

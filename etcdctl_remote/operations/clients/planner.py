@@ -13,10 +13,12 @@ from ...observed import auth
 from ...observed.accounts import MARK
 from ...observed.delivered import Delivered
 from ...pki import shared_secrets
+from ...pki.client_certificates import signers
+from ...pki.generation import State
 from ...plan.step import Stage, Step
 from ...plan.steps.clients import Reload, WriteFolder
 from ...plan.steps.node import WriteFiles
-from ..auth.changes import DISABLE, ENABLE, Change, granting, removing
+from ..auth.changes import DISABLE, ENABLE, Change, ending, granting, removing
 from .desired import DesiredClients, client_of, needs_password, superseded
 from .state import ClientState, Place, places_of
 
@@ -60,23 +62,35 @@ def restrictions(want: DesiredClients, seen: ClientState, behind: Collection[Pla
     """Plan to delete what is no longer wanted, and to enable auth. Both wait for the clients that are `behind`."""
     has = seen.accounts
     waiting = {place.client for place in behind}
+    ended = [
+        ending(login) for name, login in want.retired.items() if login in has.logins and name not in waiting
+    ]
     if want.auth is None:
-        kept = {shared_secrets.USER, *map(auth.user, want.nodes)} | {each.user for each in want.node_accounts}
+        kept = {*_logins_in_use(want, seen), *map(auth.user, want.nodes)} | {
+            each.user for each in want.node_accounts
+        }
         former = [user for user in has.ours if user.startswith(auth.user("")) and user not in kept]
         old = [user for user in has.ours if client_of(user) not in waiting and superseded(want, has, user)]
-        return list(removing([*former, *old], has))
+        return [*ended, *removing([*former, *old], has)]
     if want.auth is False:
         return list(removing(has.ours, has, ()))
     unwanted = [user for user in has.ours if client_of(user) not in waiting]
     users, roles = {each.user for each in want.accounts}, {each.role for each in want.accounts}
-    changes = list(removing({*unwanted} - users, has, {*roles, MARK}))
+    changes = [*ended, *removing({*unwanted} - users - {*_logins_in_use(want, seen)}, has, {*roles, MARK})]
     unprepared = waiting & want.logins.keys() and not want.was_on
     return changes if has.enabled or unprepared else [*changes, ENABLE]
 
 
+def _logins_in_use(want: DesiredClients, seen: ClientState) -> Iterator[str]:
+    """Name the earlier users of our own tasks, while a host may still log in as one."""
+    held = want.held
+    if not (held and held.login) or (held.rotation and held.rotation.state is State.TRUST_BOTH):
+        yield from filter(shared_secrets.USERS.fullmatch, seen.accounts.ours)
+
+
 def _would_lock_out(want: DesiredClients, seen: ClientState, client: ClientSpec, has: Delivered) -> str:
     """Say why the files from this certificate store would not work; empty if they will."""
-    if client.name in want.due and want.held and want.held.authorities.client.key_lost:
+    if client.name in want.due and want.held and signers(want.held).client.key_lost:
         return "it needs a certificate, but the CA's key is not on this computer; run `rotate-certs --ca` to get a new CA"
     if want.auth is not None or not needs_password(want.cluster, client):
         return ""

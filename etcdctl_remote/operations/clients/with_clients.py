@@ -9,12 +9,12 @@ from ...errors import Failed, Problem, Refused
 from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..auth import tokens
-from ..carry_out import announced, confirmed
+from ..carry_out import Sequel, announced
 from ..consent import Consent
+from ..duties import Job
 from ..session import Session
 from . import patroni
 from .deliver import STEPS, deliver, departed, forecast, survey
-from .desired import Job
 from .moving import EndpointChange
 from .resume_patroni import resume
 from .state import Place
@@ -31,23 +31,14 @@ def with_clients(operation: Operation, job: Job) -> Operation:
         return todo.then(resume(session, todo)) if job.rebuilds and not consent.dry_run else todo
 
     def with_files(session: Session, consent: Consent) -> Plan:
-        shown: list[Plan] = []
         move = EndpointChange(session)
-
-        def extend(todo: Plan) -> Plan:
-            if not shown:
-                shown.append(move.forecast(todo).then(_forecast(session, job, todo)))
-            return consent.extend(todo).then(shown[0])
-
-        own = operation(replace(session, before_stage=move.before_stage), replace(consent, extend=extend))
-        asked, todo = bool(shown), extend(own)
-        if consent.dry_run or not (_concerned(session) if asked else shown[0]):
-            return todo
-        if not asked:
-            replace(consent, extend=lambda plan: plan).given(todo)
-        planned = shown[0] if shown[0].left_out else replace(shown[0], incomplete=False)
-        ready = confirmed(session, planned)
-        behind = _finish(announced(ready, *STEPS) if asked else ready, job, own)
+        sequel = Sequel(consent, lambda own: move.forecast(own).then(_forecast(session, job, own)))
+        own = operation(replace(session, before_stage=move.before_stage), sequel.consent)
+        planned, unlisted = sequel.part(own), STEPS if sequel.asked else ()
+        if consent.dry_run or not (_concerned(session) if sequel.asked else planned):
+            return sequel.after(own)
+        behind = _finish(announced(sequel.confirmed(session, own), *unlisted), job, own)
+        planned = planned if planned.left_out else replace(planned, incomplete=False)
         return _with_result(own.then(planned), planned, behind, job)
 
     return run

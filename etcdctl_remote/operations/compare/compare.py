@@ -8,8 +8,9 @@ from pathlib import Path
 
 from ...backups.spool import spool
 from ...observed.state import ClusterState, Data, HostState
+from ..cache import spool_dir
 from ..rollout.membership import gate_name, nodes_by_id
-from ..session import Session, spool_dir
+from ..session import Session
 from .comparison import Comparison
 from .databases import Databases
 from .hashes import by_hashes

@@ -17,6 +17,7 @@ from ...observed.observe import Question, command
 from ...observed.state import HostState
 from ...remote.host import Host
 from .. import ownership
+from ..duties import Duties, StoreUse
 from ..rollout import lost_certificates
 from ..rollout.identity_checks import look_command, refuse_adoption
 from ..session import Session
@@ -38,22 +39,18 @@ OTHER = (
 )
 
 
-def refuse_others(
-    session: Session, *, partial: bool, by_name: bool = False, adopting: bool = False, changes: bool = False
-) -> Session:
-    """Refuse hosts of another cluster or installation. With `partial`, leave them out if any hosts remain.
-
-    Only `adopting` accepts another installation, or `changes` a host that is being adopted.
-    """
+def refuse_others(session: Session, duties: Duties) -> Session:
+    """Refuse hosts of another cluster or installation. Unless the task needs all hosts, leave them out if any remain."""
+    by_name = duties.adopts or duties.store is StoreUse.REPLACES
     cluster, held = session.cluster, session.readable()
     token = held.token if held and not by_name else None
     seen = _looked(session)
-    if changes and not adopting:
+    if duties.mode == "change" and not duties.adopts:
         refuse_adoption(seen)
     installed = {
         name: what
         for name, host in seen.items()
-        if not adopting and (what := ownership.other_installation_reason(cluster, host))
+        if not duties.adopts and (what := ownership.other_installation_reason(cluster, host))
     }
     reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in seen.items()}
     others = {name: what for name, what in reasons.items() if what} | installed
@@ -77,7 +74,7 @@ def refuse_others(
     hint = "; ".join(
         [LEAVE.replace("{}", adopt, 1)] * bool(installed) + [OTHER] * (others.keys() != installed.keys())
     )
-    if partial and others.keys() != seen.keys():
+    if not duties.needs_all_hosts and others.keys() != seen.keys():
         return session.without({name: NotOurs(f"{name}: {what}", hint) for name, what in others.items()})
     rest = {
         name: what

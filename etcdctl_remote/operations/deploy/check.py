@@ -16,10 +16,11 @@ from ...plan.journal import operator
 from ...preflight import checks
 from ...preflight.release import LAPTOP
 from ...remote.lock import beside
+from ..cache import cache_dir
 from ..progress import StageReporter
 from ..rollout.connection_faults import wrong_certificates
 from ..rollout.stability import SHORT_SETTLE, settled
-from ..session import Session, cache_dir
+from ..session import Session
 
 PARTS = 4
 """The slow parts of a check: the hosts, the unit, the connections and the disks."""
@@ -32,6 +33,8 @@ def check(session: Session) -> tuple[Finding, ...]:
         for name, problem in session.unreachable.items()
     )
     said = tuple(Finding(LAPTOP, "inventory", Grade.WARN, line) for line in session.cluster.warnings)
+    if session.behind:
+        said += (Finding(LAPTOP, "store", Grade.WARN, "the certificate store is an old copy: see `status`"),)
     if not session.fleet.hosts:
         return (*said, *lost)
     known = tuple(node for node in session.cluster.nodes if node.address)
@@ -51,7 +54,7 @@ def check(session: Session) -> tuple[Finding, ...]:
         *said,
         *lost,
         *causes,
-        *(each for each in found if not (causes and each.tls)),
+        *(each for each in found if not ((causes or session.behind) and each.tls)),
         *_members(seen.cluster, now),
     )
 

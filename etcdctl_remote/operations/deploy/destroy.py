@@ -96,7 +96,7 @@ def plan(
     take = tuple(
         step
         for name, host in mine.items()
-        for step in uninstall_steps(cluster, host, dates[name], delete_data)
+        for step in uninstall_steps(cluster, host, dates[name], delete_data, for_undo=not delete_data)
     )
     up = [name for name, host in mine.items() if not host.unit.idle]
     stages = (

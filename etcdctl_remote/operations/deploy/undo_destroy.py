@@ -57,7 +57,8 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
         session.begin()
         session.save(former)
         session.execute(todo)
-        _deploy(session, replace(consent, yes=True, show=lambda plan: None), chosen.nodes)
+        agreed = replace(consent, yes=True, show=lambda plan: None, extend=lambda plan: plan)
+        _deploy(session, agreed, chosen.nodes)
 
     carry_out(session, consent, todo, now, run, canary=False)
     return todo
@@ -117,12 +118,13 @@ def _old_keys(session: Session, found: list[Destroyed], chosen: Destroyed) -> Pl
     """Say which locks and leaders come back. Patroni can have chosen another primary only with a later cluster."""
     node, data = min(chosen.aside), session.cluster.paths.data
     places = _directories(data, chosen)[node]
-    old = old_keys.on_host(session, node, *places)
+    old = old_keys.newest(session, _directories(data, chosen))
     todo = Plan("").with_notes(old.notes(with_patroni=True))
     later = [other for other in found if other.date > chosen.date and other.cluster_id != chosen.cluster_id]
     if not (later and old.scopes):
         return todo.with_notes(stale_leaders(old))
-    if harm := "; ".join(changed_leaders(old, old_keys.newest(session, _directories(data, later[0])))):
+    since = (old_keys.newest(session, _directories(data, other)) for other in later)
+    if harm := "; ".join(said for keys in since for said in changed_leaders(old, keys)):
         raise Refused(
             f"if the data of {chosen.date} is moved back as it is, {harm}; nothing was changed",
             f"a restore keeps the primary. Copy member/snap/db from {' or '.join(places)} on {node} to this computer, "

@@ -32,7 +32,7 @@ from ...plan.steps.recover import Unreadable
 from ..auth import tokens
 from ..backups.surviving_logs import Survivor, furthest, read_logs, snapshot_step, without_odd
 from ..carry_out import carry_out
-from ..clients import old_keys, patroni
+from ..clients import old_keys
 from ..clients.pause_patroni import Pause, changed_leaders, stale_leaders
 from ..consent import Consent
 from ..rollout import apply
@@ -70,8 +70,8 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     before = old_members(cluster, now, note, moved_aside(cluster, note, session.observe)) if note else None
     if note is None or before is None:
         return undo_by_renames(session, consent, want, why="")
-    node, config = min(before.installed.items())
-    pause = Pause.of(session, old_keys.on_host(session, node, config.data), folder)
+    old = old_keys.newest(session, {node: (config.data,) for node, config in before.installed.items()})
+    pause = Pause.of(session, old, folder)
     if not (revisions.can_raise(cluster.version) or pause.old.scopes or pause.today):
         return _by_renames(session, consent, want, pause, "")
 
@@ -159,8 +159,9 @@ def _switch(job: Rebuild) -> tuple[Stage, ...]:
 
 def _by_renames(session: Session, consent: Consent, want: DesiredState, pause: Pause, why: str) -> Plan:
     """Move the old data back as it is, unless Patroni would act on its leader key. `why` says what else has failed."""
-    harm = [f"{scope} may promote a replica" for scope in pause.today.values() if scope.members]
-    if pause.old.scopes and not patroni.serving(session):
+    today = pause.read_again() or pause.today
+    harm = [f"{scope} may promote a replica" for scope in today.values() if scope.members]
+    if pause.old.scopes and not today:
         restored = old_keys.newest(session, dict.fromkeys(session.fleet.hosts, (want.cluster.paths.data,)))
         harm += changed_leaders(pause.old, restored)
     if harm:

@@ -17,7 +17,8 @@ from ...plan.execute import AllLinks
 from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
-from ..session import Session, cache_dir
+from ..cache import cache_dir
+from ..session import Session
 from .check_certificates import refuse_rejected_leaves
 from .check_settings import refuse_unstartable
 from .desired_state import DesiredState

@@ -67,7 +67,7 @@ def keyless(session: Session) -> bool:
 def gone(session: Session) -> bool:
     """Whether a cluster was deployed from here, and its certificates are not here any more."""
     with suppress(Problem):
-        return session.held() is None and deployed(session.cluster)
+        return session.store().load() is None and deployed(session.cluster)
     return False
 
 

@@ -1,7 +1,7 @@
 """The note that a restore or recovery leaves on every host: the stamp of the old data, and whether it has finished.
 
 It is written before any member stops. Until a host says `done`, the hosts may hold data of two clusters, so every
-task that changes hosts is refused, except the one that wrote the note and those in `ALLOWED`.
+task that changes hosts is refused, except the one that wrote the note and those with `Duties.during_restore`.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from itertools import chain
 
-from ... import scripts
 from ...desired.host.identity import Identity
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClusterSpec
@@ -23,13 +22,11 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.node import Remove, WriteFiles
 from ...plan.steps.restore import IDENTITY
-from ...remote.host import Command
+from ..duties import Duties
 from ..session import Session
 
 TASKS = {"restore": "restore", "recover": "recovery", "readdress": "address change"}
 """The tasks that rebuild a cluster, and their names in messages."""
-ALLOWED = ("restore", "recover", "start", "stop", "destroy")
-"""Tasks that may run while a note is not done. Each finishes the run, undoes it, or only stops members."""
 _UNDONE = "undone="
 _PUT = re.compile(f"{_UNDONE}[0-9a-f]{{1,16}}")
 """The word of a note that says which cluster an undo puts in place."""
@@ -189,15 +186,10 @@ def _cluster_id(node: str, path: str, identity: PathState | None) -> int:
 # -- while the note is not done --------------------------------------------------------------
 
 
-def refuse_task(session: Session, task: str) -> None:
+def refuse_task(session: Session, duties: Duties) -> None:
     """Refuse a task that changes hosts while a note is not done. A host that does not answer is left to the task."""
-    if task in ALLOWED:
-        return
-    path, about = session.cluster.paths.restore_note, "check for an unfinished restore"
-    read = Command(scripts.load("restore/read_note"), (path,), about=about, writes=False)
-    answers = session.fleet.spread(session.fleet.hosts, lambda host: host.run(read).text)
-    note = _newest({name: text for name, text in answers.items() if isinstance(text, str)})
-    if note and task != note.task:
+    note = _newest({name: host.restore_note for name, host in session.records.hosts.items()})
+    if note and not duties.during_restore and duties.task != note.task:
         refuse_unfinished(session.cluster, note)
 
 

@@ -30,7 +30,7 @@ from .misplaced_data import misplaced
 from .quota_checks import quota_too_small
 from .release_checks import during_downgrade, other_minor, other_release, unreleased
 from .restore_state import read_note, refuse_unfinished
-from .tls_checks import new_without_tls, tls_differs, tls_differs_everywhere, two_schemes
+from .tls_checks import loses_tls, new_without_tls, tls_differs, tls_differs_everywhere, two_schemes
 
 Check = Callable[[DesiredState, ClusterState], Mapping[str, str]]
 """Returns a sentence for every host that fails it: what was seen, and what to do. An empty one passes."""
@@ -97,7 +97,7 @@ def refuse_unrestorable(want: DesiredState, now: ClusterState) -> None:
     refuse_unreachable(now)
     lost_certificates.refuse_lost(want, now)
     checks = (foreign_process, foreign_to_restore, misplaced, *host_checks.SETUP, unreleased, other_release)
-    _refuse(f"{want.cluster.name} cannot be restored onto these hosts", checks, want, now)
+    _refuse(f"{want.cluster.name} cannot be restored onto these hosts", (*checks, loses_tls), want, now)
 
 
 def _among(check: Check, names: Collection[str], want: DesiredState, now: ClusterState) -> Mapping[str, str]:

@@ -206,12 +206,13 @@ def refuse_other_secrets(want: DesiredState, now: ClusterState) -> None:
 
 def other_secrets(cluster: ClusterSpec, held: Generation, now: ClusterState) -> dict[str, str]:
     """Name the members that have a shared secret which the store lacks. A single damaged copy does not count."""
+    known = {FileSpec("", content).sha256 for _, content in (*held.shared.items(), *held.former_shared)}
     for name, title in shared_secrets.TITLES.items():
         found = {
             node: host.paths.get(f"{cluster.paths.certificates}/{name}") for node, host in now.hosts.items()
         }
         sums = {node: file.sha256 for node, file in found.items() if file and file.sha256}
-        if sums and FileSpec("", held.shared.get(name, b"")).sha256 not in sums.values():
+        if sums and known.isdisjoint(sums.values()):
             return dict.fromkeys(sums, f"has another {title}")
     return {}
 

@@ -5,9 +5,11 @@ Each check returns a sentence for every host that fails it. Only `deploy` turns 
 
 from __future__ import annotations
 
+from typing import get_args
+
 from ...codes import reports
 from ...desired.etcd import versions
-from ...desired.inventory.model import TlsSpec, Version
+from ...desired.inventory.model import ClientTls, TlsSpec, Version
 from ...observed.ports import running_tls
 from ...observed.state import ClusterState, HostState
 from .desired_state import DesiredState
@@ -48,6 +50,25 @@ def new_without_tls(want: DesiredState, now: ClusterState) -> dict[str, str]:
     plain = not now.formed and want.cluster.tls != TlsSpec()
     said = "a new cluster always has TLS: remove `tls` from the inventory. For a running etcd, use `adopt`"
     return dict.fromkeys(now.hosts if plain else (), said)
+
+
+@reports("tls-differs")
+def loses_tls(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """For a rebuild, which writes all units anew. An inventory from before TLS would bring plain http back."""
+    wanted, order, found = want.cluster.tls, get_args(ClientTls), {}
+    for name, config in now.installed.items():
+        has = running_tls(now.hosts[name].unit) or TlsSpec(
+            "both" if config.endpoint.startswith("https:") else "off",
+            "on" if any("=https:" in each for each in config.listed) else "off",
+        )
+        if order.index(has.clients) > order.index(wanted.clients) or (
+            wanted.plain_peers and not has.plain_peers
+        ):
+            peers = "off" if has.plain_peers else "on"
+            found[name] = (
+                f"has more TLS than the inventory: set `tls: {{clients: {has.clients}, peers: {peers}}}`"
+            )
+    return found if 2 * len(found) >= len(now.installed) else {}
 
 
 @reports("known-bugs")

@@ -40,8 +40,13 @@ def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
     return {node.name: found for node in cluster.nodes}
 
 
-def uninstall_steps(cluster: ClusterSpec, host: HostState, stamp: str, delete_data: bool) -> list[Step]:
-    """Return the steps that clear one host. The data goes first and the unit last, so a killed run can continue."""
+def uninstall_steps(
+    cluster: ClusterSpec, host: HostState, stamp: str, delete_data: bool, *, for_undo: bool = False
+) -> list[Step]:
+    """Return the steps that clear one host. The data goes first and the unit last, so a killed run can continue.
+
+    `for_undo` keeps the record of the last change, by which an undo refuses an outdated folder.
+    """
     steps: list[Step] = [*unschedule_steps(cluster, host)]
     for path, data in data_paths(cluster, host):
         if data in OURS:
@@ -56,6 +61,7 @@ def uninstall_steps(cluster: ClusterSpec, host: HostState, stamp: str, delete_da
     if files or releases:
         taken, pki = (*releases, *files), cluster.paths.pki
         title = f"remove {', '.join(pki if path == cluster.paths.certificates else path for path in taken)}"
+        taken += () if for_undo else (Layout.LAST_CHANGE,)
         parents = (pki, cluster.paths.config, Layout.RELEASES, Layout.OWN)
         steps.append(Remove(host.node, title, taken, parents, certificates=pki))
     if Layout.UNIT in host.paths:

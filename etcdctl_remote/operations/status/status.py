@@ -28,6 +28,7 @@ from ...plan import fault_tolerance
 from ...preflight import client_port
 from ..deploy.destroyed import destroyed_note
 from ..deploy.former_backups import backups_note
+from ..records import inventory_check, store_check
 from ..rollout import lost_certificates, pending_change, restore_state
 from ..rollout.connection_faults import connection_faults
 from ..rollout.host_checks import unguarded
@@ -80,9 +81,22 @@ def status(session: Session) -> Status:
     first = (*_first(session, now), *_paused(session, held, now))
     if any(each.code == "destroyed" for each in first):  # it also says what `deploy` would do
         advice = tuple(each for each in advice if each.code != "not-installed")
-    return replace(
-        found, advice=(*first, *network.advice, *advice, *closed, *waiting, *_without_tls(session.cluster))
-    )
+    advice = (*first, *network.advice, *advice, *closed, *waiting, *_without_tls(cluster), *_folder(session))
+    return replace(found, advice=advice, last_change=session.records.last)
+
+
+def _folder(session: Session) -> Iterator[Coded]:
+    """Say where this folder, or the shared store, is behind the hosts."""
+    last = session.records.last
+    if session.behind:
+        yield Coded(
+            "store-outdated", f"{store_check.describe(session)}. To catch up, {store_check.advise(session)}"
+        )
+    elif session.cluster.pki.shared and last and last.unshared:
+        yield Coded(
+            "store-not-shared", "`pki.shared.at` lacks the newest certificate store: `deploy` writes it"
+        )
+    yield from coded("inventory-outdated", map(str, inventory_check.unseen(session)))
 
 
 def _slow_members(session: Session) -> list[str]:

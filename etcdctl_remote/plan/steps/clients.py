@@ -10,7 +10,7 @@ from ... import scripts
 from ...desired.client_files import LOADED, ClientFiles
 from ...desired.inventory.model import ClientSpec
 from ...errors import CommandFailed
-from ...pki import disk
+from ...pki import disk, gitignore
 from ...remote.host import Command, Host
 from ..step import Progress
 
@@ -38,6 +38,7 @@ class WriteFolder:
         place, links = self.folder / self.files.name, [self.folder / name for name in self.links]
         with disk.writing("the client's files", self.folder, "choose a folder that you can write to"):
             disk.directory(place)
+            gitignore.ignore(self.folder, gitignore.CLIENT_FILES)
             for file in self.files.files:
                 disk.put(Path(file.path), file.data)
             kept = {links[0].resolve(), place.resolve()}

@@ -8,6 +8,7 @@ from pathlib import Path
 from ... import scripts
 from ...desired.layout import Layout
 from ...errors import CommandFailed, Failed, Refused
+from ...pki import gitignore
 from ...remote.host import Command, Host
 from ..step import Progress
 from .membership import listed
@@ -87,7 +88,7 @@ class SaveSnapshot:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         for left in folder.glob("*.db.part"):  # of runs that were killed
             left.unlink(missing_ok=True)
-        (folder / ".gitignore").write_text("*\n", encoding="ascii")
+        gitignore.ignore(folder)
         part = self.into.with_name(f"{self.into.name}.part")
         values = (Layout.OWN, str(self.size + self.size // ROOM), *self.etcdctl)
         command = Command(scripts.load("releases/save_checked"), values, about=str(self))

@@ -180,7 +180,9 @@ def _drilled_on_a_node(lab: Lab, folder: Path) -> dict[str, Any]:
     (drill,) = saved["drills"]
     assert drill["ok"]
     assert drill["where"] in {node.name for node in lab.nodes}
-    left = execute(lab.node(drill["where"]), "ls /var/lib/etcdctl-remote; pgrep -f '[n]ame=drill' || :")
+    left = execute(
+        lab.node(drill["where"]), "ls -I last-change /var/lib/etcdctl-remote; pgrep -f '[n]ame=drill' || :"
+    )
     assert left == ""
     return saved
 

@@ -150,8 +150,8 @@ def an_older_store(lab: Lab, backup: Path) -> None:
         for words in (("plan",), ("deploy", "-y"), ("rotate-certs", "--force", "-y")):
             done = drive.run(lab, *words)
             assert done.code == 4, done
-            drive.assert_line(done, "older than a revocation", "nothing was changed")
-            assert "n3: runs with peer-ca.crl" in done.err
+            drive.assert_line(done, "old copy", "revocations were changed by", "nothing was changed")
+            assert "`certs.restore --from FILE`" in done.err
     shutil.rmtree(certs / lab.name)
     (certs / "newer").rename(certs / lab.name)
     drive.assert_converged(lab)

@@ -45,7 +45,8 @@ def an_older_store(lab: Lab, backup: Path) -> None:
         for words in (("deploy", "-y"), ("rotate-certs", "--force", "-y"), ("rotate-certs", "--ca", "-y")):
             done = drive.run(lab, *words)
             assert done.code == 4, done
-            drive.assert_line(done, "old copy", "replace it with the newer one")
+            drive.assert_line(done, "old copy", "the CAs")
+            drive.assert_line(done, "replace it with the newer one")
     (certs / lab.name).rename(certs / "older")
     (certs / "newer").rename(certs / lab.name)
     drive.assert_converged(lab)

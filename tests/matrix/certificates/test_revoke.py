@@ -143,7 +143,7 @@ def an_older_store(lab3: Lab, older: Path) -> None:
     older.rename(store(lab3))
     refused = drive.run(lab3, "plan")
     assert refused.code == 4, refused
-    drive.assert_line(refused, "copy ca.crl and peer-ca.crl from a node", "--crl ca.crl,peer-ca.crl")
+    drive.assert_line(refused, "old copy", "revocations were changed by")
     lists = [lab3.state / name for name in ("ca.crl", "peer-ca.crl")]
     for path in lists:
         path.write_bytes(base64.b64decode(execute(lab3.nodes[0], 'base64 "$1"', f"{drive.PKI}/{path.name}")))

@@ -17,6 +17,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, Shape
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.open_session import session
+from etcdctl_remote.operations.duties import looking
 from tests.cluster import drive
 
 pytestmark = pytest.mark.cluster
@@ -280,7 +281,7 @@ def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Clust
 
 
 def _around(cluster: Cluster, node: LabNode) -> HostState:
-    with session(cluster.lab.inventory, "look") as opened:
+    with session(cluster.lab.inventory, looking("look")) as opened:
         return opened.observe().hosts[node.name]
 
 

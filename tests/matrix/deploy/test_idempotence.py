@@ -124,7 +124,8 @@ def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
     assert {host for host, _ in steps} == {"n1", "n2", "n3"}
     assert not [step for _, step in steps if "start" in step]
     drive.deploy(lab3)
-    assert _without_times(drive.all_files(lab3)) == _without_times(before)
+    records = {f"{node.name}:/var/lib/etcdctl-remote/last-change" for node in lab3.nodes}
+    assert drive.changed(_without_times(drive.all_files(lab3)), _without_times(before)) == records
     assert drive.pids(lab3) == running
     drive.assert_converged(lab3)
 

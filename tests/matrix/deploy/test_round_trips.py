@@ -15,15 +15,15 @@ from tests.cluster import drive, saved_cluster
 pytestmark = pytest.mark.cluster
 
 COUNTED = (sys.executable, "-m", "tests.cluster.count_round_trips")
-COMMANDS = 14
-"""Lock 1, note of a restore 1, preflight 4, whether keys may be sent 1, user 1, release 2, files 1, unit 1, start 2."""
+COMMANDS = 15
+"""Lock 1, record 2, preflight 4, whether keys may be sent 1, user 1, release 2, files 1, unit 1, start 2."""
 OBSERVATIONS = 4
 """For the plan, for the gate of the start, until all serve, and to verify."""
 DAILY = {
     "health": (1, 0),
-    "status": (2, 1),  # log, certificates
-    "deploy -y": (3, 1),  # lock, note of a restore, packages
-    "rotate-certs --force -y": (4, 6),  # lock, note, sudo, files; plan, first gate, 3 members, end
+    "status": (3, 1),  # record, log, certificates
+    "deploy -y": (3, 1),  # lock, record, packages
+    "rotate-certs --force -y": (5, 6),  # lock, record 2, sudo, files; plan, first gate, 3 members, end
 }
 """Commands on one host, and observations after the one that shows whose the hosts are."""
 

@@ -118,7 +118,8 @@ def test_destroy_takes_away_what_deploy_brought_and_keeps_the_data(lab3: Lab) ->
     folders = {"/etc", "/opt", "/opt/etcd", "/etc/etcd", "/usr/local/bin", "/etc/systemd/system", "/var/lib"}
     folders |= {"/etc/systemd/system/multi-user.target.wants", "/etc/.pwd.lock"}
     folders |= {"/etc/subuid", "/etc/subgid", "/etc/subuid-", "/etc/subgid-"}
-    assert came - aside - accounts - folders == {drop_in, drop_in.rpartition("/")[0]}
+    record = {"/var/lib/etcdctl-remote", "/var/lib/etcdctl-remote/last-change"}
+    assert came - aside - accounts - folders == {drop_in, drop_in.rpartition("/")[0], *record}
     assert not {path for path in after if "/opt/etcd/" in path or "/etc/etcd/" in path}
     assert not drive.changed(fresh, after) - after.keys(), "something was removed that deploy did not bring"
     for node in lab3.nodes:

@@ -194,7 +194,7 @@ def test_snapshot_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp
             ).replace("\n\n", "\n")
             == mine
         )
-        assert execute(node, "ls -A /var/lib/etcdctl-remote 2>/dev/null || :") == ""
+        assert execute(node, "ls -A -I last-change /var/lib/etcdctl-remote 2>/dev/null || :") == ""
 
 
 def test_schedule_removal_deletes_planted_links_but_not_their_targets(lab3: Lab) -> None:

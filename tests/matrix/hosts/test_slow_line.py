@@ -12,6 +12,7 @@ from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.open_session import session
+from etcdctl_remote.operations.duties import looking
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.verify import paths
 from etcdctl_remote.plan.execute import AllLinks
@@ -39,7 +40,7 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
     drive.edit(lab, settings=f"{{metrics: {metrics}}}")
     drive.deploy(lab)
     drive.must(lab, "backup.schedule", "--every", "6h", "-y")
-    with slow_line(lab, round_trip=0, down=1e9) as line, session(lab.inventory, "test") as opened:
+    with slow_line(lab, round_trip=0, down=1e9) as line, session(lab.inventory, looking("test")) as opened:
         hosts = opened.fleet.hosts
         opened.observe()
         planned = paths(DesiredState(opened.cluster, opened.prepare()))

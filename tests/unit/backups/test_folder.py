@@ -53,7 +53,7 @@ def test_file_round_trips_with_private_modes_and_full_progress(
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
     folder.remove(NAME)
     folder.remove(NAME)
-    assert names(folder) == []
+    assert names(folder) == [".gitignore"]
 
 
 def test_every_folder_gets_a_copy(folder: Folder, source: Path, tmp_path: Path) -> None:
@@ -110,7 +110,7 @@ def test_second_concurrent_writer_of_a_name_is_refused(folder: Folder, source: P
 
     with pytest.raises(Refused, match="already exists"):
         folder.put(NAME, source, meanwhile)
-    assert names(folder) == [NAME]
+    assert names(folder) == [".gitignore", NAME]
     assert (folder.path / NAME).read_bytes() == b"other"
 
 
@@ -158,7 +158,7 @@ def test_full_disk_is_reported_and_leaves_no_file(small_disk: Path, source: Path
     with pytest.raises(Failed, match="No space left on device; the file was not created") as caught:
         folder.put(NAME, source, nothing)
     assert "free some space" in caught.value.hint
-    assert names(folder) == []
+    assert names(folder) == [".gitignore"]
 
 
 def test_disk_without_hard_links_works_and_still_refuses_to_overwrite(
@@ -171,7 +171,7 @@ def test_disk_without_hard_links_works_and_still_refuses_to_overwrite(
 
     monkeypatch.setattr(os, "link", link)
     folder.put(NAME, source, nothing)
-    assert names(folder) == [NAME]
+    assert names(folder) == [".gitignore", NAME]
     other = tmp_path / "other"
     other.write_bytes(b"other")
     with pytest.raises(Refused):

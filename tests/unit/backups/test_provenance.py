@@ -39,6 +39,7 @@ OTHERS: dict[str, Any] = {
     "pki": "",
     "pki_sha256": "0" * 64,
     "signature": "0" * 128,
+    "last_change": "{}",
     "agreement": Agreement(Confirmation.DISPUTED, ("n1",), ("n2",), "a long\nreason " * 100),
 }
 

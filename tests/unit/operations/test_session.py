@@ -11,7 +11,8 @@ import pytest
 from etcdctl_remote.errors import ConnectionLost, Failed, TimedOut, Unreachable
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.observed.unit_state import UnitConfig, UnitState
-from etcdctl_remote.operations.session import cache_dir, resolved
+from etcdctl_remote.operations.cache import cache_dir
+from etcdctl_remote.operations.session import resolved
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
 from tests.unit.observed.failed_starts import entry
 

@@ -260,13 +260,13 @@ def test_files_are_synced_before_the_current_link_is_switched(cluster: ClusterSp
     store = Store(root)
     with before_each_change(log.append):
         store.save(store.prepare(cluster, NOW))
-    written = {line.removeprefix("write ") for line in log if line.startswith("write ")}
+    written = {str(root / line.removeprefix("write ")) for line in log if line.startswith("write ")}
     last = max(
         number for number, line in enumerate(log) if line == f"rename {root}/.partial-current {root}/current"
     )
     synced = {line.removeprefix("fsync ") for line in log[:last] if line.startswith("fsync ")}
     made = {line.removeprefix("mkdir ") for line in log if line.startswith("mkdir ")}
-    assert len(written) == 4 + 3 + 18
+    assert len(written) == 1 + 4 + 3 + 18
     assert written | {path for path in made if ".partial-" in path} <= synced
     assert {f"{root}/ca", f"{root}/generations", str(root)} <= synced
     assert log[last + 1] == f"fsync {root}"

@@ -131,11 +131,3 @@ def test_only_small_regular_files_are_read(host: Programs, tmp_path: Path) -> No
 def test_boot_id_is_read_from_the_kernel(host: Programs) -> None:
     """The kernel's."""
     assert host.run("observe/boot_id")[1] == Path("/proc/sys/kernel/random/boot_id").read_text()
-
-
-@runs("restore/read_note")
-def test_a_missing_note_is_no_error(host: Programs, tmp_path: Path) -> None:
-    """Of one that is there, no more is read than a note can have."""
-    assert host.run("restore/read_note", tmp_path / "note") == (0, "", "")
-    (tmp_path / "note").write_text("x" * 300)
-    assert host.run("restore/read_note", tmp_path / "note") == (0, "x" * 200, "")

@@ -78,7 +78,7 @@ def test_export_prints_an_etcdctl_command(path: Path, capsys: pytest.CaptureFixt
     assert (
         "etcdctl --endpoints=https://10.255.255.1:2379,https://10.255.255.2:2379" in capsys.readouterr().out
     )
-    assert {file.name for file in out.iterdir()} == {"ca.crt", "operator.crt", "operator.key"}
+    assert {file.name for file in out.iterdir()} == {".gitignore", "ca.crt", "operator.crt", "operator.key"}
 
 
 @pytest.mark.parametrize("name", ["", "../x"])
@@ -167,6 +167,7 @@ def test_passphrase_is_taken_from_environment_or_file_descriptor(
     )
     assert exported.returncode == 0, exported
     assert sorted(file.name for file in (tmp_path / "bundle").iterdir()) == [
+        ".gitignore",
         "ca.crt",
         "operator.crt",
         "operator.key",

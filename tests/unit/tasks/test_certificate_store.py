@@ -49,7 +49,7 @@ def test_init_creates_or_imports_the_cas(folder: Path) -> None:
         (("certs.init", "--import", "none.crt,none.key"), "none.crt cannot be read"),
         (("certs.init", "--import", "one"), "expected two files, CERT,KEY"),
         (("certs.init", "--passphrase", "hunter2"), "not the passphrase itself"),
-        (("certs.restore",), "needs exactly one of --from and --from-hosts"),
+        (("certs.restore",), "needs exactly one of --from, --from-hosts and --from-shared"),
         (("certs.restore", "--from", "none.age"), "none.age cannot be read"),
         (
             ("certs.backup", "--recipient", "age1x", "--passphrase", "ask"),

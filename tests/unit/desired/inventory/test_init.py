@@ -28,9 +28,9 @@ def _instead() -> str:
 @pytest.mark.parametrize(
     "without",
     [
-        r"^ +(recipients|identity|external|trust|peer_trust|folder|command|peer_command):.*\n",
-        r"^ +(ca_key|protect|recipients|identity|passphrase|folder):.*\n",
-        r"^ +(ca_key|protect|recipients|identity|passphrase|command|peer_command):.*\n",
+        r"^ +(shared|at|recipients|identity|external|trust|peer_trust|folder|command|peer_command):.*\n",
+        r"^ +(ca_key|protect|shared|at|recipients|identity|passphrase|folder):.*\n",
+        r"^ +(ca_key|protect|shared|at|recipients|identity|passphrase|command|peer_command):.*\n",
     ],
 )
 def test_commented_alternatives_of_the_example_load(without: str) -> None:

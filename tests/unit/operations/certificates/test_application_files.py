@@ -127,7 +127,7 @@ def test_root_refuses_to_follow_another_users_symlink(spec: ClusterSpec, tmp_pat
             issue(spec, IssueOptions("app", out=str(folder)), NOW)
     assert not list(elsewhere.iterdir())
     issue(spec, IssueOptions("app", out=str(tmp_path / "mine")), NOW)
-    assert len(list(elsewhere.iterdir())) == 3
+    assert len(list(elsewhere.iterdir())) == 4
     os.mkfifo(theirs / "app.key")
     with pytest.raises(Refused, match="already exists and was not issued here"):
         issue(spec, IssueOptions("app", out=str(theirs)), NOW)

@@ -95,7 +95,12 @@ def test_each_kind_gets_its_files_and_a_configuration_snippet(
     handed = issue(spec, IssueOptions(kind=kind, out=str(tmp_path / "out")), NOW)
     assert handed.certificate.leaf.subject == subject
     assert [name.split(":")[0] for name in handed.certificate.leaf.names] == ["urn"]
-    assert modes(tmp_path / "out") == {"ca.crt": "644", f"{stem}.crt": "644", f"{stem}.key": "600"}
+    assert modes(tmp_path / "out") == {
+        ".gitignore": "600",
+        "ca.crt": "644",
+        f"{stem}.crt": "644",
+        f"{stem}.key": "600",
+    }
     document = applications.document(spec, handed)
     snippet = str(document["kubeadm" if kind == "apiserver" else kind])
     found = yaml.safe_load(snippet)
@@ -264,7 +269,7 @@ def test_issue_overwrites_only_files_that_it_issued_earlier(spec: ClusterSpec, t
     issue(spec, IssueOptions("app", out=str(out)), NOW)
     assert (out / "app.key").read_bytes() != first
     issue(spec, IssueOptions("app", out=str(out)), NOW)
-    assert [path.name for path in sorted(out.iterdir())] == ["app.crt", "app.key", "ca.crt"]
+    assert [path.name for path in sorted(out.iterdir())] == [".gitignore", "app.crt", "app.key", "ca.crt"]
     for name in ("app.key", "app.crt", "ca.crt"):
         kept, before = (out / name).read_bytes(), len(issued(root(spec)))
         (out / name).write_bytes(b"mine")
@@ -329,7 +334,7 @@ def test_a_failure_of_the_disk_leaves_no_half_files(
     monkeypatch.setattr(os, "replace", full)
     with pytest.raises(Failed, match="No space left"):
         export(spec, IssueOptions(out=str(out)), NOW)
-    assert list(out.iterdir()) == []
+    assert list(out.iterdir()) == [out / ".gitignore"]
 
 
 @pytest.mark.parametrize("kind", ["", "prometheus", "patroni"])

@@ -9,12 +9,14 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Refused, Unreachable
+from etcdctl_remote.observed.change_record import HostRecord, Records
 from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.deploy.start_stop import start
+from etcdctl_remote.operations.duties import Duties, rebuilding
 from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.rollout.restore_state import (
     RestoreNote,
@@ -26,9 +28,10 @@ from etcdctl_remote.operations.rollout.restore_state import (
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.tasks.deploy import START
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
-from tests.simulation.fake_hosts import CannedHost, command_result, fake_session
+from tests.simulation.fake_hosts import CannedHost, fake_session
 
 PAST = RestoreNote("20261121T050000", ("n1", "n2", "n3"), done=False)
 
@@ -84,13 +87,10 @@ def test_restore_whose_data_was_used_for_long_counts_as_finished(deployment: Dep
 
 def noting(*texts: str | Exception) -> Session:
     """A session whose hosts answer with these notes."""
-    answers = [command_result(text) if isinstance(text, str) else text for text in texts]
-    return fake_session(
-        *(
-            CannedHost(f"n{at}", {"check for an unfinished restore": each})
-            for at, each in enumerate(answers, 1)
-        )
-    )
+    hosts = {
+        f"n{at}": HostRecord(restore_note=text) for at, text in enumerate(texts, 1) if isinstance(text, str)
+    }
+    return replace(fake_session(), records=Records(hosts))
 
 
 @pytest.mark.parametrize("task", ["deploy", "replace-node", "upgrade", "defrag", "rotate-certs", "readdress"])
@@ -100,7 +100,7 @@ def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None
     with pytest.raises(
         Refused, match=r"the restore that started on 2026-11-21 .* has not finished"
     ) as caught:
-        refuse_task(opened, task)
+        refuse_task(opened, Duties(task))
     assert caught.value.hint.startswith("run `start` to end it and keep the current data")
     assert "`restore --undo --confirm demo`" in caught.value.hint
 
@@ -108,13 +108,13 @@ def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None
 def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
     """So does the task that wrote the note; once one host says done, every task runs."""
     note = f"{PAST.stamp} readdress\n"
-    for task in ("restore", "recover", "start", "stop", "destroy", "readdress"):
+    for task in (rebuilding("restore", outdated=False), START, Duties("readdress")):
         refuse_task(noting(note, note, note), task)
     with pytest.raises(Refused) as caught:
-        refuse_task(noting(note, note, note), "deploy")
+        refuse_task(noting(note, note, note), Duties("deploy"))
     assert caught.value.hint.startswith("run `readdress --confirm demo` to finish it")
-    refuse_task(noting(note, f"{PAST.stamp} readdress done\n", ""), "deploy")
-    refuse_task(noting("", "", ""), "deploy")
+    refuse_task(noting(note, f"{PAST.stamp} readdress done\n", ""), Duties("deploy"))
+    refuse_task(noting("", "", ""), Duties("deploy"))
 
 
 def swapped(deployment: Deployment, *names: str) -> None:

@@ -1,0 +1,59 @@
+"""An inventory as flat keys and values, for the record on the hosts. Pure.
+
+What differs from one computer to the next is left out. Any value that could be private is hashed.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Iterator
+from dataclasses import asdict
+
+from .model import ClientSpec, ClusterSpec
+
+HASHED = "#"
+RECIPIENT = "pki.shared.recipients."
+_PLAIN = re.compile(r"[0-9.]+[a-z]{0,2}|true|false")
+
+
+def summary(cluster: ClusterSpec) -> dict[str, str]:
+    """Return the keys that have a value."""
+    shared = cluster.pki.shared
+    found = {
+        "version": str(cluster.version),
+        "user": cluster.user,
+        "auth": "" if cluster.auth is None else str(cluster.auth).lower(),
+        "pki.key": cluster.pki.key,
+        "pki.names": _hashed(*cluster.pki.names, *(name for node in cluster.nodes for name in node.names)),
+        **{f"tls.{name}": value for name, value in asdict(cluster.tls).items()},
+        **{f"ports.{name}": str(value or "") for name, value in asdict(cluster.ports).items()},
+        **{f"listen.{name}": _hashed(*value) for name, value in asdict(cluster.listen).items()},
+        **{f"service.{name}": _hashed(*value) for name, value in cluster.service.items()},
+        **{f"nodes.{node.name}": "listed" for node in cluster.nodes},
+        **{f"clients.{client.name}": _access(client) for client in cluster.clients},
+        **{recipient_key(each): "listed" for each in (shared.recipients if shared else ())},
+        **dict(_settings(cluster)),
+    }
+    return {key: value for key, value in found.items() if value}
+
+
+def recipient_key(recipient: str) -> str:
+    """Name a public key by its last characters, so that a person can find it. The comment of an SSH key is ignored."""
+    return RECIPIENT + re.sub("[^A-Za-z0-9]", "_", recipient.split()[:2][-1][-12:])
+
+
+def _settings(cluster: ClusterSpec) -> Iterator[tuple[str, str]]:
+    for name in {name for node in cluster.nodes for name in node.settings}:
+        values = sorted({node.settings[name] for node in cluster.nodes if name in node.settings})
+        yield f"settings.{name}", " ".join(values) if all(map(_PLAIN.fullmatch, values)) else _hashed(*values)
+
+
+def _access(client: ClientSpec) -> str:
+    """Return one word for each right, so that less access can be told from more."""
+    rights = (f"{access} {prefix}" for prefix in client.prefixes for access in {"read", client.access})
+    return _hashed(client.kind, *rights)
+
+
+def _hashed(*texts: str) -> str:
+    return " ".join(sorted({HASHED + hashlib.sha256(text.encode()).hexdigest()[:8] for text in texts}))

@@ -1,0 +1,102 @@
+"""Keep the secrets of a cluster's folders out of git, and report those that it has already."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import subprocess
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from ... import untrusted
+from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.places import is_address
+from ...errors import UsageError
+from ...pki import delivery, gitignore
+from ...pki.applications import stem
+from ...pki.issued import issued
+from ...pki.store import Store
+from ...quantities import counted
+from ..user_interface import UserInterface
+
+SECONDS = 5.0
+_DATA = "change the secrets that your applications keep in etcd"
+
+
+@dataclass(frozen=True)
+class SecretFolder:
+    """A folder on this computer that our tasks write secrets to."""
+
+    path: Path
+    ours: Sequence[str]
+    """Patterns for what we put there."""
+    secrets: Sequence[str]
+    """Patterns for the files among it that are not encrypted, at any depth."""
+    remedy: str
+
+
+def guard(cluster: ClusterSpec, ui: UserInterface) -> None:
+    """Let the folders that an older release made ignore themselves. Warn where that comes too late."""
+    for folder in _folders(cluster):
+        gitignore.ignore(folder.path, folder.ours)
+        if files := _tracked(folder):
+            patterns = folder.ours if folder.ours == gitignore.EVERYTHING else folder.secrets
+            untrack = shlex.join(
+                ["git", "-C", str(folder.path), "rm", "-qf", "--cached", "--ignore-unmatch", *patterns]
+            )
+            ui.warn(
+                f"git tracks {counted(len(files), 'secret file')}, such as {untrusted.line(folder.path / files[0])}. Run "
+                f"`{untrack}`. A pull of that change DELETES them in other clones, so copy them aside there first. If "
+                f"they were ever committed, the history keeps them: {folder.remedy}"
+            )
+
+
+def _folders(cluster: ClusterSpec) -> Iterator[SecretFolder]:
+    root = Store.beside(cluster).root.absolute()
+    passwords = " and `rotate-certs --passwords`" if cluster.auth else ""
+    for store in (root, *root.parent.glob(f"{root.name}.moved-aside.*")):
+        remedy = f"run `rotate-certs --ca`{passwords}, and delete backups.key in the certificate store"
+        yield SecretFolder(store, gitignore.EVERYTHING, ("*.key",), remedy)
+    yield SecretFolder(root.parents[1] / "snapshots" / cluster.name, gitignore.EVERYTHING, ("*.db",), _DATA)
+    for place in (each for each in cluster.backup.to if not is_address(each)):
+        yield SecretFolder(root.parents[1] / place, gitignore.BACKUPS, ("*Z.db",), _DATA)
+    for client in (each for each in cluster.clients if not each.hosts):
+        remedy = f"run `certs.revoke --name {client.name}`, then `rotate-certs`{passwords}"
+        yield SecretFolder(
+            Path(client.to), gitignore.CLIENT_FILES, ("*/client.key", "*/password", "*/patroni.yml"), remedy
+        )
+    with suppress(UsageError):  # a damaged register is left to `certs`
+        yield from _application_folders(root)
+
+
+def _application_folders(root: Path) -> Iterator[SecretFolder]:
+    given = delivery.deliveries(root)
+    register = {one.leaf.serial: one for one in (issued(root) if given else ()) if one.key_pem}
+    for folder in dict.fromkeys(each.folder for each in given):
+        there = [register[each.serial] for each in given if each.folder == folder and each.serial in register]
+        keys = sorted({f"{stem(one.name, one.kind)}.key" for one in there})
+        revoke = " and ".join(sorted({f"`certs.revoke --name {one.name}`" for one in there}))
+        if any(os.path.lexists(f"{folder}/{key}") for key in keys):
+            yield SecretFolder(Path(folder), ("*.key",), keys, f"run {revoke}, then issue new certificates")
+
+
+def _tracked(folder: SecretFolder) -> list[str]:
+    with suppress(OSError, subprocess.TimeoutExpired):
+        place = folder.path.resolve(strict=True)
+        if any((above / ".git").exists() for above in (place, *place.parents)):
+            words = [
+                "git",
+                "-C",
+                str(place),
+                "-c",
+                "core.fsmonitor=",
+                "ls-files",
+                "-z",
+                "--",
+                *folder.secrets,
+            ]
+            done = subprocess.run(words, capture_output=True, timeout=SECONDS, check=False)  # noqa: S603 (no shell)
+            return os.fsdecode(done.stdout).split("\0")[:-1]
+    return []

@@ -1,0 +1,36 @@
+"""Run a task's operation, with all the duties that its description calls for."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...plan.step import Plan
+from ..auth import node_users
+from ..carry_out import Sequel
+from ..clients.with_clients import Operation, with_clients
+from ..consent import Consent
+from ..duties import Duties
+from ..records import inventory_check, old_store
+from ..rollout.restore_state import refuse_task
+from ..session import Session
+
+
+def perform(session: Session, consent: Consent, duties: Duties, operation: Operation) -> Plan:
+    """Return the plan that was carried out, or would be in a dry run."""
+    refuse_task(session, duties)
+    reverts = inventory_check.reverted(duties, inventory_check.unseen(session))
+    warnings = inventory_check.warnings(session, duties, reverts)
+    if session.behind and duties.outdated:
+        warnings = warnings.then(old_store.dangers(session))
+    if duties.needs_users and not session.behind:
+        # This small plan applies nothing of the inventory, and the task's own may still be declined.
+        node_users.before_task(replace(session, record_change=lambda: None), consent)
+    if duties.clients:
+        operation = with_clients(operation, duties.clients)
+
+    sequel = Sequel(consent, lambda own: warnings)
+    with inventory_check.explaining(session, reverts):
+        own = operation(session, sequel.consent)
+    if warnings.dangers and duties.sets_recipients and not consent.dry_run:
+        sequel.confirmed(session, own).record_change()  # a change of the recipients has no step
+    return sequel.after(own)

@@ -1,0 +1,90 @@
+"""Compare the certificate store with a host's public files, where no record says which of them is newer."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from itertools import combinations
+
+from ... import scripts, untrusted
+from ...desired.host.hostspec import generation
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Refused, UsageError
+from ...pki import crl, reading
+from ...pki.from_nodes import BUNDLES
+from ...pki.generation import Generation
+from ...pki.history import CAS, NODES, REVOCATIONS, SECRETS
+from ...pki.inspect import Leaf, read_leaf
+from ...pki.profiles import Kind
+from ...pki.store import Store
+from ...remote.host import Command, Host
+
+Files = Mapping[str, bytes]
+_NAMES = {CAS: BUNDLES, NODES: tuple(f"{kind.stem}.crt" for kind in Kind), REVOCATIONS: crl.FILES.values()}
+
+
+def directory(held: Generation, node: str) -> str:
+    """Name the directory in which a node gets these certificates; empty if it lacks one."""
+    with suppress(Refused):
+        return generation(held.node_files(node))
+    return ""
+
+
+def own_directories(store: Store, held: Generation, node: str) -> Iterator[str]:
+    """Name the directories that this store has made for a node, the likeliest first."""
+    yield directory(held, node)
+    with suppress(UsageError):
+        for _, each in reading.with_leaves(store.root, store.keys.open):
+            secrets = (*each.shared.items(), *each.former_shared)
+            for count in range(len(each.shared) + 1):  # they belong to no generation
+                for some in combinations(secrets, count):
+                    yield directory(replace(each, shared=dict(some)), node)
+
+
+def public_files(cluster: ClusterSpec, host: Host) -> Files:
+    """Read a host's certificates and revocation lists."""
+    values = (cluster.paths.certificates, *(name for names in _NAMES.values() for name in names))
+    command = Command(scripts.load("observe/read_files"), values, about="read certificates", writes=False)
+    lines = (line.partition("|") for line in host.run(command, check=False).text.splitlines())
+    return {name: untrusted.decoded(content) or b"" for name, _, content in lines}
+
+
+def newer_parts(held: Generation, node: str, files: Files) -> set[str]:
+    """Name the parts that differ, for files that this store has not made; none if they are only older."""
+    pairs = list(_leaves(held, node, files))
+    newer = any(theirs.not_before > ours.not_before for ours, theirs in pairs)
+    older = any(theirs.not_before < ours.not_before for ours, theirs in pairs)
+    if not (pairs and directory(held, node)) or (older and not newer):
+        return {REVOCATIONS} if lost_revocations(held, files) else set()
+    own = held.node_files(node)
+    differ = {
+        part for part, names in _NAMES.items() if any(own.get(name) != files.get(name) for name in names)
+    }
+    return differ or {SECRETS}
+
+
+def proves_renewal(held: Generation, node: str, files: Files) -> bool:
+    """Whether our CA has signed a later certificate for this node. A host cannot make that up."""
+    return any(
+        theirs.not_before > ours.not_before
+        and (theirs.subject, theirs.names) == (ours.subject, ours.names)
+        and theirs.trusted_by(held.ca_bundle + held.peer_ca_bundle)
+        for ours, theirs in _leaves(held, node, files)
+    )
+
+
+def lost_revocations(held: Generation, files: Files) -> set[str]:
+    """Return the serials that the host rejects, and would accept with this store."""
+    lost: set[str] = set()
+    for port, name in crl.FILES.items():
+        with suppress(KeyError, ValueError):
+            lost |= held.revocations.forgotten(port, crl.serials(files[name]))
+    return lost
+
+
+def _leaves(held: Generation, node: str, files: Files) -> Iterator[tuple[Leaf, Leaf]]:
+    """Pair the store's certificates of a node with those on its host."""
+    for kind in Kind:
+        with suppress(KeyError, ValueError):
+            yield held.leaves[node, kind], read_leaf(files[f"{kind.stem}.crt"])

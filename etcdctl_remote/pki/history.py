@@ -1,0 +1,102 @@
+"""Name the state of a certificate store, and remember the states that it descends from.
+
+A store is up to date if the hosts' state is its own, or in its history. Clocks play no part.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+from . import disk, issued, passwords, reading
+from .generation import Generation
+
+FILE = "history.json"
+CAS, NODES, REVOCATIONS, SECRETS, CLIENTS, PASSWORDS = (
+    "cas",
+    "nodes",
+    "revocations",
+    "secrets",
+    "clients",
+    "passwords",
+)
+TITLES = {
+    CAS: "CAs",
+    NODES: "node certificates",
+    REVOCATIONS: "revocations",
+    SECRETS: "secrets for etcd's auth",
+    CLIENTS: "client certificates",
+    PASSWORDS: "client passwords",
+}
+"""The parts of a store that hosts depend on. Certificates from `certs.issue` are not among them."""
+
+
+class Stamp(NamedTuple):
+    """One state. After `rotate-certs --back` an old content has a new number."""
+
+    number: int
+    content: str
+
+    @classmethod
+    def of(cls, number: int, parts: Mapping[str, str]) -> Stamp:
+        return cls(number, digest(parts.get(name, "").encode() for name in TITLES))
+
+
+@dataclass(frozen=True)
+class StoreHistory:
+    """Empty for a store that only a release before 0.4.0 has used."""
+
+    states: frozenset[Stamp] = frozenset()
+    copies: frozenset[str] = frozenset()
+    """The names of the files at the shared location."""
+
+    @property
+    def number(self) -> int:
+        return max((state.number for state in self.states), default=0)
+
+
+def digest(contents: Iterable[bytes]) -> str:
+    """Hash several contents in their order. All secrets among them are random, so the hash gives none away."""
+    return hashlib.sha256(b"".join(hashlib.sha256(each).digest() for each in contents)).hexdigest()[:32]
+
+
+def parts(root: Path, held: Generation) -> dict[str, str]:
+    """Hash each part of a store. Nothing is decrypted."""
+    progress = held.rotation.state if held.rotation else ""
+    entries = (root / issued.FOLDER / name / issued.META for name in reading.numbered(root / issued.FOLDER))
+    return {
+        CAS: digest((held.token.encode(), held.ca_bundle, held.peer_ca_bundle, progress.encode())),
+        NODES: digest(sorted(each.certificate_pem for each in held.credentials.values())),
+        REVOCATIONS: digest(sorted(held.revocations.files.values())),
+        SECRETS: digest(sorted(each.reveal for each in held.shared.values())),
+        CLIENTS: digest(entry for entry in _contents(entries) if b'"declared": true' in entry),
+        PASSWORDS: digest(_contents((root / passwords.FILE, root / passwords.SEALED))),
+    }
+
+
+def _contents(paths: Iterable[Path]) -> list[bytes]:
+    with reading.explained():
+        return [path.read_bytes() for path in paths if path.exists()]
+
+
+def read(root: Path) -> StoreHistory:
+    """Read a store's history; UsageError if it is damaged."""
+    if not (root / FILE).exists():
+        return StoreHistory()
+    with reading.explained(), reading.record(root / FILE) as about:
+        states = frozenset(Stamp(int(number), str(content)) for number, content in about["states"])
+        return StoreHistory(states, frozenset(map(str, about["copies"])))
+
+
+def extend(root: Path, states: Iterable[Stamp] = (), copies: Iterable[str] = ()) -> None:
+    """Add to a store's history, durably."""
+    known = read(root)
+    longer = StoreHistory(known.states.union(states), known.copies.union(copies))
+    if longer != known:
+        about = {"format": reading.FORMAT, "states": sorted(longer.states), "copies": sorted(longer.copies)}
+        with disk.writing("the store's history", root, "fix the disk problem, then run the task again"):
+            disk.put(root / FILE, json.dumps(about).encode() + b"\n")

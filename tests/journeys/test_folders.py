@@ -1,0 +1,36 @@
+"""Two operators keep one cluster through a shared certificate store."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+
+import pytest
+
+from tests.cluster import drive, folders, saved_cluster
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+
+def test_a_colleague_needs_only_the_inventory_and_a_key_and_both_catch_up(lab3, tmp_path):
+    saved_cluster.restore(lab3)
+    first, second = folders.copy(lab3, tmp_path / "a"), folders.copy(lab3, tmp_path / "b", "certs", "*.jsonl")
+    recipients = [folders.new_identity(each.state) for each in (first, second)]
+    shared = {"at": "../shared", "recipients": recipients, "identity": "identity"}
+    drive.edit(first, pki=json.dumps({"shared": shared}))
+    drive.must(first, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
+    shutil.copy(first.inventory, second.inventory)
+
+    drive.assert_line(drive.must(second, "rotate-certs", "--force", "-y"), "took the newer certificate store")
+    renewed = folders.installed(lab3)
+    cron = drive.must(first, "rotate-certs", "--if-needed", "-y")
+    assert (cron.out + cron.err, folders.installed(lab3)) == ("", renewed)
+    status = drive.document(first, "status")
+    assert (status["last_change"]["task"], status["advice"]) == ("rotate-certs", [])
+    folders.refused(lab3, "store-outdated", "rotate-certs", "--if-needed", "-y")  # it knows no `pki.shared`
+
+    script = "git init -q . && git add -A && git ls-files"
+    staged = subprocess.check_output(["sh", "-c", script], cwd=tmp_path, text=True).split()
+    assert [name for name in staged if name.endswith(".key")] == []
+    assert len([name for name in staged if name.startswith("shared/")]) == 2

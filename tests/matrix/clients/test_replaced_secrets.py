@@ -1,0 +1,124 @@
+"""Every secret that gives access can be replaced, and the old one then fails."""
+
+from __future__ import annotations
+
+import base64
+import http.client
+import json
+import ssl
+import time
+
+import pytest
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec, utils
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, drive
+from tests.cluster import declared_clients as clients
+from tests.cluster.folders import confirmed
+from tests.cluster.installers import INSTALLERS, installed
+from tests.cluster.killing import CUT, KILLED
+
+pytestmark = pytest.mark.cluster
+
+
+def post(lab, path, body, token=""):
+    """Ask n1's JSON gateway, with the present certificate of the client `web`."""
+
+    files = lab.state / f"clients/{lab.name}/web/current"
+    context = ssl.create_default_context(cafile=files / "ca.crt")
+    context.load_cert_chain(files / "client.crt", files / "client.key")
+    connection = http.client.HTTPSConnection(lab.nodes[0].address, 2379, timeout=20, context=context)
+    try:
+        connection.request(
+            "POST", f"/v3/auth/{path}", json.dumps(body), {"Authorization": token} if token else {}
+        )
+        return json.load(connection.getresponse())
+    finally:
+        connection.close()
+
+
+def log_in(lab, user, password):
+    return post(lab, "authenticate", {"name": user, "password": password}).get("token", "")
+
+
+def forged_token_gives_root(lab, key):
+    """Sign a token with a host's key for tokens."""
+
+    def encoded(data):
+        return base64.urlsafe_b64encode(data).rstrip(b"=")
+
+    claims = {
+        "username": "root",
+        "revision": clients.auth_state(lab.nodes[0])[1],
+        "exp": int(time.time()) + 600,
+    }
+    text = b".".join(encoded(json.dumps(each).encode()) for each in ({"alg": "ES256", "typ": "JWT"}, claims))
+    signed = serialization.load_pem_private_key(key.encode(), None).sign(text, ec.ECDSA(hashes.SHA256()))
+    signature = b"".join(number.to_bytes(32) for number in utils.decode_dss_signature(signed))
+    return "users" in post(lab, "user/list", {}, (text + b"." + encoded(signature)).decode())
+
+
+@pytest.mark.preinstalled
+@pytest.mark.timeout(900)
+def test_the_secrets_of_a_compromised_host_fail_after_the_manuals_steps(lab_factory):
+    lab = lab_factory(4)
+    drive.name_only(lab, "n1", "n2", "n3")
+    drive.edit(lab, settings="{client-cert-auth: false, auth-token-ttl: 7200}")
+    clients.declare(lab, True, web={"kind": "gateway", "prefix": "/app/", "reload": "true"})
+    drive.deploy(lab)
+    drive.must(lab, "backup")
+    key, login = (execute(lab.node("n3"), f"cat {drive.PKI}/{name}.key") for name in ("token", "login"))
+    user, password = login.strip().split(":")
+    claims = json.loads(base64.urlsafe_b64decode(log_in(lab, user, password).split(".")[1] + "=="))
+    assert 7000 < claims["exp"] - time.time() <= 7200
+    assert forged_token_gives_root(lab, key)
+
+    drive.name_only(lab, "n1", "n2", "n3", "n4")
+    drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
+    killed = drive.run(lab, "any", "4", "after", "rotate-certs", "--ca", "-y", program=CUT)
+    assert killed.code == KILLED, killed
+    clients.assert_canary_ran(drive.must(lab, "rotate-certs", "--ca", "-y"))
+    assert (forged_token_gives_root(lab, key), log_in(lab, user, password)) == (False, "")
+
+    confirmed(lab, "restore", "--from", "latest")
+    assert (forged_token_gives_root(lab, key), log_in(lab, user, password)) == (False, "")
+    drive.assert_converged(lab)
+
+
+def test_a_password_ends_when_its_client_moves_to_a_certificate(lab_factory, tmp_path):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    with installed(lab, INSTALLERS["percona"], tmp_path):
+        adopting.written(lab)
+        confirmed(lab, "adopt")
+        adopting.edit(lab, auth=True, clients={"app": {"hosts": ["n1"], "prefix": "/app/", "reload": "true"}})
+        confirmed(lab, "deploy")
+        drive.must(lab, "backup")
+        password = clients.read(lab, node, "app", "password")
+
+        def old_password():
+            return execute(node, 'etcdctl.sh --user "app:$1" put /app/a 1 2>&1 | tail -n 1', password).strip()
+
+        assert old_password() == "OK"
+        adopting.edit(lab, tls={"clients": "both", "peers": "off"})
+        drive.assert_line(
+            confirmed(lab, "deploy"), "app is known by its certificate", "`password` are removed"
+        )
+        assert "authentication failed" in old_password()
+        confirmed(lab, "restore", "--from", "latest")
+        assert "authentication failed" in old_password()
+        assert clients.ask(lab, node, "app", "put", "/app/a", "2") == "OK"
+        drive.assert_converged(lab)
+
+
+@pytest.mark.preinstalled
+def test_the_plan_of_a_revocation_has_both_choices_for_a_declared_client(lab_factory):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    clients.declare(lab, app={"hosts": ["n1"]})
+    drive.deploy(lab)
+    done = confirmed(lab, "certs.revoke", "--name", "app")
+    drive.assert_line(done, "LETS IT IN AGAIN", "run `rotate-certs` now", "remove it from `clients`")
+    drive.must(lab, "rotate-certs", "-y")
+    assert clients.ask(lab, node, "app", "put", "a", "1") == "OK"

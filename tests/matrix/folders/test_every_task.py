@@ -1,0 +1,81 @@
+"""From an outdated folder, every task refuses, or leaves the hosts' certificates and access as they were."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.tasks import namespace
+from tests.cluster import declared_clients, drive, folders
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout(900)]
+
+REFUSED = """
+add-node; adopt; adopt --undo; adopt --finish; certs.revoke --name billing; deploy; destroy; destroy --undo;
+downgrade --to 3.5; plan; promote; readdress; recover; remove-node --name n3; replace-node --name n3;
+restore --from latest; restore --undo; rotate-certs --if-needed; rotate-certs --force; rotate-certs --back;
+rotate-certs --ca; rotate-certs --passwords; upgrade --to 3.7.5
+"""
+UPKEEP = """
+alarms.resolve; backup.schedule; compact --revision 2; defrag; move-leader; reboot --if-needed; restart --node n1;
+restore --from latest --key /app/a
+"""
+"""They install nothing, and work as long as the members let the old store in."""
+WORKING = """
+stop; start; health; status; members; may --node n1; check; compare; usage; alarms.list; logs; certs.list;
+etcdctl -c version; backup.save; backup.verify; backup.list; backup.prune; audit; certs.init; certs.issue --name late
+"""
+NOT_RUN = {
+    *(
+        "init",
+        "help",
+        "completion",
+        "certs.backup",
+        "certs.export",
+        "monitoring",
+    ),  # write only on this computer
+    *("diagnose", "overview", "versions"),  # only read; their results depend on this machine
+    "certs.restore",  # catches up: see test_outdated_store.py
+}
+
+
+def commands(text):
+    return [each.split() for each in text.split(";")]
+
+
+def agreed(lab, words):
+    flags = {each.name for each in namespace[words[0]].get_arguments()}
+    return [*words, *(["--confirm", lab.name] if "confirm" in flags else ["-y"] if "yes" in flags else [])]
+
+
+def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
+    listed = {words[0] for text in (REFUSED, UPKEEP, WORKING) for words in commands(text)}
+    assert listed | NOT_RUN == {name for name in namespace.task_names if not name.startswith("lab.")}
+
+    app = {"kind": "gateway", "hosts": ["n1"], "prefix": "/app/", "reload": "true"}
+    declared_clients.declare(lab3, True, app=app)
+    drive.deploy(lab3)
+    drive.put(lab3.nodes[0], "/app/a", "1")
+    drive.must(lab3, "certs.issue", "--name", "billing")
+    drive.must(lab3, "backup")
+    old = folders.copy(lab3, tmp_path / "old")
+
+    drive.must(lab3, "rotate-certs", "--force", "-y")
+    drive.must(lab3, "rotate-certs", "--passwords", "-y")
+    run_all(lab3, old, refused=REFUSED, working=UPKEEP)
+    folders.confirmed(lab3, "rotate-certs", "--ca")
+    run_all(lab3, old, refused=UPKEEP, working=WORKING)
+    status = drive.document(old, "status")
+    assert (status["state"], status["advice_codes"]) == ("healthy", ["store-outdated"])
+    assert status["last_change"]["task"] == "start"
+
+
+def run_all(lab, old, *, refused, working):
+    before = folders.installed(lab), declared_clients.auth_state(lab.nodes[0])
+    for words in commands(working):
+        drive.must(old, *agreed(old, words))
+    for words in commands(refused):
+        assert (
+            "with rotate-certs on 20" in folders.refused(old, "store-outdated", *agreed(old, words))["error"]
+        )
+    assert (folders.installed(lab), declared_clients.auth_state(lab.nodes[0])) == before
+    drive.assert_converged(lab)

@@ -1,0 +1,72 @@
+"""An inventory from before another folder's change."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, declared_clients, drive, folders, saved_cluster
+from tests.cluster.folders import confirmed, refused
+from tests.cluster.installers import INSTALLERS, installed
+
+pytestmark = pytest.mark.cluster
+
+
+@pytest.mark.preinstalled
+def test_a_new_checkout_rolls_a_setting_back_and_says_whose_it_was(lab3, tmp_path):
+    saved_cluster.restore(lab3)
+    checkout = folders.copy(lab3, tmp_path / "checkout", "*.jsonl")
+    drive.edit(lab3, settings="{quota-backend-bytes: 4294967296}")
+    assert "REVERTS" not in drive.deploy(lab3).err
+    assert drive.must(checkout, "rotate-certs", "--if-needed", "-y").err == ""
+    drive.assert_line(
+        drive.deploy(checkout), "REVERTS", "quota-backend-bytes", "4294967296", "with deploy on"
+    )
+    assert "4294967296" not in execute(lab3.nodes[0], "systemctl cat etcd")
+    assert drive.document(lab3, "status")["advice_codes"] == ["inventory-outdated"]
+
+
+@pytest.mark.preinstalled
+def test_a_client_that_this_folder_never_saw_loses_its_access_only_with_the_name(lab_factory, tmp_path):
+    lab = lab_factory(1)
+    declared_clients.declare(lab, True)
+    drive.deploy(lab)
+    drive.must(lab, "backup")
+    old = folders.copy(lab, tmp_path / "old", "certs")
+    declared_clients.declare(lab, True, app={"hosts": ["n1"], "prefix": "/app/"})
+    drive.must(lab, "deploy", "-y")
+    shutil.copytree(lab.state / "certs", old.state / "certs", symlinks=True)
+
+    drive.fails(old, 2, "REVERTS", "`clients.app`")
+    refused(old, "inventory-outdated", "restore", "--from", "latest", "--confirm", lab.name)
+    assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/app/a", "1") == "OK"
+    confirmed(old, "deploy")
+    assert "app" not in declared_clients.users(lab.nodes[0])
+    drive.fails(lab, 2, "`clients.app` was removed")
+
+
+def test_after_an_upgrade_the_advice_is_no_downgrade(lab_factory, tmp_path):
+    lab = lab_factory(1, version="3.5.37")
+    drive.deploy(lab)
+    old = folders.copy(lab, tmp_path / "old", "*.jsonl")
+    confirmed(lab, "upgrade", "--to", "3.6.18")
+    error = refused(old, "inventory-outdated", "deploy", "-y")
+    assert ('`version: "3.6.18"`' in error["hint"], "downgrade" in str(error)) == (True, False)
+    drive.edit(old, version='"3.6.18"')
+    assert "REVERTS" not in drive.must(old, "plan").out
+
+
+def test_a_restore_does_not_bring_plain_http_back(lab_factory, tmp_path):
+    lab = lab_factory(1)
+    with installed(lab, INSTALLERS["percona"], tmp_path):
+        adopting.written(lab)
+        confirmed(lab, "adopt")
+        old = folders.copy(lab, tmp_path / "old")
+        adopting.edit(lab, tls={"clients": "on", "peers": "on"})
+        confirmed(lab, "deploy")
+        restore = ("restore", "--from", "latest", "--confirm", lab.name)
+        assert "`tls.clients` was set to on" in refused(old, "inventory-outdated", *restore)["error"]
+        execute(lab.nodes[0], "rm /var/lib/etcdctl-remote/last-change; systemctl stop etcd")
+        assert refused(old, "refused", *restore)["host_codes"] == {"n1": "tls-differs"}

@@ -1,0 +1,136 @@
+"""The ways on from an outdated certificate store. One member is enough: the votes have unit tests."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from tests import released
+from tests.cluster import compatibility, declared_clients, drive, folders
+from tests.cluster.client_access import members_accept
+from tests.cluster.folders import confirmed, refused
+from tests.lab import faults
+from tests.lab.fixture_types import NEWEST
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+RESTORE = ("restore", "--from", "latest")
+
+
+@pytest.fixture
+def lab(lab_factory, tmp_path):
+    made = lab_factory(1)
+    drive.edit(made, backup=json.dumps({"to": str(tmp_path / "backups")}))
+    return made
+
+
+@pytest.fixture
+def accepted(lab, programs, tmp_path):
+    """Tells whether the member accepts the certificate of `with_revocation`."""
+    files = f"--cacert={tmp_path}/ca.crt --cert={tmp_path}/client.crt --key={tmp_path}/client.key"
+    return lambda: members_accept(lab, programs(NEWEST), f"etcdctl --endpoints= {files} endpoint health")
+
+
+def restore_is_refused(lab):
+    return refused(lab, "store-outdated", *RESTORE, "--confirm", lab.name)
+
+
+def with_revocation(lab, tmp_path):
+    """Return a copy from before the revocation of a certificate, whose files are in `tmp_path`."""
+    drive.deploy(lab)
+    drive.must(lab, "certs.issue", "--name", "client", "--out", str(tmp_path))
+    drive.must(lab, "backup")
+    old = folders.copy(lab, tmp_path / "old")
+    confirmed(lab, "certs.revoke", "--name", "client")
+    return old
+
+
+def test_a_revoked_certificate_comes_back_only_with_the_flag_and_the_name(lab, tmp_path, accepted):
+    old = with_revocation(lab, tmp_path)
+    error = restore_is_refused(old)
+    assert ("revocations were changed by" in error["error"], "--outdated" in error["hint"]) == (True, True)
+    assert accepted() == {False}
+    assert drive.run(old, *RESTORE, "--outdated", "-y").code == 2
+    drive.assert_line(confirmed(old, *RESTORE, "--outdated"), "the revoked certificate of client works again")
+    assert accepted() == {True}
+    drive.assert_converged(old)
+    refused(lab, "store-outdated", "plan")
+
+
+def test_destroyed_hosts_keep_the_record_and_the_manifest_speaks_for_blank_ones(lab, tmp_path, accepted):
+    old = with_revocation(lab, tmp_path)
+    drive.must(old, "backup")
+    confirmed(lab, "destroy")
+    refused(old, "store-outdated", "destroy", "--undo", "--confirm", lab.name)
+    drive.must(lab, "destroy", "--undo", "-y")
+    faults.reset(lab)
+    assert "--from-hosts" not in restore_is_refused(old)["hint"]
+    confirmed(lab, *RESTORE)
+    assert accepted() == {False}
+    restore_is_refused(old)
+
+
+def test_catching_up_from_the_hosts_keeps_the_ca_and_brings_no_old_secret_back(lab, tmp_path, accepted):
+    (node,) = lab.nodes
+    declared_clients.declare(
+        lab, True, pg={"kind": "gateway", "hosts": ["n1"], "prefix": "/", "reload": "true"}
+    )
+    old = with_revocation(lab, tmp_path)
+    leaked = {declared_clients.read(lab, node, "pg", name) for name in ("client.key", "password")}
+    drive.must(lab, "rotate-certs", "--force", "-y")
+    drive.must(lab, "rotate-certs", "--passwords", "-y")
+    serials = drive.certificates(lab)
+
+    assert "`certs.restore --from-hosts`" in restore_is_refused(old)["hint"]
+    drive.must(old, "certs.restore", "--from-hosts")
+    drive.must(old, "deploy", "-y")
+    assert (drive.certificates(lab), accepted()) == (serials, {False})
+    assert not leaked & {declared_clients.read(lab, node, "pg", name) for name in ("client.key", "password")}
+    assert declared_clients.ask(lab, node, "pg", "put", "/a", "1") == "OK"
+
+
+def test_hosts_that_a_released_version_changed_are_judged_by_their_certificates(lab, tmp_path):
+    former = compatibility.program(released.install("0.3.0", tmp_path / "released"))
+    confirmed(lab, "deploy", program=former)
+    old = folders.copy(lab, tmp_path / "old")
+    drive.must(lab, "rotate-certs", "--force", "-y", program=former)
+    assert "left no record" in refused(old, "store-outdated", "rotate-certs", "--if-needed", "-y")["error"]
+
+    drive.must(lab, "rotate-certs", "--back", "-y")
+    assert (lab.state / "certs" / lab.name / ".gitignore").read_text() == "*\n"
+    drive.assert_converged(old)
+    confirmed(old, "rotate-certs", "--ca", "--pause-before-drop", program=former)
+    assert "the CAs, node certificates were" in refused(lab, "store-outdated", "deploy", "-y")["error"]
+    confirmed(old, "rotate-certs", "--ca")
+
+
+def test_a_signed_manifest_vouches_for_the_shared_store_but_not_to_a_new_laptop(lab, tmp_path, accepted):
+    shared = {"at": str(tmp_path / "shared"), "identity": str(tmp_path / "identity")}
+    drive.edit(lab, pki=json.dumps({"shared": {**shared, "recipients": [folders.new_identity(tmp_path)]}}))
+    old = with_revocation(lab, tmp_path)
+    drive.must(lab, "backup")
+    faults.reset(lab)
+
+    new = folders.copy(lab, tmp_path / "new", "certs", "*.jsonl")
+    advised = refused(new, "refused", *RESTORE, "--confirm", lab.name)["hint"].split("`")[1]
+    drive.must(new, *advised.split())
+    drive.must(new, *RESTORE, "--dry-run")
+    drive.assert_line(confirmed(old, *RESTORE), "took the newer certificate store")
+    assert accepted() == {False}
+
+
+def test_after_a_lost_laptop_the_clients_get_new_cas_and_are_never_shut_out(lab, tmp_path):
+    both = {"hosts": ["n1"], "prefix": "/", "reload": "true"}
+    declared_clients.declare(lab, True, app=both, pg={**both, "kind": "gateway"})
+    drive.deploy(lab)
+    new = folders.copy(lab, tmp_path / "new", "certs", "*.jsonl")
+    drive.must(new, "certs.restore", "--from-hosts")
+    for words, code in (("rotate-certs --ca", 1), ("deploy", 0), ("rotate-certs --ca", 0)):
+        done = drive.run(new, *words.split(), "--confirm", lab.name)
+        assert (done.code, not code or "run `deploy`" in done.err) == (code, True), done
+        assert [
+            declared_clients.ask(lab, lab.nodes[0], name, "put", "/a", "1") for name in ("app", "pg")
+        ] == ["OK", "OK"]
+    drive.assert_converged(new)
+    refused(lab, "store-outdated", "plan")

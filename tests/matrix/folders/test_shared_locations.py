@@ -1,0 +1,54 @@
+"""The shared certificate store on an SFTP server and in an object store."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+
+import pytest
+
+from tests.cluster import drive, folders
+from tests.contract.object_stores import KEYS, moto
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+
+def test_a_new_laptop_gets_the_store_from_each_location_and_a_dead_one_holds_up_nothing(
+    lab_factory, tmp_path, monkeypatch
+):
+    lab, ssh = lab_factory(1), tmp_path / "ssh"
+    ssh.write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -F {tmp_path}/config "$@"\n')
+    ssh.chmod(0o755)
+    (tmp_path / "config").write_text(f"IdentityFile {lab.key}\nUserKnownHostsFile {lab.known_hosts}\n")
+    for name, value in {**KEYS, "PATH": f"{tmp_path}:{os.environ['PATH']}"}.items():
+        monkeypatch.setenv(name, value)
+    shared = {"recipients": [folders.new_identity(tmp_path)], "identity": str(tmp_path / "identity")}
+
+    with moto() as port:
+        bucket = f"s3://backups/etcd?endpoint=http://127.0.0.1:{port}"
+        for at in (f"sftp://ops@{lab.nodes[0].address}/~/shared", bucket):
+            drive.edit(lab, pki=json.dumps({"shared": {**shared, "at": at}}))
+            drive.deploy(lab)
+            drive.assert_converged(folders.copy(lab, tmp_path / at[:2], "certs", "*.jsonl"))
+
+    before = drive.certificates(lab)
+    drive.assert_line(drive.must(lab, "rotate-certs", "--force", "-y"), "NOT SHARED")
+    assert drive.certificates(lab) != before
+    assert "store-not-shared" in drive.document(lab, "status")["advice_codes"]
+
+
+def test_an_old_inventory_does_not_put_the_store_into_a_backup_for_a_former_colleague(lab_factory, tmp_path):
+    lab = lab_factory(1)
+    former, own = folders.new_identity(tmp_path), folders.new_identity(tmp_path)
+    shared = {"at": str(tmp_path / "shared"), "identity": str(tmp_path / "identity")}
+    drive.edit(lab, backup=json.dumps({"encrypt": [former, own]}))
+    drive.edit(lab, pki=json.dumps({"shared": {**shared, "recipients": [former, own]}}))
+    drive.deploy(lab)
+    cron = folders.copy(lab, tmp_path / "cron")
+    drive.edit(lab, pki=json.dumps({"shared": {**shared, "recipients": [own]}}))
+    drive.deploy(lab)
+
+    done = drive.run(cron, "backup", "--with-pki", "-o", "json")
+    assert (done.code, done.json()["pki"], done.json()["problem_codes"]) == (1, "", ["inventory-outdated"])
+    drive.fails(cron, 2, "ALL FUTURE SECRETS")
