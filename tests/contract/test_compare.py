@@ -15,14 +15,14 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.operations.backups.surviving_logs import without_odd
+from etcdctl_remote.observed.wal import Tail
+from etcdctl_remote.operations.backups.surviving_logs import Survivor, without_odd
 from etcdctl_remote.operations.compare import hashes
 from etcdctl_remote.operations.compare.compare import compare
 from etcdctl_remote.operations.compare.refusals import refuse_different
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST
 from tests.simulation.fake_hosts import LocalHost, fake_session
-from tests.waiting import until
 
 pytestmark = pytest.mark.contract
 
@@ -45,8 +45,11 @@ class Member:
         self.process.wait()
 
     def overwrite(self, old, new):
+        """A snapshot makes etcd commit first. A commit that is still due would write the old bytes back from memory."""
+        if self.process.poll() is None:
+            self.ask("snapshot", "save", f"{self.data}.snapshot")
         path = Path(self.data, "member/snap/db")
-        until(lambda: old in path.read_bytes())
+        assert old in path.read_bytes()
         with path.open("r+b") as file:
             while (at := path.read_bytes().find(old)) >= 0:
                 os.pwrite(file.fileno(), new, at)
@@ -85,6 +88,10 @@ def write(members, *commands):
 def observed(members):
     session = fake_session(*(LocalHost(member.name) for member in members))
     return session, ClusterState({member.name: member.observed() for member in members})
+
+
+def logs(**ids):
+    return {name: Survivor(name, Tail(2, 9, None, 0, 0, id), "", None, 0) for name, id in ids.items()}
 
 
 def compared(members, meanwhile=lambda: None):
@@ -145,7 +152,9 @@ def test_database_with_a_damaged_structure_differs(members):
     members[0].overwrite((3).to_bytes(8) + b"_", (1).to_bytes(8) + b"_")
     found = compared(members)
     assert (found.odd, found.seen["n1"]) == (("n1",), "its database is damaged: a revision is out of order")
-    assert list(without_odd(*observed(members), dict.fromkeys(("n1", "n2", "n3")))) == ["n2", "n3"]
+    assert list(without_odd(*observed(members), logs(n1=1, n2=2, n3=3))) == ["n2", "n3"]
+    with pytest.raises(Refused):  # n2 has a copy of n3's directory
+        without_odd(*observed(members), logs(n1=1, n2=3, n3=3))
 
 
 def test_member_that_cannot_be_compared_may_only_leave(members):
