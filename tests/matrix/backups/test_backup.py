@@ -499,7 +499,7 @@ def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: L
     drive.put(lab3.nodes[0], "before", "kept")
     saved = drive.document(lab3, "backup", "--with-pki")
     assert sorted(path.name for path in elsewhere.iterdir()) == sorted(
-        [saved["name"], saved["pki"], f"{saved['name']}.json"]
+        [".gitignore", saved["name"], saved["pki"], f"{saved['name']}.json"]
     )
     assert all(path.read_bytes().startswith(b"age-encryption.org/v1") for path in elsewhere.glob("*.age"))
     each(lab3.nodes, lambda node: execute(node, drive.BLANK))
