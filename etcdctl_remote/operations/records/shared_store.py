@@ -156,11 +156,13 @@ def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
         sealed = (folder / copy.name).read_bytes()
     if hashlib.sha256(sealed).hexdigest() != copy.sha256:
         said = f"{copy.name} in {location.url} is not the file that the hosts have recorded"
-        raise unchanged(Refused(said, "delete it, then run `deploy` from a folder that is up to date"))
+        raise unchanged(Refused(said, "delete it, then deploy from a folder that is up to date"))
     try:
         return archive.unpack(decrypt(sealed, copy.name, spec.identity, session.ui.password), copy.name)
     except UsageError as problem:
-        problem.hint = "check `pki.shared.identity`, or ask a colleague to add your key to the recipients and run `deploy`"
+        problem.hint = (
+            "check `pki.shared.identity`, or ask a colleague to add your key to the recipients and deploy"
+        )
         raise
 
 

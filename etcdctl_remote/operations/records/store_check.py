@@ -149,14 +149,17 @@ def _by_author(behind: Behind) -> Iterator[str]:
 
 
 def advise(session: Session, duties: Duties | None = None) -> str:
-    """Say how to catch up, and what is left if the newer store is lost."""
+    """Say how to catch up, and what is left if the newer store is lost.
+
+    A task for the other folder has no backticks: the output would add this folder's `-i` to it.
+    """
     name, last = session.cluster.name, session.records.last
     ways = [
-        "replace it with the newer one: run `certs.backup` in the folder that made that change, then "
+        "replace it with the newer one: run the task certs.backup in the folder that made that change, then "
         "`certs.restore --from FILE` here, and take that folder's inventory too"
     ]
     if session.cluster.pki.shared and last and last.unshared:
-        ways.append("A `deploy` in that folder also helps: it writes the missing file to `pki.shared.at`")
+        ways.append("A deploy in that folder also helps: it writes the missing file to `pki.shared.at`")
     elif session.cluster.pki.shared and session.records.shared:
         ways = ["follow the warning above: it says why the shared store was not taken"]
     if any(host.directory for host in session.records.hosts.values()):

@@ -77,7 +77,7 @@ def test_a_location_that_is_down_holds_up_nothing_and_gets_the_store_later(first
     first.renew()
     assert ["NOT SHARED" in line for line in first.warnings] == [True]
     (tmp_path / "unmounted").rename(tmp_path / "disk")
-    with pytest.raises(Refused, match="A `deploy` in that folder"):
+    with pytest.raises(Refused, match="A deploy in that folder"):
         second.session()
     with first.changing():
         pass

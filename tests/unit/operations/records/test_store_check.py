@@ -123,3 +123,10 @@ def test_upkeep_from_an_old_copy_does_not_choose_the_first_recorded_state(first,
     with old.changing(upkeep("defrag")) as session:
         session.record_change()
     assert not first.session().behind
+
+
+def test_only_commands_for_this_folder_are_printed_as_commands(first, old):
+    first.renew()
+    with pytest.raises(Refused) as refused:
+        old.session()
+    assert refused.value.hint.split("`")[1::2] == ["certs.restore --from FILE", "certs.restore --from-hosts"]
