@@ -30,7 +30,7 @@ from tests.lab.fixture_types import NEWEST, LabFactory, LabOptions, Release
 from tests.reporting import SUMMARY_LINE
 
 # Failed assertions in helper modules show their values, as those in tests do.
-pytest.register_assert_rewrite("tests.simulation", "tests.unit", "tests.contract")
+pytest.register_assert_rewrite("tests.simulation", "tests.unit", "tests.contract", "tests.lives")
 
 # An example may take long, to make and to run, on a machine that nodes and other tests share.
 settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])

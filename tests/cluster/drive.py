@@ -102,7 +102,7 @@ def start(
 ) -> Started:
     """Start the program on a lab's inventory, with no terminal."""
     chosen = inventory or lab.inventory
-    given = [*program, *words, "-i", str(chosen)]
+    given = [*program, *words, "--file" if words[0] == "overview" else "-i", str(chosen)]
     path = os.pathsep.join(filter(None, [str(ROOT), os.environ.get("PYTHONPATH", "")]))
     temporary = secrets.temporary(chosen)
     process = Started(

@@ -129,14 +129,18 @@ def _look(talk: Transcript) -> list[str]:
     done = drive.run(talk.lab, "status", "-o", "json")
     talk.said.append(f"$ status\n{done.out[done.out.find('advice') :]}{done.err}")
     if done.code:
-        return _error(done)
+        return error_lines(done)
     if advice := done.json()["advice"]:
         return list(advice)
     for task, fine in (("health", 0), ("plan", 0)):
         done = drive.run(talk.lab, task)
         talk.said.append(f"$ {task}\n{done.out}{done.err}")
         if done.code != fine:
-            return _error(done) if "error:" in done.err else [f"`{'deploy' if task == 'plan' else 'status'}`"]
+            return (
+                error_lines(done)
+                if "error:" in done.err
+                else [f"`{'deploy' if task == 'plan' else 'status'}`"]
+            )
     return []
 
 
@@ -153,7 +157,7 @@ def _run(talk: Transcript, command: Command) -> list[str]:
     if words[0] not in TASKS:
         return _on_host(talk, command.host, text)
     done = _answered(talk, words)
-    return _error(done) if done.code else []
+    return error_lines(done) if done.code else []
 
 
 def _answered(talk: Transcript, words: list[str]) -> drive.Done:
@@ -184,7 +188,7 @@ def _on_host(talk: Transcript, host: str, text: str) -> list[str]:
     return []
 
 
-def _error(done: drive.Done) -> list[str]:
+def error_lines(done: drive.Done) -> list[str]:
     """Read an error as a person does: the way out stands at its end; else each host's line has its own."""
     text = done.err[done.err.rfind("error:") :] if "error:" in done.err else f"{done.out}{done.err}"
     lines = [line.strip() for line in text.splitlines()]

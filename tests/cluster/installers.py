@@ -108,7 +108,11 @@ def installed(lab, installer, folder):
             until(lambda node=node: _serves(node, installer), f"etcd on {node.name}")
         yield
     finally:
-        each(lab.nodes, lambda node: execute(node, _END, installer.unit))
+        each(lab.nodes, lambda node: end(node, installer))
+
+
+def end(node, installer):
+    execute(node, _END, installer.unit)
 
 
 # Leaves only our own keys, where the search for leaked keys looks for them.

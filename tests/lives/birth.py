@@ -1,0 +1,111 @@
+"""How a cluster begins: deployed by this version or by a released one, or installed by another tool and adopted."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+
+from tests import released
+from tests.cluster import adopting, compatibility, folders, installers
+
+from . import access
+
+ORIGINS = (
+    {"deployed": ("3.4.23", "3.5.37", "3.6.18", "3.7.5")},
+    {"kubespray": ("3.5.37", "3.6.18"), "percona": ("3.5.37", "3.6.18")},
+    dict.fromkeys(released.COMMITS, (compatibility.ETCD,)),
+)
+"""Three kinds, which are equally likely. Each origin has its versions of etcd."""
+OPTIONS = ("auth", "clients", "schedule", "encrypted", "shared")
+_ADOPTED = {"kubespray": ("adopted", "root"), "percona": ("adopted", "http")}
+
+
+@dataclass(frozen=True)
+class Birth:
+    """Written as `kubespray,3.5.37,auth,schedule`."""
+
+    origin: str
+    version: str
+    options: tuple
+
+    @classmethod
+    def parse(cls, text):
+        origin, version, *options = text.split(",")
+        assert any(origin in kind for kind in ORIGINS), f"unknown origin: {origin}"
+        assert set(options) <= set(OPTIONS), f"the options are: {', '.join(OPTIONS)}"
+        return cls(origin, version, tuple(options))
+
+    @classmethod
+    def chosen(cls, random):
+        origin, versions = random.choice(list(random.choice(ORIGINS).items()))
+        return cls(origin, random.choice(versions), tuple(name for name in OPTIONS if random.random() < 0.5))
+
+    def __str__(self):
+        return ",".join((self.origin, self.version, *self.options))
+
+    @property
+    def facts(self):
+        return frozenset(
+            {self.version.rpartition(".")[0], "backup", *self.options, *_ADOPTED.get(self.origin, ())}
+        )
+
+
+@contextmanager
+def born(life, birth, program):
+    """Make a cluster of three with one backup, and a second folder. `program` does all that it knows how to do."""
+    life.recipient = folders.new_identity(life.place)
+    present, life.program = life.program, program
+    with (_adopted if birth.origin in _ADOPTED else _declared)(life, birth):
+        if birth.origin not in ("0.1.0", "0.2.0"):
+            _add_clients(life, birth)
+        life.run("deploy")
+        life.write_keys(0)
+        life.run("backup")
+        if "schedule" in birth.options:
+            life.run("backup.schedule --every 1d")
+
+        life.program = present
+        _add_clients(life, birth)
+        if "shared" in birth.options:
+            key = {"recipients": [life.recipient], "identity": f"{life.place}/identity"}
+            life.edit(pki={"shared": {"at": f"{life.place}/shared", **key}})
+        life.run("deploy")
+        life.folders = {"a": life.here, "b": folders.copy(life.here, life.place / "b")}
+        life.model.facts = birth.facts
+        yield
+
+
+@contextmanager
+def _declared(life, birth):
+    life.edit(nodes={access.HOST: None}, backup=_backup(life, birth))
+    yield
+
+
+@contextmanager
+def _adopted(life, birth):
+    three, old = replace(life.here, nodes=life.here.nodes[:3]), life.place / "old"
+    installer = replace(installers.INSTALLERS[birth.origin], version=birth.version)
+    with installers.installed(three, installer, old):
+        adopting.written(three)
+        life.edit(backup=_backup(life, birth))
+        life.run(f"adopt --import {old}/ca.crt,{old}/ca.key" if installer.ca else "adopt")
+        try:
+            yield
+        finally:
+            installers.end(life.here.node(access.HOST), installer)
+
+
+def _backup(life, birth):
+    key = {"encrypt": [life.recipient], "identity": f"{life.place}/identity"}
+    return {
+        "to": [f"{life.place}/backups"],
+        "keep": {"last": 1},
+        **(key if "encrypted" in birth.options else {}),
+    }
+
+
+def _add_clients(life, birth):
+    if "clients" in birth.options:
+        life.edit(clients=access.usual_clients(life))
+    if "auth" in birth.options:
+        life.edit(auth=True)

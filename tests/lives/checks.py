@@ -1,0 +1,100 @@
+"""What must hold after every step."""
+
+from __future__ import annotations
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+
+from . import access
+from .life import PREFIX
+
+READING = (
+    "health",
+    "members",
+    "versions",
+    "alarms.list",
+    "audit",
+    "logs --lines 5",
+    "compare",
+    "usage",
+    "certs.list --fail-within 1d",
+    "may --act restart --node {node}",
+    "etcdctl -c 'member list'",
+    "overview",
+    "monitoring --out {place}/monitoring",
+    "check",
+)
+TASKS = {"status", "plan", "backup.list", *(line.split()[0] for line in READING)}
+"""All that the checks run."""
+_TAKE_TURN = """systemctl start etcd-backup 2>&1 && systemctl is-active -q etcd-backup.timer || echo FAILED
+journalctl --sync; journalctl -q -t etcd-backup -n 20 -o cat | grep -v ^removed | tail -n 1"""
+
+
+def keys(life):
+    """Every member has what was acknowledged, less what a restore announced."""
+    for node in life.members:
+        words = execute(node, 'etcdctl.sh get --prefix "$1"', PREFIX).split()
+        assert dict(zip(words[::2], words[1::2], strict=True)) == life.model.keys, node.name
+
+
+def clients(life):
+    """Each has all endpoints, and exactly its access."""
+    unrestricted, urls = not life.inventory.get("auth"), access.endpoints(life)
+    for name, client in life.inventory.get("clients", {}).items():
+        files, own = access.delivered(life, name), f"{client['prefix']}key"
+        assert sorted((files / "endpoints").read_text().strip().split(",")) == urls, name
+        allowed = {
+            ("get", own): True,
+            ("put", own, "1"): unrestricted or client.get("access") != "read",
+            ("get", f"{PREFIX}last"): unrestricted,
+        }
+        assert {words: access.may(life, files, urls, *words) for words in allowed} == allowed, name
+
+
+def revoked(life):
+    """Revoked certificates stay out, also if they trust today's CA."""
+    for files in life.model.revoked:
+        config = life.inventory.get("paths", {}).get("config", "/etc/etcd")
+        (files / "ca.crt").write_text(execute(life.member(0), 'cat "$1/pki/current/ca.crt"', config))
+        assert not access.may(life, files, access.endpoints(life), "get", "/guest/key", patience=1), (
+            files.name
+        )
+
+
+def plan(life):
+    done = life.attempt("plan")
+    assert done.code == 0, done
+
+
+def status(life):
+    assert life.complaints() == []
+
+
+def reading_tasks(life):
+    ends = {line: life.attempt(line.format(node=life.member(0).name, place=life.place)) for line in READING}
+    failed = [f"{line}: {done}" for line, done in ends.items() if done.code]
+    assert not failed, "\n".join(failed)
+
+
+def schedule(life):
+    """A scheduled backup succeeds, and every member has its turns."""
+    if "schedule" not in life.model.facts:
+        return
+    said = each(life.members, lambda node: execute(node, _TAKE_TURN))
+    assert "FAILED" not in str(said), said
+    assert any(line.startswith("saved ") for line in said), said
+    shown = life.run("backup.schedule --show -o json").json()
+    assert shown["schedule"]["nodes"] == [node.name for node in life.members]
+    assert [node for node in shown["nodes"] if node["passed_over"] or not node["current"]] == []
+
+
+def backups(life):
+    """A backup that the check accepts can be restored. The dry run starts an etcd from it."""
+    if life.attempt("backup.list --check").code == 0:
+        done = life.attempt("restore --from latest --dry-run")
+        assert done.code == 0, done
+    else:
+        assert "backup" not in life.model.facts, "`backup.list --check` accepts no backup"
+
+
+CHECKS = (keys, clients, revoked, status, plan, reading_tasks, schedule, backups)

@@ -1,0 +1,75 @@
+"""Run a script on lab nodes."""
+
+from __future__ import annotations
+
+import traceback
+from contextlib import contextmanager
+from dataclasses import replace
+
+from etcdctl_remote.lab.hosts import execute
+from tests import released
+from tests.cluster import compatibility, drive
+from tests.lab.fixture_types import NEWEST
+
+from .birth import born
+from .checks import CHECKS
+from .life import Life
+from .steps import STEPS, second_address
+
+
+def live(request, script):
+    """Fail with each fault, and the command that replays the steps up to it."""
+    found = faults(request, script)
+    transcript = request.getfixturevalue("tmp_path") / "transcript"
+    assert not found, "\n".join([*found.values(), f"all commands and their output: {transcript}"])
+
+
+def faults(request, script, release=""):
+    """Return the first failure of each check and step, by its name. With `release`, that version runs the tasks.
+
+    A life goes on after a failed check, because it takes long to get there. A failed step ends it.
+    """
+    found = {}
+
+    @contextmanager
+    def recorded(name, count):
+        try:
+            yield
+        except Exception:
+            replay = f"make lives REPLAY='{replace(script, events=script.events[:count])}'"
+            if name not in found:
+                found[name] = f"=== {name} failed at step {count}: {replay}\n{traceback.format_exc(limit=-2)}"
+                life.log(found[name])
+
+    with _new_life(request, script.birth, release) as life:
+        for count, event in enumerate(script.events, 1):
+            life.log(f"=== step {count}: {event}")
+            with recorded("a step", count):
+                life.move_to(event.folder)
+                life.write_keys(count)
+                STEPS[event.step].run(life, event.number)
+            if "a step" in found:
+                break
+            life.model.facts = STEPS[event.step].after(life.model.facts)
+            for check in CHECKS:
+                with recorded(check.__name__, count):
+                    check(life)
+    return found
+
+
+@contextmanager
+def _new_life(request, birth, release):
+    fixture = request.getfixturevalue
+
+    def program(version):
+        folder = fixture("tmp_path_factory").getbasetemp() / "released"
+        return compatibility.program(released.install(version, folder)) if version else drive.PROGRAM
+
+    lab = fixture("lab_factory")(4, version=birth.version)
+    life = Life(lab, fixture("tmp_path"), fixture("programs")(NEWEST) / "etcdctl", program(release))
+    try:
+        with born(life, birth, program(birth.origin if birth.origin in released.COMMITS else release)):
+            yield life
+    finally:
+        for node in lab.nodes:
+            execute(node, 'ip addr del "$1/24" dev eth0 || :', second_address(node))

@@ -1,0 +1,80 @@
+"""The birth and the steps of one life, chosen by a seed or read from a text. Needs no nodes."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from random import Random
+
+from .birth import Birth
+from .steps import STEPS
+
+SERIES = 10
+"""Seeds that differ only in their last digit avoid each other's pairs of steps."""
+NEAR = 3
+"""Two steps have met if one came at most so many steps after the other."""
+
+
+@dataclass(frozen=True)
+class Event:
+    """Written as `lost-disk:b:2`, or without the folder `a` and the number 0."""
+
+    step: str
+    folder: str = "a"
+    number: int = 0
+
+    @classmethod
+    def parse(cls, text):
+        step, *rest = text.split(":")
+        assert step in STEPS, f"unknown step {step}; there are: {', '.join(STEPS)}"
+        return cls(step, *rest[:1], *map(int, rest[1:]))
+
+    def __str__(self):
+        return f"{self.step}:{self.folder}:{self.number}"
+
+
+@dataclass(frozen=True)
+class Script:
+    """Written as the birth and the events, with spaces between them."""
+
+    birth: Birth
+    events: tuple
+
+    @classmethod
+    def parse(cls, text):
+        birth, *events = text.split()
+        script = cls(Birth.parse(birth), tuple(map(Event.parse, events)))
+        facts = script.birth.facts
+        for event in script.events:
+            step = STEPS[event.step]
+            assert step.fits(facts), f"{event} needs: {' '.join(step.needs)}"
+            facts = step.after(facts)
+        return script
+
+    def __str__(self):
+        return " ".join(map(str, (self.birth, *self.events)))
+
+
+def chosen(seed, length):
+    """Return the script of a seed."""
+    met = set()
+    for earlier in range(seed - seed % SERIES, seed):
+        _choose(earlier, length, met)
+    return _choose(seed, length, met)
+
+
+def _choose(seed, length, met):
+    """Take the step that makes the most new pairs, and of those one that this life has had least. Add to `met`."""
+    random = Random(seed)  # noqa: S311 - no secret
+    birth, names = Birth.chosen(random), []
+    facts = birth.facts
+
+    def pairs(name):
+        return {(earlier, name) for earlier in [birth.origin, *names][-NEAR:]}
+
+    for _ in range(length):
+        fitting = [name for name, step in STEPS.items() if step.fits(facts)]
+        best = max(fitting, key=lambda name: (len(pairs(name) - met), -names.count(name), random.random()))
+        met |= pairs(best)
+        names.append(best)
+        facts = STEPS[best].after(facts)
+    return Script(birth, tuple(Event(name, random.choice("ab"), random.randrange(10)) for name in names))

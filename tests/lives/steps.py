@@ -1,0 +1,316 @@
+"""All that can happen to a cluster: tasks, changes of the inventory, and mishaps.
+
+A step gets a number, with which it picks its member, its value, or the point at which a run is killed.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable
+from dataclasses import dataclass
+
+import pyrage
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from etcdctl_remote.plan.journal import beside
+from tests.cluster import drive, follow_advice, invariants, killing, secrets
+
+from . import access, checks
+from .life import PREFIX, REFUSED
+
+EXCUSED = {
+    "init": "it only writes a first inventory",
+    "help": "it knows no cluster",
+    "completion": "it knows no cluster",
+    "promote": "it is for learners that were added by hand; `add-node` promotes with the same code",
+    **dict.fromkeys(("lab.up", "lab.list", "lab.down"), "it is about hosts, not about their cluster"),
+}
+"""Tasks that neither a step nor a check runs, and why."""
+
+_WIPE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -rf /var/lib/etcd/*"
+_REINSTALL = f"""systemctl disable -q --now etcd-backup.timer
+rm -rf /etc/etcdctl-remote /var/lib/etcdctl-remote /etc/systemd/system/etcd* /var/backups/etcd-*; {drive.BLANK}"""
+_LARGE = "head -c 750000 /dev/urandom | base64 | etcdctl.sh put /large 2>&1"
+_FILL = f'for _ in $(seq 60); do said=$({_LARGE}) || break; done; echo "$said"'
+
+
+@dataclass(frozen=True)
+class Step:
+    """See `step`."""
+
+    run: Callable
+    tasks: list
+    needs: list
+    gives: list
+
+    def fits(self, facts):
+        return all((fact.lstrip("!") in facts) != fact.startswith("!") for fact in self.needs)
+
+    def after(self, facts):
+        ended = {fact[1:] for fact in self.gives if fact.startswith("!")}
+        return (facts - ended) | {fact for fact in self.gives if not fact.startswith("!")}
+
+
+STEPS = {}
+
+
+def step(tasks, needs="", gives=""):
+    """Register a step with the tasks that it runs, and the facts that hold before and after it. `!` means "not"."""
+
+    def register(run):
+        STEPS[run.__name__.replace("_", "-")] = Step(run, tasks.split(), needs.split(), gives.split())
+        return run
+
+    return register
+
+
+def command(name, *lines, needs="", gives=""):
+    """Register a step that only types these lines."""
+
+    def run(life, number):
+        for line in lines:
+            life.run(line.format(node=life.member(number).name, confirm=life.confirm))
+
+    STEPS[name] = Step(run, [line.split()[0] for line in lines], needs.split(), gives.split())
+
+
+# -- tasks ---------------------------------------------------------------------------------
+
+command("restart", "restart")
+command("reboot", "reboot --node {node}", needs="!readdressed")  # a lab node forgets an added address
+command("stop-start", "stop {confirm}", "start")
+command("move-leader", "move-leader")
+command("backup", "backup.save", gives="backup")
+command("prune", "backup.verify", "backup.prune", needs="backup")
+command("schedule", "backup.schedule --every 1d", needs="!schedule", gives="schedule")
+command("unschedule", "backup.schedule --remove", needs="schedule", gives="!schedule")
+command("restore", "restore --from latest {confirm}", needs="backup", gives="undo")
+command("restore-keys", f"restore --from latest --prefix {PREFIX}", needs="backup")
+command("destroy-undo", "destroy {confirm}", "destroy --undo {confirm}", gives="!schedule !undo !adopted")
+command("renew", "rotate-certs --force")
+command("renew-back", "rotate-certs --force --node {node}", "rotate-certs --back")
+command("passwords", "rotate-certs --passwords", needs="auth clients")
+command("remove-node", "remove-node --name {node}", needs="four", gives="!four")
+command("finish-adoption", "adopt --finish", needs="adopted", gives="!adopted")
+command("upgrade-3.5", "upgrade --to 3.5.37", needs="3.4", gives="!3.4 3.5")
+command("upgrade-3.6", "upgrade --to 3.6.18", needs="3.5", gives="!3.5 3.6")
+command("upgrade-3.7", "upgrade --to 3.7.5", needs="3.6", gives="!3.6 3.7")
+command("downgrade-3.6", "downgrade --to 3.6", needs="3.7", gives="!3.7 3.6 !backup")
+command("downgrade-3.5", "downgrade --to 3.5", needs="3.6", gives="!3.6 3.5 !backup")
+command("downgrade-3.5.37", "downgrade --to 3.5.37", needs="3.6", gives="!3.6 3.5 !backup")
+
+
+@step("compact defrag")
+def compact(life, number):
+    execute(life.member(number), f"{_LARGE}; {_LARGE}; etcdctl.sh del /large")
+    revision = invariants.ask_member(life.member(number), "get", "none")["header"]["revision"]
+    life.run(f"compact --revision {revision}")
+    life.run("defrag --size 1 --free 1")
+
+
+@step("diagnose")
+def diagnose(life, number):
+    """It is no check, because it measures for seconds. On a busy machine it rightly finds a cause, and exits 1."""
+    done = life.attempt("diagnose -o json")
+    assert "error" not in done.json(), done
+
+
+@step("restore backup.save", needs="undo", gives="!undo backup")
+def undo(life, number):
+    """It may refuse, because later steps can take the old data away. Then nothing has changed."""
+    done = life.attempt(f"restore --undo {life.confirm}")
+    assert done.code in (0, REFUSED), done
+    life.run("backup")
+
+
+@step("rotate-certs")
+def replace_ca(life, number):
+    """The task may pause for a `deploy`, or for clients that it does not know. The declared ones never notice."""
+    for more in ("", life.confirm):
+        done = life.attempt(f"rotate-certs --ca {more}")
+        if done.code == 0:
+            return
+        checks.clients(life)
+        if life.advised(follow_advice.error_lines(done)) == "deploy":
+            life.run("deploy")
+    life.run(f"rotate-certs --ca {life.confirm}")
+
+
+@step("certs.issue certs.export certs.revoke", needs="!http !auth")
+def revoke(life, number):
+    files = life.place / f"revoked-{len(life.model.revoked)}"
+    life.run("plan")  # a certificate from an outdated store would be lost when that catches up
+    life.run("certs.issue --name client")
+    life.run(f"certs.export --name client --out {files}")
+    assert access.may(life, files, access.endpoints(life), "get", "/guest/key")
+    life.run("certs.revoke --name client")
+    life.model.revoked.append(files)
+
+
+def _add_spare(life):
+    (spare,) = set(life.here.nodes) - set(life.members)
+    life.edit(nodes={spare.name: spare.address})
+    return spare.name
+
+
+@step("add-node", needs="!four", gives="four")
+def add_node(life, number):
+    life.run(f"add-node --name {_add_spare(life)}")
+
+
+@step("replace-node", needs="!four")
+def replace_host(life, number):
+    old = life.member(number).name
+    life.run(f"replace-node --name {old} --with {_add_spare(life)}")
+
+
+@step("readdress", needs="!readdressed", gives="readdressed")
+def readdress(life, number):
+    node = life.member(number)
+    execute(node, 'ip addr add "$1/24" dev eth0', second_address(node))
+    life.edit(nodes={node.name: {"address": second_address(node), "host": node.address}})
+    life.run("readdress")
+
+
+def second_address(node):
+    network, _, last = node.address.rpartition(".")
+    return f"{network}.{int(last) + 100}"
+
+
+# -- changes of the inventory --------------------------------------------------------------
+
+
+def _deploy(life, **sections):
+    life.edit(**sections)
+    life.run("deploy")
+
+
+@step("deploy", gives="small-quota")
+def quota(life, number):
+    _deploy(life, settings={"quota-backend-bytes": (16 + number) << 20})
+
+
+@step("deploy")
+def client_port(life, number):
+    _deploy(life, ports={"client": 12379 + number})
+
+
+@step("deploy", needs="!auth", gives="auth")
+def auth_on(life, number):
+    _deploy(life, auth=True)
+
+
+@step("deploy", needs="auth", gives="!auth")
+def auth_off(life, number):
+    _deploy(life, auth=False)
+
+
+@step("deploy", needs="!clients", gives="clients")
+def declare_clients(life, number):
+    _deploy(life, clients=access.usual_clients(life))
+
+
+@step("deploy", needs="!guest", gives="guest")
+def add_guest(life, number):
+    _deploy(life, clients={"guest": access.client(life, prefix="/guest/")})
+
+
+@step("deploy certs.revoke", needs="guest !http", gives="!guest")
+def revoke_guest(life, number):
+    life.model.revoked.append(access.delivered(life, "guest"))
+    _deploy(life, clients={"guest": None})
+    life.run("certs.revoke --name guest")
+
+
+@step("deploy", needs="root", gives="!root")
+def user_etcd(life, number):
+    _deploy(life, user="etcd")
+
+
+@step("deploy", needs="http", gives="!http")
+def tls_on(life, number):
+    _deploy(life, tls={"peers": "on", "clients": "both"})
+    _deploy(life, tls={"clients": "on"})
+
+
+@step("certs.init", needs="!encrypted-ca", gives="encrypted-ca")
+def encrypt_ca(life, number):
+    life.run("plan")
+    key = {"protect": "age", "recipients": [life.recipient], "identity": f"{life.place}/identity"}
+    secrets.opened_by(pyrage.x25519.Identity.from_str((life.place / "identity").read_text()))
+    life.edit(pki={"ca_key": key})
+    life.run("certs.init")
+
+
+# -- mishaps -------------------------------------------------------------------------------
+
+
+@step("replace-node")
+def lost_disk(life, number):
+    execute(life.member(number), _WIPE)
+    life.repair()
+
+
+@step("recover", gives="!undo")
+def lost_majority(life, number):
+    checks.keys(life)  # the survivor has received the last write
+    each([node for node in life.members if node != life.member(number)], lambda node: execute(node, _WIPE))
+    life.repair()
+
+
+@step("restore", needs="backup", gives="!undo !schedule !adopted")
+def lost_hosts(life, number):
+    life.run("plan")  # blank hosts cannot tell a folder that it is outdated
+    each(life.members, lambda node: execute(node, _REINSTALL))
+    life.repair()
+
+
+@step("alarms.resolve", needs="small-quota")
+def full_database(life, number):
+    assert "database space exceeded" in execute(life.member(number), _FILL)
+    life.repair()
+
+
+@step("certs.restore certs.backup", gives="!backup")
+def lost_laptop(life, number):
+    """Only the inventory and the age key are left. The colleague is not asked, and catches up later."""
+    shutil.rmtree(life.here.state / "certs")
+    beside(life.here.inventory).unlink()
+    if "shared" not in life.model.facts:
+        life.run("certs.restore --from-hosts")
+        replace_ca(life, number)
+
+
+def _kill(life, number, line):
+    """Kill a task after so many steps, if it has that many. Return whether it was killed."""
+    done = life.attempt(line, (*killing.CUT, "any", str(number), "after"))
+    assert done.code in (0, killing.KILLED), done
+    return done.code != 0
+
+
+@step("deploy")
+def killed_deploy(life, number):
+    life.edit(settings={"snapshot-count": 5000 + number})
+    _kill(life, number, "deploy")
+    life.run("deploy")
+
+
+@step("restore", needs="backup", gives="!undo")
+def killed_restore(life, number):
+    line = f"restore --from latest {life.confirm}"
+    if _kill(life, 2 * number, line):
+        life.run(line)
+
+
+@step("replace-node")
+def killed_replacement(life, number):
+    line = f"replace-node --name {life.member(number).name} {life.confirm}"
+    if _kill(life, number, line):
+        life.run(line)
+
+
+@step("rotate-certs")
+def killed_ca_replacement(life, number):
+    if _kill(life, 3 * number, f"rotate-certs --ca {life.confirm}"):
+        replace_ca(life, number)

@@ -1,0 +1,27 @@
+"""`make lives SEED="1 2" STEPS=30`, or `make lives REPLAY='…'`: see CONTRIBUTING.md."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from tests.lives.run import live
+from tests.lives.script import Script, chosen
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout(4 * 3600)]
+
+
+def scripts():
+    if replay := os.environ.get("REPLAY"):
+        return [pytest.param(Script.parse(replay), id="replay")]
+    length = int(os.environ.get("STEPS", "30"))
+    return [
+        pytest.param(chosen(int(seed), length), id=f"seed-{seed}")
+        for seed in os.environ.get("SEED", "").split()
+    ]
+
+
+@pytest.mark.parametrize("script", scripts())
+def test_the_model_holds_after_every_step(request, script):
+    live(request, script)

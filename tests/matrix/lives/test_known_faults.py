@@ -1,0 +1,34 @@
+"""The shortest life that shows each fault which longer ones have found."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.lives.run import faults, live
+from tests.lives.script import Script
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+LIVES = {
+    "restored-database": "deployed,3.6.18 restore backup restore-keys",
+    "lost-laptop": "deployed,3.6.18,clients lost-laptop",
+    "schedule": "kubespray,3.5.37,schedule,auth user-etcd add-node",
+    "downgrade": "deployed,3.6.18 downgrade-3.5",
+}
+FOUND_IN_0_3_0 = {
+    "restored-database": ("reading_tasks", "damaged"),
+    "lost-laptop": ("a step", "rotate-certs --ca"),
+    "schedule": ("schedule", "FAILED"),
+    "downgrade": ("backups", "was saved by etcd 3.6.18"),
+}
+
+
+@pytest.mark.parametrize("name", LIVES)
+def test_the_fault_is_gone(request, name):
+    live(request, Script.parse(LIVES[name]))
+
+
+@pytest.mark.parametrize("name", FOUND_IN_0_3_0)
+def test_the_checks_find_the_fault_in_the_release_that_had_it(request, name):
+    check, text = FOUND_IN_0_3_0[name]
+    assert text in faults(request, Script.parse(LIVES[name]), release="0.3.0")[check]
