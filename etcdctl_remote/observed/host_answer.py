@@ -59,6 +59,7 @@ def _with_installation(state: HostState, said: Mapping[str, list[str]]) -> HostS
         emptied=tuple(_emptied(line) for line in said.get("emptied", [])),
         missing=(*map(untrusted.clean, said.get("missing", [])), *((str(wrong_dir),) if wrong_dir else ())),
         wrong_dir=wrong_dir,
+        scheduled="scheduled" in said,
         former=former(locations, marked),
     )
 

@@ -69,6 +69,8 @@ class HostState:
     old_unit: str = ""
     """During an adoption: the unit of the old installation, while it manages the member. `unit` then describes that
     one, and `installed` the unit that will replace it."""
+    scheduled: bool = False
+    """Whether it has the timer and the script of `backup.schedule`."""
     dropins_hash: str = ""
     """Digest of the operator's drop-ins, empty if there are none."""
     dropins: tuple[str, ...] = ()

@@ -18,6 +18,8 @@ from .rollout.canary import with_canary
 from .rollout.check_links import refuse_unreachable_peers
 from .session import Session
 
+Operation = Callable[[Session, Consent], Plan]
+
 
 def carry_out(
     session: Session,

@@ -73,6 +73,8 @@ class Duties:
     """Whether it may apply the inventory's settings to a member."""
     clients: Job | None = Job()
     """None: it leaves the clients alone."""
+    keeps_schedule: bool = True
+    """Whether it brings the nodes' backup schedule up to date, if they have one."""
     sets_recipients: bool = False
     """Whether it may revert another folder's change of `pki.shared.recipients`."""
     needs_users: bool = True
@@ -97,7 +99,14 @@ class Duties:
 
 def upkeep(task: str) -> Duties:
     """Describe a change that installs nothing from this folder, and needs only a majority of the hosts."""
-    return Duties(task, needs_all_hosts=False, store=StoreUse.CONNECTS, writes_units=False, clients=None)
+    return Duties(
+        task,
+        needs_all_hosts=False,
+        store=StoreUse.CONNECTS,
+        writes_units=False,
+        clients=None,
+        keeps_schedule=False,
+    )
 
 
 def looking(task: str, mode: Mode = "read", store: StoreUse = StoreUse.OPTIONAL) -> Duties:

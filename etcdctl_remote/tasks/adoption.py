@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from ..operations.session import Session
     from ..pki.keyring import Passphrase
 
-ADOPT = Duties("adopt", clients=None, needs_users=False, adopts=True)
+ADOPT = Duties("adopt", clients=None, keeps_schedule=False, needs_users=False, adopts=True)
 
 
 @changing

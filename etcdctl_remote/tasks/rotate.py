@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from ..pki.generation import Due
     from .running import Operation
 
-RENEWAL = Duties("rotate-certs", needs_all_hosts=False, writes_units=False)
+RENEWAL = Duties("rotate-certs", needs_all_hosts=False, writes_units=False, keeps_schedule=False)
 ONE_CA = ("client", "peer")
 """The values of --ca-only."""
 

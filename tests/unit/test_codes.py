@@ -46,8 +46,8 @@ mixed-versions, needs-repair, never-started, new-address, newer-patch, no-other-
 no-quorum, no-response, no-spare, no-tls, not-a-member, not-adoptable, not-compared, not-in-inventory, not-in-plan,
 not-installed, not-ours, not-running, only-voter, other-version, outage, patroni-paused, plain-clients, quorum-unknown,
 quota-nearly-full, rebuilds, replaceable, restarting, restore-unfinished, revisions-go-back, security-holes,
-several-clusters, spare-in-use, start-unguarded, store-missing, store-not-shared, store-outdated,
-tls-differs, too-few-voters, too-slow,
+schedule-failed, schedule-incomplete, several-clusters, spare-in-use, start-unguarded, store-missing,
+store-not-shared, store-outdated, tls-differs, too-few-voters, too-slow,
 unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreachable, unsigned-backup, unverified-backup,
 wrong-certificate, wrong-data, wrong-name
 """

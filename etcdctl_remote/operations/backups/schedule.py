@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import shlex
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, fields, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -36,6 +36,9 @@ from ..session import Session
 
 LATE = 2
 """Intervals without a new backup that count as late. One node may miss its turn; then the next one takes over."""
+_REMOVE_AGAIN = (
+    "run `backup.schedule --remove` again once all hosts respond, or the next change brings the schedule back"
+)
 
 
 @dataclass(frozen=True)
@@ -84,31 +87,42 @@ class ScheduleState:
 
 def backup_schedule(session: Session, consent: Consent, wanted: ScheduleRequest) -> Plan:
     """Install or change the schedule. It is done once the schedule has taken a backup."""
-    seen = _seen(session)
+    seen = observe(session)
     todo = plan(session.cluster, seen, wanted)
     if not todo or not carry_out(session, consent, todo, seen.now):
         return todo
-    if left := plan(session.cluster, _seen(session), wanted):
+    refuse_unfinished(plan(session.cluster, observe(session), wanted))
+    return todo
+
+
+def refuse_unfinished(left: Plan) -> None:
+    """Fail if the plan from a new observation still has steps."""
+    if left:
         raise Failed(
             "the backup schedule is not fully working",
             "see `backup.schedule --show`, then run the task again",
             left.by_host,
         )
-    return todo
 
 
 def remove(session: Session, consent: Consent) -> Plan:
     """Remove the schedule from all nodes. The backups stay."""
-    seen = _seen(session)
+    seen = observe(session)
     if todo := plan_removal(session.cluster, seen):
         carry_out(session, consent, todo, seen.now)
     return todo
 
 
-def _seen(session: Session) -> ScheduleState:
+def paths(cluster: ClusterSpec) -> tuple[str, ...]:
+    """Name the schedule's files on a host, and those that its script uses."""
+    used = f"{cluster.paths.etcdctl}.sh", cluster.paths.etcdctl_env
+    return schedule.folder(cluster), *schedule.installed(cluster), *used
+
+
+def observe(session: Session) -> ScheduleState:
+    """Observe the members, the schedule's files and the backups."""
     cluster, held = session.cluster, session.held()
-    paths = (schedule.folder(cluster), *schedule.installed(cluster))
-    now = settled(session, {node.name: paths for node in cluster.nodes})
+    now = settled(session, {node.name: paths(cluster) for node in cluster.nodes})
     refuse_other_store(cluster, held, now)
     return ScheduleState(now, nodes(session), datetime.now(UTC), held.token if held else None)
 
@@ -119,19 +133,22 @@ def nodes(session: Session) -> dict[str, OnNode]:
 
 
 def plan(cluster: ClusterSpec, seen: ScheduleState, wanted: ScheduleRequest) -> Plan:
-    """Install what is missing or differs, and take a backup if none is recent enough."""
+    """Install what is missing or differs, and take a backup if none is recent enough or a node's last run failed."""
     able = {name: host for name, host in seen.now.hosts.items() if _has_member(cluster, host, seen)}
     if not able:
         raise Refused(
             f"no reachable node of {cluster.name} has a member; nothing was changed", "run `deploy` first"
         )
+    _refuse_undeployed(cluster, able)
     desired = wanted.over(_had(seen, able))
     install = tuple(
         step for name, host in able.items() for step in _installing(cluster, desired, host, seen.kept[name])
     )
     # An unreachable node may have the newest backup, and it may be its turn.
     late = is_late(seen.kept, desired, seen.at) and not seen.now.unreachable.keys() & set(desired.nodes)
-    take = tuple(TakeBackup(name) for name, host in able.items() if host.health.serves_reads and late)
+    serving = [name for name, host in able.items() if host.health.serves_reads]
+    due = late or any(seen.kept[name].failed for name in serving)
+    take = tuple(TakeBackup(name) for name in serving if due)
     stages = (
         Stage("Install the schedule", install),
         Stage("Take a backup on the node whose turn it is", take),
@@ -150,14 +167,27 @@ def _has_member(cluster: ClusterSpec, host: HostState, seen: ScheduleState) -> b
     return host.installed is not None and may_change(cluster, host, seen.token)
 
 
+def _refuse_undeployed(cluster: ClusterSpec, able: Mapping[str, HostState]) -> None:
+    """A schedule for a new `user` or `paths.bin` would fail until `deploy` has applied them."""
+    wrapper, behind = f"{cluster.paths.etcdctl}.sh", {}
+    for name, host in able.items():
+        settings = host.paths.get(cluster.paths.etcdctl_env)
+        if wrapper not in host.paths or settings is None or settings.group != cluster.user:
+            behind[name] = f"the user {cluster.user} cannot use {wrapper} yet"
+    if behind:
+        raise Refused("not every host is deployed as the inventory says", "run `deploy` first", behind)
+
+
 def _had(seen: ScheduleState, able: Mapping[str, HostState]) -> Schedule:
     """Return the schedule that most nodes have, or the default, with the nodes that can take turns.
 
     A node that was unreachable for a while may have an old schedule. A node that is unreachable now keeps its turns if it
-    had a schedule; without one it would miss them.
+    had a schedule and is still a member; without a schedule it would miss them.
     """
     had = usual(seen.kept)
     lost = seen.now.unreachable.keys() & set(had.nodes if had else ())
+    if seen.now.voters:
+        lost &= {member.name for member in seen.now.voters}
     names = tuple(sorted({*able, *lost}))
     return replace(had, nodes=names) if had else Schedule(names)
 
@@ -211,16 +241,9 @@ def plan_removal(cluster: ClusterSpec, seen: ScheduleState) -> Plan:
     return Plan(
         f"remove the backup schedule of {cluster.name}",
         (Stage("Remove the schedule", steps),) if steps else (),
-        tuple(_left_out(lost, seen.now)),
+        (*_left_out(lost, seen.now), *([_REMOVE_AGAIN] if lost else [])),
         left_out=lost,
     )
-
-
-def unscheduled(now: ClusterState, names: Collection[str]) -> Iterator[str]:
-    """If the cluster has a schedule, name the new nodes that are not part of it yet."""
-    having = {name for name, host in now.hosts.items() if schedule.UNITS[-1] in host.paths}
-    if having and (new := [name for name in names if name not in having]):
-        yield f"the nodes take scheduled backups: run `backup.schedule` afterwards to include {', '.join(new)}"
 
 
 @dataclass(frozen=True)

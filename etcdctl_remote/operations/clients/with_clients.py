@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 
 from ...errors import Failed, Problem, Refused
 from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..auth import tokens
-from ..carry_out import Sequel, announced
+from ..carry_out import Operation, Sequel, announced
 from ..consent import Consent
 from ..duties import Job
 from ..session import Session
@@ -19,7 +19,6 @@ from .moving import EndpointChange
 from .resume_patroni import resume
 from .state import Place
 
-Operation = Callable[[Session, Consent], Plan]
 AFTERWARDS = Fact("at the end, any client whose files or user are out of date is updated and reloaded")
 
 

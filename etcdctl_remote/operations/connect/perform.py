@@ -6,8 +6,9 @@ from dataclasses import replace
 
 from ...plan.step import Plan
 from ..auth import node_users
-from ..carry_out import Sequel
-from ..clients.with_clients import Operation, with_clients
+from ..backups.with_schedule import with_schedule
+from ..carry_out import Operation, Sequel
+from ..clients.with_clients import with_clients
 from ..consent import Consent
 from ..duties import Duties
 from ..records import inventory_check, old_store
@@ -27,6 +28,8 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
         node_users.before_task(replace(session, record_change=lambda: None), consent)
     if duties.clients:
         operation = with_clients(operation, duties.clients)
+    if duties.keeps_schedule:
+        operation = with_schedule(operation)
 
     sequel = Sequel(consent, lambda own: warnings)
     with inventory_check.explaining(session, reverts):

@@ -23,7 +23,6 @@ from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage
 from ...preflight.packages import with_package_warnings
 from ..auth import node_users
-from ..backups.schedule import unscheduled
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
 from ..consent import Consent
@@ -112,7 +111,7 @@ def plan(want: DesiredState, now: ClusterState, names: Sequence[str]) -> Plan:
     return Plan(
         f"add {', '.join(names) or 'nodes'} to {cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        (*cluster.warnings, *(_notes(voters) if names else ()), *unscheduled(now, names)),
+        (*cluster.warnings, *(_notes(voters) if names else ())),
     )
 
 

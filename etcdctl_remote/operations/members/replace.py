@@ -37,7 +37,6 @@ from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import ForgetUnit, Remove
 from ...preflight.packages import with_package_warnings
 from ..auth import node_users
-from ..backups.schedule import unscheduled
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
 from ..consent import Consent
@@ -180,7 +179,7 @@ def plan(want: DesiredState, now: ClusterState, change: Replacement) -> Plan:
         stages = _release_first(stages)
     by = "" if change.same_host else f" by {new.name}"
     dangers = tuple(coded("healthy-voter", _dangers(change, now)))
-    notes = (*cluster.warnings, *_notes(change, now), *dangers, *unscheduled(now, [new.name]))
+    notes = (*cluster.warnings, *_notes(change, now), *dangers)
     return Plan(f"replace {change.name}{by} in {cluster.name}", tuple(stages), notes, dangers=dangers)
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...codes import Coded
-from ...desired.host import schedule
 from ...desired.host.hostspec import LISTS
 from ...desired.layout import Layout
 from ...errors import Failed, Refused
@@ -28,7 +27,6 @@ def paths(want: DesiredState) -> dict[str, tuple[str, ...]]:
             *(f"{path}/." for path in want.cluster.paths.directories),
             *(list_path(want, name) for name in LISTS.values()),
             *bundle_paths(want),
-            *schedule.UNITS,
             want.cluster.paths.restore_note,
             Layout.PENDING_CHANGE,
         )

@@ -81,7 +81,8 @@ def status(session: Session) -> Status:
     first = (*_first(session, now), *_paused(session, held, now))
     if any(each.code == "destroyed" for each in first):  # it also says what `deploy` would do
         advice = tuple(each for each in advice if each.code != "not-installed")
-    advice = (*first, *network.advice, *advice, *closed, *waiting, *_without_tls(cluster), *_folder(session))
+    last = (*_schedule(session, now), *_without_tls(cluster), *_folder(session))
+    advice = (*first, *network.advice, *advice, *closed, *waiting, *last)
     return replace(found, advice=advice, last_change=session.records.last)
 
 
@@ -112,6 +113,13 @@ def _paused(session: Session, held: Generation | None, now: ClusterState) -> Ite
         from ..clients.resume_patroni import still_paused
 
         yield from still_paused(session)
+
+
+def _schedule(session: Session, now: ClusterState) -> Iterator[Coded]:
+    if any(host.scheduled for host in now.hosts.values()):
+        from .schedule import schedule_faults
+
+        yield from schedule_faults(session, now)
 
 
 def _without_tls(cluster: ClusterSpec) -> Iterator[Coded]:

@@ -43,14 +43,14 @@ as_owner() {
   wait "$child"
 }
 
-# $1 a member's directory, $2 the names in it (default: etcd's and ours). Gives root's files there to the directory's
+# $1 a directory of data or backups, $2 the names in it (default: etcd's and ours). Gives root's files there to its
 # owner. An etcd that ran as root, or an older etcdctl-remote, may have left them. `chown -hR` follows no link.
 hand_over() {
   [ -d "$1" ] || return 0
   (
     cd -P -- "$1" && [ ! -O . ] || exit 0
     whom=$(stat -c %u:%g .) || exit
-    for made in ${2:-member wal wal.tmp moved-aside.* restored restored.new}; do
+    for made in ${2:-member wal wal.tmp moved-aside.* restored restored.new *-????????T??????Z.db*}; do
       { [ ! -e "$made" ] && [ ! -L "$made" ]; } || chown -hR --from=0 -- "$whom" "./$made" || exit
     done
   )

@@ -23,10 +23,10 @@ from etcdctl_remote.operations.backups.schedule import (
     asked,
     cron,
     is_late,
+    paths,
     plan,
     plan_removal,
     refuse_mixed,
-    unscheduled,
 )
 from etcdctl_remote.operations.deploy import destroy
 from etcdctl_remote.operations.rollout import planner
@@ -52,7 +52,6 @@ def manifest(at: datetime) -> Manifest:
 def seen(want: DesiredState, world: ClusterWorld, at: datetime = AT) -> ScheduleState:
     """Look at the world as the operation does; a backup is there once the nodes were told to take one."""
     cluster = want.cluster
-    paths = (schedule.folder(cluster), *schedule.installed(cluster))
     taken = any(step == str(TakeBackup("")) for _, step in world.done)
     kept = {}
     for name, machine in world.machines.items():
@@ -62,7 +61,7 @@ def seen(want: DesiredState, world: ClusterWorld, at: datetime = AT) -> Schedule
         kept[name] = OnNode(
             name, installed, waits, backups=(manifest(AT),) if taken and name == max(world.machines) else ()
         )
-    now = world.observe(dict.fromkeys(world.machines, paths))
+    now = world.observe(dict.fromkeys(world.machines, paths(cluster)))
     return ScheduleState(now, kept, at, want.generation.token)
 
 
@@ -144,18 +143,28 @@ def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
 
 
 def test_new_node_gets_the_schedule_of_the_other_nodes(tmp_path: Path) -> None:
-    """Until then the others let it take no turn, and `add-node` says so."""
     want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR))
     for path in schedule.installed(want.cluster):
         del world.machines["n3"].paths[path]
-    (said,) = unscheduled(world.observe(), ["n3"])
-    assert "`backup.schedule`" in said
     assert {step.host for stage in planned(want, world).stages for step in stage.steps} == {"n3"}
     run(planned(want, world), world)
     assert had(want, world) == {Schedule(("n1", "n2", "n3"), HOUR)}
-    assert not list(unscheduled(world.observe(), ["n3"]))
-    assert not list(unscheduled(deployed_world(want).observe(), ["n3"]))
+
+
+def test_a_failed_run_is_repeated_although_a_backup_is_recent(tmp_path):
+    want = desired_cluster(tmp_path)
+    state = seen(want, scheduled(want))
+    failed = replace(state, kept={**state.kept, "n1": replace(state.kept["n1"], result="exit-code")})
+    assert plan(want.cluster, failed, NOTHING).steps == tuple(map(TakeBackup, ("n1", "n2", "n3")))
+
+
+def test_no_schedule_is_written_for_a_user_or_programs_that_are_not_deployed(tmp_path):
+    want = desired_cluster(tmp_path)
+    state, moved = seen(want, scheduled(want)), replace(want.cluster.paths, bin="/opt/bin")
+    for edited in (replace(want.cluster, user="other"), replace(want.cluster, paths=moved)):
+        with pytest.raises(Refused, match="run `deploy` first"):
+            plan(edited, state, NOTHING)
 
 
 def test_unreachable_node_keeps_its_turn_only_if_already_scheduled(tmp_path: Path) -> None:
