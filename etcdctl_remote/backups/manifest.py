@@ -18,6 +18,7 @@ from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from ..desired.inventory.model import Version
 from ..desired.inventory.words import NAME
 from ..errors import Failed
 from ..untrusted import MEMBER, RELEASE, SHA256, SIGNED, line, number
@@ -123,6 +124,11 @@ class Manifest:
     def counts(self) -> bool:
         """Whether it can be the `latest`, and satisfy `backup.max_age`."""
         return self.drilled and not self.objection
+
+    def too_new_for(self, version: Version) -> bool:
+        """Whether a later minor version of etcd saved it. This one may not understand its data."""
+        saved = Version.leading(self.version)
+        return saved.line != version.line and saved > version
 
     def ahead(self, now: datetime) -> str:
         """Say that the backup is dated in the future, so that its age is unknown; empty if it is not."""

@@ -123,6 +123,11 @@ def verdict(report: Listings, place: StoreListing) -> str:
     """Compare a location's newest drilled backup with `backup.max_age`, in one sentence."""
     if place.problem:
         return "cannot be read"
+    if place.too_new:
+        return (
+            f"the newest drilled backup was saved by etcd {place.too_new.version}, and the inventory's older version "
+            "cannot restore it: run `backup`"
+        )
     if place.drilled is None:
         ours = " signed with this cluster's key" if place.unproven else ""
         return f"there is no drilled backup{ours} (maximum age: {age(report.max_age)})"

@@ -73,7 +73,7 @@ def upgrade(context: Context, asked: ChangeFlags, to: str = "", pause: bool = Fa
 
 
 @changing
-@helps(to="the previous minor version, X.Y, or an older patch of the current one, X.Y.Z (required)")
+@helps(to="the previous minor version, X.Y, or a patch of it or of the current one, X.Y.Z (required)")
 def downgrade(context: Context, asked: ChangeFlags, to: str = "") -> None:
     """Downgrade etcd to an older version.
 
@@ -93,13 +93,10 @@ def downgrade(context: Context, asked: ChangeFlags, to: str = "") -> None:
 
     def run(opened: Session, consent: Consent) -> Plan:
         from ..operations.releases.downgrade import downgrade as operation
-        from ..operations.releases.upgrade import UpgradeRequest, upgrade
 
-        if patch:
-            return upgrade(opened, consent, UpgradeRequest(target, older_patch=True))
-        return operation(opened, consent, target)
+        return operation(opened, consent, target, exact=patch)
 
-    change(Duties("downgrade", clients=None), run, asked, "done", noted={"to": to})
+    change(Duties("downgrade", clients=None), run, asked, "done. Next: `backup`", noted={"to": to})
 
 
 TASKS = (versions, upgrade, downgrade)

@@ -146,6 +146,12 @@ def downward(running: Mapping[str, Version], target: Version) -> bool:
         )
     if apart == 1 and low.line != target.line:
         _refuse_3_4(target)
+    too_old = target.line in FLOORS and target < Version.parse(FLOORS[target.line][0])
+    if apart == 1 and too_old and target not in running.values():
+        raise Refused(
+            f"{_members_on(running, high)}, and {target} is too old to run beside it; nothing was changed",
+            f"run `downgrade --to {target.line}`, then `downgrade --to {target}`",
+        )
     return apart == 1
 
 

@@ -45,6 +45,8 @@ class StoreListing:
     """The deleted backups that a versioned bucket still stores, newest first."""
     versioned: bool = False
     """Whether deleting what the policy does not keep would free no space."""
+    too_new: Manifest | None = None
+    """The `latest`, if the inventory's etcd is too old for it. `restore` then refuses, and takes no older one by itself."""
 
     @property
     def newest(self) -> Manifest | None:
@@ -53,7 +55,9 @@ class StoreListing:
 
     @property
     def drilled(self) -> Manifest | None:
-        """The newest of those that passed its drill."""
+        """The newest of those that passed its drill; None if it cannot be restored."""
+        if self.too_new:
+            return None
         return max((each for each in self._counting() if each.counts), key=_taken, default=None)
 
     def _counting(self) -> Iterator[Manifest]:
@@ -110,6 +114,8 @@ def listed(cluster: ClusterSpec, stores: Iterable[BackupStore], now: datetime) -
         place = StoreListing(
             store.url, found, verdicts, unproven=unproven, hidden=hidden_backups(store, cluster.name)
         )
+        if place.drilled and place.drilled.too_new_for(cluster.version):
+            place = replace(place, too_new=place.drilled)
         return replace(place, versioned=bool(place.going) and keeps_deleted(store, place.going[-1].name))
 
     places = []

@@ -13,12 +13,13 @@ from ..backups.fetch import FetchedBackup
 
 def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     """Refuse a backup saved by a newer minor version: an older etcd may not understand its data."""
-    saved = Version.leading(backup.manifest.version) if backup.manifest else cluster.version
-    if saved.line != cluster.version.line and saved > cluster.version:
+    if backup.manifest and backup.manifest.too_new_for(cluster.version):
+        saved = Version.leading(backup.manifest.version)
         raise UsageError(
             f"{backup.name} was saved by etcd {saved}, but the inventory asks for {cluster.version}, which may not be "
             "able to read it; nothing was changed",
-            f'set `version: "{saved}"` in the inventory, or choose an older backup from `backup.list`',
+            f'if the cluster runs, first run `upgrade --to {saved}`; for blank hosts, set `version: "{saved}"` in the '
+            "inventory. Or choose an older backup from `backup.list`",
         )
 
 

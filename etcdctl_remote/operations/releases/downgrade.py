@@ -38,10 +38,11 @@ from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import put_back_stranded, stranded
 from .restarts import progress_reported, restart_members, verify
 from .steps import ReleaseChange
+from .upgrade import UpgradeRequest, upgrade
 
 
-def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
-    """Downgrade to the minor version of `newest`: to the patch that members still run, or else to `newest`."""
+def downgrade(session: Session, consent: Consent, newest: Version, *, exact: bool = False) -> Plan:
+    """Downgrade to the minor version of `newest`: unless that is `exact`, to a patch that members still run."""
     cluster = resolved(session.cluster)
     change = ReleaseChange(cluster, steps.certificates(session))
     want = change.desired(newest)
@@ -52,7 +53,9 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
     if fallback := stranded(session, change, now, newest):
         return put_back_stranded(session, consent, change, fallback)
     running = steps.running_releases(cluster, now)
-    target = upgrade_path.back_to(running, newest)
+    if exact and max(running.values()).line == newest.line:
+        return upgrade(session, consent, UpgradeRequest(newest, older_patch=True))
+    target = newest if exact else upgrade_path.back_to(running, newest)
     if not upgrade_path.downward(running, newest):
         # A run may have been killed after the last restart, before it wrote the inventory.
         if cluster.version.line != target.line and not consent.dry_run:
@@ -93,7 +96,12 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
     return Plan(
         f"downgrade {change.cluster.name}: {highest} → {target}",
         (*first.stages, *restarts.stages),
-        (undo, *advisories.known(target), *first.notes),
+        (
+            undo,
+            f"etcd {target.line} cannot restore backups of {highest.line}: run `backup` afterwards",
+            *advisories.known(target),
+            *first.notes,
+        ),
     )
 
 
