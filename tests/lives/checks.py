@@ -24,6 +24,7 @@ READING = (
     "monitoring --out {place}/monitoring",
     "check",
 )
+TURNS = 4
 TASKS = {"status", "plan", "backup.list", *(line.split()[0] for line in READING)}
 """All that the checks run."""
 _TAKE_TURN = """systemctl start etcd-backup 2>&1 && systemctl is-active -q etcd-backup.timer || echo FAILED
@@ -71,7 +72,9 @@ def status(life):
 
 
 def reading_tasks(life):
-    ends = {line: life.attempt(line.format(node=life.member(0).name, place=life.place)) for line in READING}
+    """Together they take longer than a step. So they take turns, and all of them run after the last step."""
+    lines = READING[life.steps_left % TURNS :: TURNS] if life.steps_left else READING
+    ends = {line: life.attempt(line.format(node=life.member(0).name, place=life.place)) for line in lines}
     failed = [f"{line}: {done}" for line, done in ends.items() if done.code]
     assert not failed, "\n".join(failed)
 

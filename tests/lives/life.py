@@ -16,7 +16,7 @@ from tests.cluster import adopting, drive, follow_advice
 
 PREFIX = "/data/"
 REFUSED = 4
-HARMLESS = {"no-tls", "store-outdated", "inventory-outdated"}
+HARMLESS = {"even-voters", "no-tls", "store-outdated", "inventory-outdated"}
 """Advice that `status` rightly gives about a sound cluster."""
 
 
@@ -46,6 +46,7 @@ class Life:
     folders: dict = field(default_factory=dict)
     model: Model = field(default_factory=Model)
     recipient: str = ""
+    steps_left: int = 0
 
     @property
     def inventory(self):

@@ -51,6 +51,7 @@ def faults(request, script, release=""):
             if "a step" in found:
                 break
             life.model.facts = STEPS[event.step].after(life.model.facts)
+            life.steps_left = len(script.events) - count
             for check in CHECKS:
                 with recorded(check.__name__, count):
                     check(life)

@@ -12,6 +12,7 @@ from etcdctl_remote.backups.manifest import Manifest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Shape, each
 from tests.cluster import drive, saved_cluster
+from tests.cluster.follow_advice import follow
 from tests.lab import faults
 from tests.lab.fixture_types import NEWEST, Release
 
@@ -175,7 +176,19 @@ def test_a_full_disk_gets_no_backup(lab: Lab) -> None:
         assert list(backups(lab).values()) == [[faults.BALLAST]] * 3
     (failed,) = [said for result, said in fired.values() if result != "success"]
     assert re.search(rf"^{folder(lab)} has -\d+ bytes free for backups, but \d+ are needed: ", failed)
+    status = drive.document(lab, "status")
+    assert (status["advice_codes"], failed in status["advice"][0]) == (["schedule-failed"], True)
+    assert follow(lab) == ["backup.schedule"]
     assert drive.pids(lab) == pids
+
+
+def test_a_timer_that_is_off_shows_in_status_and_plan_and_deploy_starts_it(lab):
+    execute(lab.node("n2"), "systemctl disable -q --now etcd-backup.timer")
+    assert drive.document(lab, "status")["advice_codes"] == ["schedule-incomplete"]
+    assert drive.run(lab, "plan").code == 5
+    pids = drive.pids(lab)
+    drive.deploy(lab)
+    assert (follow(lab), drive.pids(lab)) == ([], pids)
 
 
 def test_removal_and_destroy_delete_the_schedule_but_keep_backups(served: Lab) -> None:
