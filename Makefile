@@ -11,13 +11,13 @@ MUTANTS := $(shell sha256sum --check --status tests/matrix/gate/noticed.sha256 2
 # Those of lib/ are checked where they are included.
 SCRIPTS := $(filter-out etcdctl_remote/scripts/lib/%,$(wildcard etcdctl_remote/scripts/*/*.sh etcdctl_remote/lab/scripts/*.sh tests/lab/scripts/*.sh))
 # The longest go first, so that the workers end together.
-LONGEST := $(patsubst %,tests/journeys/test_%.py,members certificates upgrade backups adopt)
+LONGEST := $(patsubst %,tests/journeys/test_%.py,members life upgrade backups adopt)
 JOURNEYS := $(LONGEST) $(filter-out $(LONGEST),$(sort $(wildcard tests/journeys/test_*.py)))
 PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)
 ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
 
-.PHONY: help demo test ready lint unit contract contract-beside-unit journeys matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
+.PHONY: help demo test ready lint unit contract contract-beside-unit journeys lives matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
 help:
 	@echo "make demo      start three local nodes with an etcd cluster"
 	@echo "make test      run what every change must pass: lint and tests, about a quarter of an hour"
@@ -25,6 +25,7 @@ help:
 	@echo "make unit      run the tests that need neither sshd nor containers"
 	@echo "make contract  run the tests against a real sshd on loopback"
 	@echo "make journeys  run the common tasks on lab nodes"
+	@echo "make lives     run random tasks and mishaps on one cluster: SEED=7 STEPS=30 (see CONTRIBUTING.md)"
 	@echo "make matrix    run more tests: PART=certificates for one part (see CONTRIBUTING.md); all parts take hours"
 	@echo "make bench     measure the speed on lab nodes, compared with plain ssh"
 	@echo "make pictures  record the pictures of the README on lab nodes"
@@ -67,6 +68,11 @@ contract:
 
 journeys: ready
 	$(PYTEST) $(JOURNEYS)
+
+# SEED, STEPS and REPLAY reach the test through the environment. Without a seed, the time is one.
+lives:
+	@scripts/setup matrix
+	SEED="$${SEED:-$$(date +%s)}" $(PYTEST) --dist=worksteal --verbose tests/lives
 
 # One group after the other, also past one that failed.
 matrix:

@@ -206,8 +206,13 @@ def wrong_rights(modes: dict[str, str]) -> Iterator[str]:
     root = next(iter(modes), "")
     if f"{root}/pki" not in modes:
         return  # somebody else's, or taken away: no key of ours was ever there
-    group = modes[root].rpartition(":")[2]
+    sets = {path: about for path, about in modes.items() if re.fullmatch(f"{re.escape(root)}/{_FILES}", path)}
+    # The former set of a member that ran as root stays root's.
+    former = tuple(
+        path for path, about in sets.items() if about.endswith(":root") and modes[root] in sets.values()
+    )
     for path, about in modes.items():
+        group = "root" if path.startswith(former) else modes[root].rpartition(":")[2]
         right = wanted(Path(path).relative_to(root), about, group)
         if Path(path).name == "token.key":
             right = f"f 400 {group}:{group}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from hashlib import sha256
 from random import Random
 
 from .birth import Birth
@@ -71,9 +72,14 @@ def _choose(seed, length, met):
     def pairs(name):
         return {(earlier, name) for earlier in [birth.origin, *names][-NEAR:]}
 
+    def rank(name):
+        # Each step draws its own lot, so a new step leaves most short scripts as they are.
+        lot = sha256(f"{seed} {len(names)} {name}".encode()).digest()
+        return len(pairs(name) - met), -names.count(name), lot
+
     for _ in range(length):
         fitting = [name for name, step in STEPS.items() if step.fits(facts)]
-        best = max(fitting, key=lambda name: (len(pairs(name) - met), -names.count(name), random.random()))
+        best = max(fitting, key=rank)
         met |= pairs(best)
         names.append(best)
         facts = STEPS[best].after(facts)

@@ -1,0 +1,38 @@
+"""The scripts of `make lives`, without nodes."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+import pytest
+
+from etcdctl_remote.tasks import namespace
+from tests.lives import checks
+from tests.lives.script import Script, chosen
+from tests.lives.steps import EXCUSED, STEPS
+
+
+@pytest.fixture(scope="module")
+def scripts():
+    return [chosen(seed, 30) for seed in range(10)]
+
+
+def test_every_task_is_a_step_or_a_check_or_excused():
+    run = checks.TASKS.union(*(step.tasks for step in STEPS.values()))
+    assert set(namespace.task_names) ^ run == set(EXCUSED)
+
+
+def test_a_printed_script_is_replayed_as_it_was_chosen(scripts):
+    assert [Script.parse(str(script)) for script in scripts] == scripts
+
+
+def test_ten_seeds_have_every_step_and_repeat_no_pair(scripts):
+    lives = [[event.step for event in script.events] for script in scripts]
+    pairs = [pair for steps in lives for pair in pairwise(steps)]
+    assert set().union(*lives) == set(STEPS)
+    assert len(set(pairs)) == len(pairs)
+
+
+def test_a_shortened_script_that_lacks_a_precondition_is_rejected():
+    with pytest.raises(AssertionError, match="undo:a:0 needs: undo"):
+        Script.parse("deployed,3.6.18 backup undo")
