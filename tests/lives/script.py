@@ -64,10 +64,10 @@ def chosen(seed, length):
 
 
 def _choose(seed, length, met):
-    """Take the step that makes the most new pairs, and of those one that this life has had least. Add to `met`."""
+    """Take the step that makes the most new pairs, and of those the rarest so far. Add to `met`."""
     random = Random(seed)  # noqa: S311 - no secret
     birth, names = Birth.chosen(random), []
-    facts = birth.facts
+    facts, seen = birth.facts, {later for _, later in met}
 
     def pairs(name):
         return {(earlier, name) for earlier in [birth.origin, *names][-NEAR:]}
@@ -75,7 +75,7 @@ def _choose(seed, length, met):
     def rank(name):
         # Each step draws its own lot, so a new step leaves most short scripts as they are.
         lot = sha256(f"{seed} {len(names)} {name}".encode()).digest()
-        return len(pairs(name) - met), -names.count(name), lot
+        return len(pairs(name) - met), -names.count(name), name not in seen, lot
 
     for _ in range(length):
         fitting = [name for name, step in STEPS.items() if step.fits(facts)]
