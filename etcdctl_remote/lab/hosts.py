@@ -34,6 +34,7 @@ BOOT_SECONDS = 60.0
 NETWORK_TRIES = 5
 CAPABILITIES = ["SYS_ADMIN", "NET_ADMIN", "NET_RAW", "SYS_NICE", "SYS_PTRACE", "IPC_LOCK"]
 """What systemd, iptables and etcd need. No SYS_TIME, because a node shares the machine's clock."""
+_INIT_IN_OWN_CGROUP = "umount -R /sys/fs/cgroup && mount -t cgroup2 none /sys/fs/cgroup && exec /sbin/init"
 
 
 def start_all(name: str, shape: Shape, folder: Path, tag: str) -> None:
@@ -52,6 +53,7 @@ def start_all(name: str, shape: Shape, folder: Path, tag: str) -> None:
         own = {f"{LABEL}.node": names[index], f"{LABEL}.address": address, f"{LABEL}.address6": address6}
         node = client.api.create_container(
             tag,
+            command=["sh", "-c", _INIT_IN_OWN_CGROUP] if shape.own_cgroups else None,
             name=f"{name}-{token}-{names[index]}",  # other folders may have a lab of this name
             hostname=names[index],
             labels=labels | own,
@@ -84,7 +86,7 @@ def _host_config(client: DockerClient, shape: Shape) -> dict[str, Any]:
         restart_policy={"Name": "unless-stopped"},  # a reboot ends the container
         tmpfs=tmpfs,
         ulimits=[Ulimit(name="nofile", soft=files, hard=files)],
-        **_cgroups(client, shape.os),
+        **({"cgroupns": "private"} if shape.own_cgroups else _cgroups(client, shape.os)),
     )
     return config
 

@@ -29,6 +29,8 @@ class Shape:
     """Small separate disks (tmpfs) that tests can fill up: mount point to MiB."""
     owner: str = ""
     """`pid:start` of the test run it belongs to; empty for a lab that stays until `down`."""
+    own_cgroups: bool = False
+    """Whether a node sees only its own cgroup. A kubelet would change the machine's others."""
 
 
 @dataclass(frozen=True)

@@ -66,7 +66,7 @@ def declared(host):
 @contextmanager
 def installed(lab, node, *, newest):
     """Install Debian's packages and Kubernetes' programs; with `newest`, that Patroni over Debian's."""
-    debian_packages.offer(node, _packages(lab.os, node))
+    debian_packages.offer(node, packages(lab.os, node))
     write(node, "/etc/postgresql-common.conf", b"create_main_cluster = false\n")
     script = """mkdir -p /etc/postgresql-common; mv /etc/postgresql-common.conf /etc/postgresql-common/createcluster.conf
     export DEBIAN_FRONTEND=noninteractive; apt-get update -qq
@@ -74,7 +74,7 @@ def installed(lab, node, *, newest):
         -o Dpkg::Options::=--force-unsafe-io "$@" >/dev/null
     systemctl disable -q --now prometheus patroni; rm -rf /srv/mirror"""
     execute(node, script, *PACKAGES)
-    for program in _kubernetes():
+    for program in kubernetes():
         write(node, f"/opt/{program.name}", program.read_bytes(), 0o755)
     if newest:
         write(node, "/opt/patroni.tar", _newest_patroni())
@@ -198,8 +198,8 @@ def _kept(name):
         yield folder, None if folder.exists() else Path(work)
 
 
-def _packages(os, node):
-    with _kept(f"applications-{SUITES[os]}") as (folder, work):
+def packages(os, node, kept_as="applications", names=PACKAGES):
+    with _kept(f"{kept_as}-{SUITES[os]}") as (folder, work):
         if work:
             if (mirror := debian_mirror()) is None:
                 pytest.skip("this machine has no Debian package source")
@@ -210,19 +210,18 @@ def _packages(os, node):
             ]
             for words in (
                 ("update",),
-                ("install", "-y", "--download-only", "--no-install-recommends", *PACKAGES),
+                ("install", "-y", "--download-only", "--no-install-recommends", *names),
             ):
                 subprocess.run([*apt, *words], check=True, capture_output=True)
             (work / "apt/cache/archives").rename(folder)
     return sorted(folder.glob("*.deb"))
 
 
-def _kubernetes():
-    names = ("kube-apiserver", "kubeadm")
-    with _kept(f"kubernetes-{KUBERNETES}") as (folder, work):
+def kubernetes(kept_as="kubernetes", package="kubernetes-server", names=("kube-apiserver", "kubeadm")):
+    with _kept(f"{kept_as}-{KUBERNETES}") as (folder, work):
         if work:
             if not shutil.which("micromamba"):
-                pytest.skip("kube-apiserver comes from conda-forge, and there is no micromamba here")
+                pytest.skip("Kubernetes comes from conda-forge, and there is no micromamba here")
             words = (
                 "create",
                 "-y",
@@ -231,7 +230,7 @@ def _kubernetes():
                 work / "env",
                 "-c",
                 "conda-forge",
-                f"kubernetes-server={KUBERNETES}",
+                f"{package}={KUBERNETES}",
             )
             subprocess.run(["micromamba", *words], check=True, capture_output=True)
             (work / "kept").mkdir()

@@ -1,0 +1,159 @@
+"""kubeadm's API server as a static pod, under a real kubelet and containerd. No registry is needed."""
+
+from __future__ import annotations
+
+import time
+from contextlib import contextmanager
+
+import yaml
+
+from etcdctl_remote.lab import nodes as labs
+from etcdctl_remote.lab.hosts import execute, write
+from tests.lab import owners
+from tests.waiting import until
+
+from . import applications, debian_packages
+from .applications import KUBERNETES
+
+OS, PACKAGES = "debian13", ("containerd", "runc", "catatonit", "curl")
+SOCKET = "unix:///run/containerd/containerd.sock"
+SYSCTLS = {
+    "vm/overcommit_memory": 1,
+    "vm/panic_on_oom": 0,
+    "kernel/panic": 10,
+    "kernel/panic_on_oops": 1,
+    "kernel/keys/root_maxkeys": 1000000,
+    "kernel/keys/root_maxbytes": 25000000,
+}
+"""What kubelet demands. The kernel is this machine's, so kubelet is shown plain files instead."""
+
+_CONTAINERD = """version = 2
+[plugins."io.containerd.grpc.v1.cri"]
+disable_cgroup = true
+disable_apparmor = true
+restrict_oom_score_adj = true
+sandbox_image = "localhost/catatonit:1"
+[plugins."io.containerd.grpc.v1.cri".containerd]
+snapshotter = "native"
+"""
+_KUBELET = {
+    "apiVersion": "kubelet.config.k8s.io/v1beta1",
+    "kind": "KubeletConfiguration",
+    "staticPodPath": "/etc/kubernetes/manifests",
+    "containerRuntimeEndpoint": SOCKET,
+    "cgroupDriver": "cgroupfs",
+    "protectKernelDefaults": True,
+    "oomScoreAdj": 0,
+    "enforceNodeAllocatable": [],
+    "authorization": {"mode": "AlwaysAllow"},
+    "authentication": {"webhook": {"enabled": False}},
+    "enableServer": False,
+    "cgroupsPerQOS": False,
+    "makeIPTablesUtilChains": False,
+    "failSwapOn": False,
+    "localStorageCapacityIsolation": False,
+    "evictionHard": {"memory.available": "0%"},
+    "imageGCHighThresholdPercent": 100,
+}
+_INSTALL = """set -e
+export DEBIAN_FRONTEND=noninteractive
+apt-get update -qq
+apt-get install -qq -y --no-install-recommends -o Dpkg::Options::=--force-confold \
+    -o Dpkg::Options::=--force-unsafe-io "$@" >/dev/null
+ln -sf /dev/null /dev/kmsg
+systemctl daemon-reload
+systemctl start containerd"""
+# $1 a program, $2 the tag, $3 the entry point. kube-apiserver names the ELF loader, although it needs no library.
+_IMAGE = """set -e
+cd "$(mktemp -d -p /srv)"
+tar -chf layer.tar "$1" $(ldd /bin/sh | grep -o '/[^ ]*ld-linux[^ ]*')
+cat >config.json <<END
+{"architecture": "$(dpkg --print-architecture)", "os": "linux", "config": {"Env": ["PATH=${1%/*}"], "Entrypoint": $3},
+ "rootfs": {"type": "layers", "diff_ids": ["sha256:$(sha256sum layer.tar | cut -c-64)"]}}
+END
+cat >manifest.json <<END
+[{"Config": "config.json", "RepoTags": ["localhost/${1##*/}:$2"], "Layers": ["layer.tar"]}]
+END
+tar -c * | ctr -n k8s.io images import --snapshotter native -"""
+_KUBEADM = """set -e
+cat "$1/kubeadm.yaml" - >/etc/kubeadm.yaml <<END
+kubernetesVersion: v$2
+imageRepository: localhost
+apiServer: {extraArgs: [{name: token-auth-file, value: /etc/kubernetes/pki/tokens.csv}]}
+---
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: InitConfiguration
+localAPIEndpoint: {advertiseAddress: $3}
+nodeRegistration: {criSocket: "$4"}
+END
+/opt/kubeadm init phase certs all --config /etc/kubeadm.yaml
+/opt/kubeadm init phase control-plane apiserver --config /etc/kubeadm.yaml
+echo lab,admin,1,system:masters >/etc/kubernetes/pki/tokens.csv
+systemctl start kubelet"""
+
+
+@contextmanager
+def lab(state):
+    """Yield a lab of one node that is ready for `start`. No other test can use it afterwards."""
+    owner = owners.me()
+    shape = labs.Shape(1, OS, owner=owner, own_cgroups=True)
+    made = labs.up(f"test-{owner.partition(':')[0]}-kubelet", shape, state)
+    try:
+        _assert_confined(made.nodes[0])
+        _configure(made.nodes[0])
+        _install(made.nodes[0])
+        yield made
+    finally:
+        labs.down(made.name, state=state)
+
+
+def _assert_confined(node):
+    assert execute(node, "findmnt -no OPTIONS /proc/sys").startswith("ro,")
+    assert execute(node, "findmnt -Rno FSTYPE /sys/fs/cgroup").split() == ["cgroup2"]
+    assert "cgroup.type" in execute(node, "ls /sys/fs/cgroup").split(), "this is the machine's root cgroup"
+
+
+def _configure(node):
+    shown = {name: f"/etc/kubelet/{name.replace('/', '.')}" for name in SYSCTLS}
+    unit = "[Service]\nExecStart=/opt/kubelet --config /etc/kubelet/config.yaml\n"
+    unit += "".join(f"BindReadOnlyPaths={path}:/proc/sys/{name}\n" for name, path in shown.items())
+    files = {
+        "/etc/containerd/config.toml": _CONTAINERD,
+        "/etc/systemd/system/containerd.service.d/no-modprobe.conf": "[Service]\nExecStartPre=\n",
+        "/etc/kubelet/config.yaml": yaml.safe_dump(_KUBELET),
+        "/etc/systemd/system/kubelet.service": unit,
+        **{shown[name]: f"{value}\n" for name, value in SYSCTLS.items()},
+    }
+    for path, text in files.items():
+        execute(node, 'mkdir -p "${1%/*}" && printf %s "$2" >"$1"', path, text)
+
+
+def _install(node):
+    debian_packages.offer(node, applications.packages(OS, node, "containerd", PACKAGES))
+    execute(node, _INSTALL, *PACKAGES)
+    kubelet = applications.kubernetes("kubelet", "kubernetes-node", ["kubelet"])
+    for program in (*applications.kubernetes(), *kubelet):
+        write(node, f"/opt/{program.name}", program.read_bytes(), 0o755)
+    execute(node, _IMAGE, "/usr/bin/catatonit", "1", '["catatonit", "-P"]')
+    execute(node, _IMAGE, "/opt/kube-apiserver", f"v{KUBERNETES}", "[]")
+
+
+def start(node, files):
+    """Have kubeadm write the manifest from the `kubeadm.yaml` in these files, and wait until the pod works."""
+    execute(node, _KUBEADM, files, KUBERNETES, node.address, SOCKET)
+    await_write(node)
+
+
+def await_write(node):
+    def writes():
+        url = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
+        body = f'{{"metadata": {{"name": "at-{time.monotonic_ns()}"}}}}'
+        return "resourceVersion" in execute(node, f'{url} --json "$1"; :', body)
+
+    logs = "journalctl -u kubelet -n 20 -o cat; tail /var/log/pods/*/*/*.log; :"
+    until(writes, lambda: execute(node, logs), pause=1.0)
+
+
+def api_server(node):
+    """Return its process ID."""
+    return int(execute(node, "pgrep -x kube-apiserver"))
