@@ -33,6 +33,10 @@ class Delivered:
     """The content of its CAs, its certificate, its endpoints and `SOURCE`."""
     addresses: frozenset[str] = frozenset()
     """Of its host."""
+    outdated_mount: bool = False
+    """Whether a container has mounted an earlier set, which lacks the present files."""
+    deleted_mount: bool = False
+    """Whether a container has mounted files that no longer exist."""
 
     def has(self, file: FileSpec) -> bool:
         """Whether the set in use has this content under this name, with these rights."""
@@ -76,7 +80,13 @@ def read(said: Mapping[str, list[str]]) -> Delivered:
     texts = {name: untrusted.decoded(text(name)) or b"" for name in _TEXTS}
     addresses = frozenset(re.findall(r" inet6? ([0-9a-f.:]{2,45})", text("addresses")))
     return Delivered(
-        untrusted.line(text(CURRENT), 64), untrusted.line(text(LOADED), 64), files, texts, addresses
+        untrusted.line(text(CURRENT), 64),
+        untrusted.line(text(LOADED), 64),
+        files,
+        texts,
+        addresses,
+        outdated_mount=bool(text("outdated_mount")),
+        deleted_mount=bool(text("deleted_mount")),
     )
 
 

@@ -20,8 +20,7 @@ from ...pki import client_certificates
 from ...pki.issued import issued
 from ...plan.step import Plan
 from ...plan.steps.auth import ChangeAuth
-from ...plan.steps.clients import Reload, WriteFolder
-from ...plan.steps.node import WriteFiles
+from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
 from ...remote.host import Host
 from ...remote.local import ThisComputer
 from ..auth.admin import Admin
@@ -34,7 +33,7 @@ from .desired import DesiredClients
 from .state import ClientState, Place
 
 GRANT, RESTRICT = "Give the clients access in etcd", "Limit access to etcd"
-STEPS = (ChangeAuth, WriteFiles, WriteFolder, Reload)
+STEPS = (ChangeAuth, WriteClientFiles, WriteFolder, Reload)
 """The kinds of steps that `deliver` runs."""
 
 

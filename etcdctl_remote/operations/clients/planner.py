@@ -16,8 +16,7 @@ from ...pki import shared_secrets
 from ...pki.client_certificates import signers
 from ...pki.generation import State
 from ...plan.step import Stage, Step
-from ...plan.steps.clients import Reload, WriteFolder
-from ...plan.steps.node import WriteFiles
+from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
 from ..auth.changes import DISABLE, ENABLE, Change, ending, granting, removing
 from .desired import DesiredClients, client_of, needs_password, superseded
 from .state import ClientState, Place, places_of
@@ -105,17 +104,18 @@ def _would_lock_out(want: DesiredClients, seen: ClientState, client: ClientSpec,
 def _steps(client: ClientSpec, host: str, files: ClientFiles, has: Delivered) -> Iterator[Step]:
     """The first files are followed by no reload: the application has yet to be pointed to them."""
     reloads = bool(has.current and (client.reload or client.ready))
-    differs = has.current != files.name or not all(map(has.has, files.files))
+    differs = has.current != files.name or has.outdated_mount or not all(map(has.has, files.files))
     if differs:
         links, title = (CURRENT,) if reloads else (CURRENT, LOADED), _title(client, files, has)
         if client.hosts:
             folder = (DirSpec(f"{client.to}/{files.name}", 0o755),)
-            yield WriteFiles(
+            yield WriteClientFiles(
                 host,
                 title,
                 files.files,
                 folder,
                 tuple(LinkSpec(f"{client.to}/{link}", files.name) for link in links),
+                to=client.to,
             )
         else:
             yield WriteFolder(host, title, Path(client.to), files, links)
@@ -126,4 +126,6 @@ def _steps(client: ClientSpec, host: str, files: ClientFiles, has: Delivered) ->
 def _title(client: ClientSpec, files: ClientFiles, has: Delivered) -> str:
     changed = {file.path.rpartition("/")[2] for file in files.files if not has.has(file)}
     what = [title for name, title in _TITLES.items() if name in changed] if has.current else []
+    if has.outdated_mount:
+        what.append("files for a container that has earlier ones")
     return f"write {client.to}/{CURRENT}" + (f": new {', '.join(what)}" if what else "")

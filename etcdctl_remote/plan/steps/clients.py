@@ -1,4 +1,4 @@
-"""Steps for a client: write its folder on this computer, and reload it. On its hosts, `WriteFiles` writes."""
+"""Steps for a client: write its files on a host or on this computer, and reload it."""
 
 from __future__ import annotations
 
@@ -7,17 +7,32 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from ... import scripts
-from ...desired.client_files import LOADED, ClientFiles
+from ...desired.client_files import CURRENT, LOADED, ClientFiles
 from ...desired.inventory.model import ClientSpec
 from ...errors import CommandFailed
 from ...pki import disk, gitignore
+from ...remote.files import write
 from ...remote.host import Command, Host
 from ..step import Progress
+from .node import WriteFiles
 
 READY_SECONDS = 120
 RELOAD_SECONDS = 300
 NOT_READY = 69
 """The script's exit code."""
+STATIC_POD = "static-pod"
+"""The `reload` that is built in, for kubeadm's API server."""
+MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+
+
+@dataclass(frozen=True)
+class WriteClientFiles(WriteFiles):
+    """Write a set of files on a host and switch the links to it. Containers with an earlier set get the files too."""
+
+    to: str = field(kw_only=True)
+
+    def run(self, host: Host, progress: Progress) -> None:
+        write(host, self.files, self.dirs, self.links, by=Command(scripts.load("clients/write"), (self.to,)))
 
 
 @dataclass(frozen=True)
@@ -60,14 +75,20 @@ class Reload:
     diff: str = ""
 
     def __str__(self) -> str:
-        commands = {"run": self.client.reload, "wait for": self.client.ready}
+        reload = self.client.reload
+        commands = {"update and restart the pod of": MANIFEST} if reload == STATIC_POD else {"run": reload}
+        commands["wait for"] = self.client.ready
         return ", then ".join(f"{verb} '{command}'" for verb, command in commands.items() if command)
 
     def run(self, host: Host, progress: Progress) -> None:
         client, key = self.client, f"clients.{self.client.name}"
-        words = (f"{client.to}/{LOADED}", self.files, client.reload, client.ready, str(READY_SECONDS))
+        reload = "" if client.reload == STATIC_POD else client.reload
+        words = (f"{client.to}/{LOADED}", self.files, reload, client.ready, str(READY_SECONDS))
+        timeout = RELOAD_SECONDS + READY_SECONDS
         try:
-            timeout = RELOAD_SECONDS + READY_SECONDS
+            if client.reload == STATIC_POD:
+                pod = (f"{client.to}/{CURRENT}", MANIFEST, str(READY_SECONDS))
+                host.run(Command(scripts.load("clients/static_pod"), pod, about=str(self), timeout=timeout))
             host.run(Command(scripts.load("clients/reload"), words, about=str(self), timeout=timeout))
         except CommandFailed as error:
             failed = (

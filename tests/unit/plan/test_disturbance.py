@@ -56,6 +56,7 @@ HARMLESS = {
     "SnapshotFromData": "starts a copy, in its own directory and on sockets there",
     "ChangeAuth": "changes users and roles, which no member needs",
     "Reload": "is about a client",
+    "WriteClientFiles": "is about a client",
     "WriteFolder": "is about a client",
     "WriteFiles": "what runs has read them",
 }

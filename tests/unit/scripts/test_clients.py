@@ -5,15 +5,20 @@ from __future__ import annotations
 import hashlib
 import os
 import shutil
+import subprocess
 import tempfile
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+import yaml
 
+from etcdctl_remote.desired.host.spec import DirSpec, FileSpec, LinkSpec
 from etcdctl_remote.observed import delivered
 from etcdctl_remote.observed.connections import own_ends, read_connections
 from etcdctl_remote.observed.host_answer import sections
 from etcdctl_remote.plan.steps.clients import NOT_READY
+from etcdctl_remote.remote import files
 from tests.shells import runs
 
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="it needs a directory that only root can change")
@@ -63,6 +68,113 @@ def test_nothing_is_read_below_a_directory_that_others_can_change(host, roots_fo
     roots_folder.chmod(0o777)
     _, said = observed(host, roots_folder / "app", "no-such-group")
     assert ("".join(said["open"]), said["group"], "current" in said) == (f"{roots_folder}/", [], False)
+
+
+def deliver(host, folder, number, *more):
+    """Write a set whose files hold its number."""
+    name = f"{number:016x}"
+    specs = [
+        FileSpec(f"{folder}/{name}/{file}", b"%d" % number, 0o640, "root", "daemon")
+        for file in ("client.key", *more)
+    ]
+    dirs, links = [DirSpec(f"{folder}/{name}", 0o755)], [LinkSpec(f"{folder}/current", name)]
+    command, payload = files.written(specs, dirs, links, "0123456789ab")
+    assert host.run("clients/write", folder, *command.args, given=payload) == (0, "", "")
+
+
+@contextmanager
+def container(folder):
+    """Mount `current` in a namespace of its own, and yield what is seen there."""
+    (folder / "inside").mkdir()
+    words = ["unshare", "--mount", "sh", "-c", "mount --bind current inside && echo && exec cat"]
+    with subprocess.Popen(words, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        if not process.stdout.readline():
+            pytest.skip("this machine allows no mount namespace")
+        yield Path(f"/proc/{process.pid}/root{folder}/inside")
+
+
+def texts(folder):
+    return {path.name: path.read_text() for path in folder.iterdir()}
+
+
+@as_root
+@runs("clients/write")
+def test_a_container_gets_each_new_set_until_it_ends(host, roots_folder):
+    deliver(host, roots_folder, 1)
+    with container(roots_folder) as inside:
+        for number, *more in ((2, "password"), (1,), (3,), (4,)):
+            deliver(host, roots_folder, number, *more)
+            wanted = dict.fromkeys(("client.key", *more), str(number))
+            assert texts(inside) == texts(roots_folder / "current") == wanted
+        key = inside / "client.key"
+        assert (key.stat().st_mode & 0o777, key.group()) == (0o640, "daemon")
+    deliver(host, roots_folder, 5)
+    assert {key.read_text() for key in roots_folder.glob("*/client.key")} == {"4", "5"}
+    assert list(roots_folder.glob("mounted.*")) == []
+
+
+@as_root
+@runs("clients/write", "clients/observe")
+def test_outdated_mounts_are_seen_and_those_of_other_users_get_no_key(host, roots_folder):
+    def seen():
+        found = delivered.read(observed(host, roots_folder)[1])
+        return found.outdated_mount, found.deleted_mount
+
+    deliver(host, roots_folder, 11)
+    with container(roots_folder) as inside:
+        deliver(host, roots_folder, 12)
+        assert seen() == (False, False)
+        (inside / "client.key").write_text("11")
+        assert seen() == (True, False)
+        shutil.chown(inside, "nobody")
+        deliver(host, roots_folder, 13)
+        assert (seen(), (inside / "client.key").exists()) == ((False, True), False)
+
+
+MANIFEST = """metadata:
+  annotations:
+    theirs: kept
+command:
+- --etcd-certfile={}/client.crt
+- --etcd-servers=https://old:2379
+"""
+
+
+@runs("clients/static_pod")
+def test_each_reload_changes_the_manifest_and_fails_while_the_old_process_runs(host, tmp_path):
+    manifest, stamps = tmp_path / "pod.yaml", set()
+    manifest.write_text(MANIFEST.format(tmp_path))
+    manifest.chmod(0o600)
+    (tmp_path / "endpoints").write_text("https://a:1,https://[::1]:2\n")
+    with subprocess.Popen(
+        ["sh", "-c", "read _", f"--etcd-certfile={tmp_path}/client.crt"], stdin=subprocess.PIPE
+    ):
+        for _ in range(2):
+            code, _, said = host.run("clients/static_pod", tmp_path, manifest, 0)
+            assert (code, "kubelet has not replaced" in said) == (1, True)
+            pod = yaml.safe_load(manifest.read_text())
+            stamps.add(pod["metadata"]["annotations"].pop("etcdctl-remote/reloaded"))
+    assert (len(stamps), pod["metadata"]["annotations"]) == (2, {"theirs": "kept"})
+    assert pod["command"][1] == "--etcd-servers=https://a:1,https://[::1]:2"
+    assert manifest.stat().st_mode & 0o777 == 0o600
+
+
+@runs("clients/static_pod")
+@pytest.mark.parametrize(
+    ("text", "endpoints", "why"),
+    [
+        (MANIFEST.format("/other"), "https://a:1", "lacks --etcd-certfile"),
+        (MANIFEST.replace("annotations", "labels"), "https://a:1", "has no line"),
+        (MANIFEST, "https://a|b", "no list of URLs"),
+    ],
+    ids=["other files", "other form", "bad endpoint"],
+)
+def test_a_manifest_stays_if_it_cannot_be_updated(host, tmp_path, text, endpoints, why):
+    manifest = tmp_path / "pod.yaml"
+    manifest.write_text(text.format(tmp_path))
+    (tmp_path / "endpoints").write_text(endpoints)
+    code, _, said = host.run("clients/static_pod", tmp_path, manifest, 0)
+    assert (code, why in said, manifest.read_text()) == (1, True, text.format(tmp_path))
 
 
 @runs("clients/reload")

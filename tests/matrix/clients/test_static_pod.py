@@ -1,0 +1,62 @@
+"""kubeadm's API server under a real kubelet, set up from the files of 0.3.0."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+import yaml
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import compatibility, drive, kubelet, preinstalled
+from tests.cluster import declared_clients as clients
+from tests.lab.fixture_types import NEWEST
+
+pytestmark = [pytest.mark.cluster, pytest.mark.alone]
+
+
+@pytest.fixture
+def lab(tmp_path, release):
+    archive = release(NEWEST)
+    with kubelet.lab(tmp_path) as made:
+        drive.edit(made, version=NEWEST)
+        preinstalled.preinstall(made, NEWEST, archive)
+        yield made
+
+
+def as_in_the_manual():
+    example = re.search(r"```yaml\n(.*?)```", (drive.ROOT / "docs/clients.md").read_text(), re.S)[1]
+    return yaml.safe_load(example)["clients"]["kube"] | {"hosts": ["n1"]}
+
+
+@pytest.mark.parametrize("former", ["0.3.0"], indirect=True)
+def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
+    node, files, confirm = lab.node("n1"), clients.directory(lab, "kube"), ("--confirm", lab.name)
+
+    def pod_has_the_files():
+        places = (files, f"/proc/{kubelet.api_server(node)}/root{files}")
+        on_host, in_pod = (execute(node, 'cd "$1" && sha256sum *', place) for place in places)
+        return in_pod == on_host
+
+    clients.declare(lab, kube={"kind": "apiserver", "hosts": ["n1"]})
+    drive.must(lab, "deploy", *confirm, program=compatibility.program(former))
+    kubelet.start(node, files)
+    first = kubelet.api_server(node)
+    drive.must(lab, "rotate-certs", "--force", *confirm, program=compatibility.program(former))
+    assert not pod_has_the_files()
+
+    for words in (["deploy"], ["rotate-certs", "--force"], ["rotate-certs", "--force"]):
+        drive.must(lab, *words, *confirm)
+        assert pod_has_the_files()
+    drive.must(lab, "restart", *confirm)
+    kubelet.await_write(node)
+    assert kubelet.api_server(node) == first
+
+    clients.declare(lab, kube=as_in_the_manual())
+    drive.must(lab, "rotate-certs", "--ca", *confirm)
+    kubelet.await_write(node)
+    drive.edit(lab, ports="{client: 2479}")
+    drive.must(lab, "deploy", *confirm)
+    kubelet.await_write(node)
+    assert pod_has_the_files()
+    drive.assert_converged(lab)
