@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import socket
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 
@@ -23,6 +24,16 @@ def connected(host: Host, port: int, pid: int) -> set[str]:
     found = read_connections(host.run(command).text.splitlines())
     own = own_ends(found, pid)
     return {client[0] for server, client in found if server[1] == str(port) and client not in own}
+
+
+def is_this_computer(address: str) -> bool:
+    """Whether an IP address is our own: only the route to such a one starts at itself. Nothing is sent."""
+    try:
+        with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as route:
+            route.connect((address, 1))
+            return bool(route.getsockname()[0] == address)
+    except OSError:
+        return False
 
 
 def own_ends(found: Connections, pid: int) -> set[Socket]:

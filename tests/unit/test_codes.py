@@ -52,7 +52,7 @@ unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreach
 wrong-certificate, wrong-data, wrong-name
 """
 CHECKS = """
-access, address, architecture, certificates, clock, commands, config, data, disk, facts, firewall, fsync,
+access, address, architecture, certificates, client, clock, commands, config, data, disk, facts, firewall, fsync,
 inventory, latency, limits, member, memory, mounts, names, network, os, owner, package, ports, programs,
 proxy, release, sandbox, selinux, service, ssh, store, sudo, sudo log, systemd, unit
 """

@@ -11,7 +11,7 @@ from ...desired.client_files import CURRENT, ENDPOINTS, PASSWORD
 from ...desired.inventory.model import ClientSpec
 from ...observed import auth
 from ...observed.accounts import MARK, ROLE_PREFIX, Accounts
-from ...observed.connections import connected
+from ...observed.connections import connected, is_this_computer
 from ...observed.ports import ports_of
 from ...plan.step import Fact, Plan
 from ..auth.changes import ROOT
@@ -41,6 +41,7 @@ def notes(want: DesiredClients, seen: ClientState, todo: Deliveries) -> Iterator
             )
         if any(has.current for has in changed) and not client.reload and client.kind != "prometheus":
             yield f"{client.name} has no `reload`: if it reads its files only when it starts, restart it afterwards"
+    yield from (deleted_mount(place) for place, has in seen.places.items() if has.deleted_mount)
     yield from _lost_access(want, seen.accounts)
     yield from (f"{place} is left out: {why}" for place, why in todo.left_out.items())
     wanted = {each.user for each in want.accounts} if want.auth else seen.accounts.users
@@ -48,6 +49,13 @@ def notes(want: DesiredClients, seen: ClientState, todo: Deliveries) -> Iterator
         yield Fact(
             f"users that etcdctl-remote did not create stay as they are: {untrusted.line(', '.join(others))}"
         )
+
+
+def deleted_mount(place: Place) -> str:
+    """Warn of a container that no delivery can reach."""
+    return (
+        f"{place}: a container has mounted files that were deleted since, so it gets no new ones: restart it"
+    )
 
 
 def _lost_access(want: DesiredClients, has: Accounts) -> Iterator[str]:
@@ -92,7 +100,11 @@ def shut_out(session: Session, want: DesiredClients, seen: ClientState, todo: De
     """Name the addresses that are connected now, and that enabling auth would shut out."""
     clients, found = {client.name: client for client in want.cluster.clients}, Plan("")
     for address in _connected(session, seen):
-        there = [place for place, has in seen.places.items() if address in has.addresses]
+        there = [
+            place
+            for place, has in seen.places.items()
+            if address in has.addresses or (not clients[place.client].hosts and is_this_computer(address))
+        ]
         reasons = [
             why for place in there if (why := _unprepared(want, seen, todo, clients[place.client], place))
         ]
@@ -102,11 +114,24 @@ def shut_out(session: Session, want: DesiredClients, seen: ClientState, todo: De
                 [f"{address} is taken to be {names}: other programs on that host are shut out"]
             )
         else:
-            why = "; ".join(reasons) or "no client of the inventory is on that host"
+            why = "; ".join(reasons) or _undeclared(want)
             found = found.with_dangers(
                 [Coded("locks-out", f"{address} is connected, and auth may shut it out: {why}")]
             )
     return found
+
+
+def _undeclared(want: DesiredClients) -> str:
+    """The files of a client without `hosts` may have been copied to any host."""
+    guesses = [
+        f"if it is {client.name}, "
+        + ("it needs the current files" if want.account(client) else "auth does not affect it")
+        for client in want.cluster.clients
+        if not client.hosts
+    ]
+    if not guesses:
+        return "no client of the inventory is on that host"
+    return "; ".join(("no client has it among its `hosts`", *guesses))
 
 
 def _connected(session: Session, seen: ClientState) -> list[str]:

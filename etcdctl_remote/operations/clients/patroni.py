@@ -70,7 +70,7 @@ def serving(session: Session) -> list[str]:
 def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
     """Compare each host's Patroni with an etcd version. A pair that cannot work needs the cluster's name."""
     todo, debians = Plan(""), session.cluster.release.distribution
-    for name, patroni in _versions(session).items():
+    for name, patroni in versions(session).items():
         if patroni is None:
             todo = todo.with_notes(
                 [f"{name}: Patroni's version could not be read, so it was not compared with etcd's"]
@@ -87,12 +87,12 @@ def stale_tokens(session: Session) -> Plan:
     """Warn before a change of etcd's users, which makes every JWT token stale."""
     return Plan("").with_dangers(
         Coded("locks-out", f"{name}: Patroni {patroni} {_STAYS_DENIED}")
-        for name, patroni in _versions(session).items()
+        for name, patroni in versions(session).items()
         if patroni and patroni < _RENEWS_TOKEN
     )
 
 
-def _versions(session: Session) -> dict[str, Version | None]:
+def versions(session: Session) -> dict[str, Version | None]:
     """Read the version on each host of a Patroni client that can be reached."""
     names = {
         host.name for client in session.cluster.clients if client.kind == "patroni" for host in client.hosts

@@ -17,6 +17,7 @@ from ...preflight import checks
 from ...preflight.release import LAPTOP
 from ...remote.lock import beside
 from ..cache import cache_dir
+from ..clients.findings import findings as client_findings
 from ..progress import StageReporter
 from ..rollout.connection_faults import wrong_certificates
 from ..rollout.stability import SHORT_SETTLE, settled
@@ -27,7 +28,7 @@ PARTS = 4
 
 
 def check(session: Session) -> tuple[Finding, ...]:
-    """Run every check on every node. An unreachable node is a finding, and the others are still checked."""
+    """Run every check on every node and client. An unreachable host is a finding, and the others are still checked."""
     lost = tuple(
         Finding(name, "owner" if isinstance(problem, NotOurs) else "ssh", Grade.FAIL, _line(name, problem))
         for name, problem in session.unreachable.items()
@@ -36,7 +37,7 @@ def check(session: Session) -> tuple[Finding, ...]:
     if session.behind:
         said += (Finding(LAPTOP, "store", Grade.WARN, "the certificate store is an old copy: see `status`"),)
     if not session.fleet.hosts:
-        return (*said, *lost)
+        return (*said, *lost, *client_findings(session))
     known = tuple(node for node in session.cluster.nodes if node.address)
     seen = replace(session, cluster=replace(session.cluster, nodes=known))
     fleet = beside(seen.fleet, f"a check by {operator()}")
@@ -56,6 +57,7 @@ def check(session: Session) -> tuple[Finding, ...]:
         *causes,
         *(each for each in found if not ((causes or session.behind) and each.tls)),
         *_members(seen.cluster, now),
+        *client_findings(session),
     )
 
 
