@@ -9,7 +9,7 @@ from __future__ import annotations
 import ssl
 import struct
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 from urllib.parse import unquote
@@ -22,7 +22,7 @@ import h2.exceptions
 from .. import untrusted
 from ..remote.host import Tunnel
 from . import messages
-from .certificates.tls import stream_over
+from .certificates.tls import DEADLINE_FACTOR, stream_over
 from .certificates.wire import CLOSED, DIAL_SECONDS, LIMIT
 from .gateway import AUTHENTICATE, ROUNDS, Closing, Denied, Token, refusal
 
@@ -30,6 +30,10 @@ LOGIN_SECONDS = 5.0
 """Checking a password is slow on purpose."""
 WINDOW = 4 << 20
 """Bytes that a member may send ahead. With HTTP/2's 64 KiB, a large answer would take many round trips."""
+SLOWEST = 8000
+"""Bytes a second on the slowest line. A call gets more time for each byte, and a trickle still times out."""
+_FRAME_HEADER = 9
+"""Bytes before each frame of HTTP/2. The first three are the length of the rest."""
 
 
 class Grpc:
@@ -48,7 +52,7 @@ class Grpc:
 
         `limit` is the size of the largest answer.
         """
-        self._limit = limit
+        self._limit, self._unread = limit, b""
         self._tunnel, self._token, self._scheme = tunnel, token, "https" if context else "http"
         self._stream, began = stream_over(tunnel, context, address, DIAL_SECONDS), time.monotonic()
         self._stream.handshake()
@@ -100,8 +104,8 @@ class Grpc:
             "te": "trailers",
             **({"token": token} if token else {}),
         }
-        self._tunnel.settimeout(max(self._patience, LOGIN_SECONDS * (path == AUTHENTICATE)))
-        self._stream.begin()
+        upload = len(request) / SLOWEST  # the member may be silent until it has all
+        self._tunnel.settimeout(upload + max(self._patience, LOGIN_SECONDS if path == AUTHENTICATE else 0))
         try:
             number = self._http.get_next_available_stream_id()
             self._http.send_headers(number, list(headers.items()))
@@ -127,24 +131,45 @@ class Grpc:
     def _exchange(self, number: int, unsent: bytes) -> tuple[dict[bytes, bytes], bytes]:
         """Send a request on the one open stream, and read the headers, trailers and data of its answer."""
         said: dict[bytes, bytes] = {}
-        data, ended = bytearray(), False
-        while not ended:
+        data, asked, began = bytearray(), len(unsent), time.monotonic()
+        while len(data) <= self._limit:
             unsent = self._send(number, unsent)
-            if not (received := self._stream.receive()):
-                raise Closing(CLOSED)
-            for event in self._http.receive_data(received):
-                if getattr(event, "stream_id", number) != number:  # the late reset of a refused request
-                    continue
+            for event in self._events(number):
                 match event:
                     case h2.events.ResponseReceived() | h2.events.TrailersReceived():
                         said |= dict(event.headers)
                     case h2.events.DataReceived():
                         data += event.data
                         self._http.acknowledge_received_data(event.flow_controlled_length, event.stream_id)
-                    case h2.events.StreamEnded():
-                        ended = True
-                    case h2.events.ConnectionTerminated() | h2.events.StreamReset() if not ended:
+                    case h2.events.StreamEnded() if len(data) <= self._limit:
+                        return said, bytes(data)
+                    case h2.events.ConnectionTerminated() | h2.events.StreamReset():
                         raise Closing(CLOSED)
-            if len(data) > self._limit:
-                raise ConnectionError(f"its response is larger than {self._limit >> 20} MiB")
-        return said, bytes(data)
+            allowed = DEADLINE_FACTOR * DIAL_SECONDS + (asked + len(data)) / SLOWEST
+            if time.monotonic() - began > allowed:
+                raise TimeoutError(
+                    f"not finished after {allowed:.0f} s: it sends less than {SLOWEST} bytes a second"
+                )
+        raise ConnectionError(f"its response is larger than {self._limit >> 20} MiB")
+
+    def _events(self, number: int) -> Iterator[h2.events.Event]:
+        """Receive what comes next for this stream or the connection.
+
+        h2 gets one frame at a time. It rejects the PING that a stopping member sends behind its GOAWAY, and would
+        drop all that came with it.
+        """
+        if not self._whole_frame():
+            self._stream.begin()
+            if not (received := self._stream.receive()):
+                raise Closing(CLOSED)
+            self._unread += received
+        while frame := self._whole_frame():
+            self._unread = self._unread[len(frame) :]
+            for event in self._http.receive_data(frame):
+                if getattr(event, "stream_id", number) == number:  # not the late reset of a refused request
+                    yield event
+
+    def _whole_frame(self) -> bytes:
+        """Return the first unread frame; empty until all of it has arrived."""
+        size = _FRAME_HEADER + int.from_bytes(self._unread[:3])
+        return self._unread[:size] if len(self._unread) >= size else b""

@@ -8,8 +8,10 @@ from dataclasses import dataclass
 
 from .gateway import MemberApi
 
-PAGE = 100
-"""Keys in one answer. Each may have the size of etcd's largest request."""
+FIRST_PAGE, PAGE = 16, 100
+"""Keys in the first answer, and the most in later ones. Each may have the size of etcd's largest request."""
+PAGE_BYTES = 4 << 20
+"""The size that pages aim at. A member builds a whole page in memory before it sends anything."""
 NAMES_PAGE = 10_000
 LARGEST_ANSWER = 256 << 20
 
@@ -46,26 +48,32 @@ class KeyValue:
 
 def read(etcd: MemberApi, selection: Selection, revision: int = 0) -> Iterator[KeyValue]:
     """List the selected keys as they are now, or were at a revision. Raises `gateway.ERRORS`."""
-    return _pages(etcd, selection, {"limit": PAGE, "revision": revision})
+    return _pages(etcd, selection, {"limit": FIRST_PAGE, "revision": revision}, PAGE)
 
 
 def names(etcd: MemberApi) -> Iterator[bytes]:
     """List all keys without their values. Raises `gateway.ERRORS`."""
-    return (each.key for each in _pages(etcd, Selection((b"",)), {"limit": NAMES_PAGE, "keys_only": True}))
+    options = {"limit": NAMES_PAGE, "keys_only": True}
+    return (each.key for each in _pages(etcd, Selection((b"",)), options, NAMES_PAGE))
 
 
-def _pages(etcd: MemberApi, selection: Selection, options: Mapping[str, int]) -> Iterator[KeyValue]:
+def _pages(
+    etcd: MemberApi, selection: Selection, options: Mapping[str, int], most: int
+) -> Iterator[KeyValue]:
+    """Ask for each range. The largest key of a page decides the length of the next, up to `most` keys."""
     for start, end in selection.ranges:
-        more = True
+        more, limit = True, options["limit"]
         while more:
-            asked = {"key": text(start or b"\0"), "range_end": text(end), **options}
-            answer, more = etcd.ask("/v3/kv/range", asked), False
+            asked = {"key": text(start or b"\0"), "range_end": text(end), **options, "limit": limit}
+            answer, more, largest = etcd.ask("/v3/kv/range", asked), False, 1
             for pair in answer.get("kvs", ()):
                 key, value = (b64decode(pair.get(name, "")) for name in ("key", "value"))
                 if key < start or key not in selection:
                     raise ValueError("the member returned a key that was not asked for")
                 yield KeyValue(key, value, bool(pair.get("lease")), pair.get("mod_revision", 0))
                 start, more = key + b"\0", answer.get("more", False)
+                largest = max(largest, len(key) + len(value))
+            limit = max(1, min(most, PAGE_BYTES // largest))
 
 
 def text(data: bytes) -> str:
