@@ -17,10 +17,15 @@ _MAGIC, _AT = struct.pack("<I", MAGIC), 16
 _SECTOR = 512
 
 
+def has_magic(head: bytes) -> bool:
+    """Whether these are the first bytes of a bbolt database, or of a snapshot."""
+    return head.startswith(_MAGIC, _AT)
+
+
 def is_database(path: Path) -> bool:
     """Whether a file is a bbolt database without an appended checksum."""
     with path.open("rb") as file:
-        return path.stat().st_size % _SECTOR == 0 and file.read(_AT + len(_MAGIC)).endswith(_MAGIC)
+        return path.stat().st_size % _SECTOR == 0 and has_magic(file.read(_SECTOR))
 
 
 def complete(path: Path) -> None:

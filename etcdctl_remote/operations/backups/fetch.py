@@ -1,4 +1,4 @@
-"""Find the backup that the operator named, fetch and decrypt it, and check it against its manifest."""
+"""Find the backup that the operator named, fetch, decrypt and unpack it, and check it against its manifest."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from ...backups.certificates import Certificates, certificates
 from ...backups.folder import Folder
 from ...backups.manifest import Content, Manifest, pki_of
 from ...backups.open import Ask, file_of, opened, store_of
+from ...backups.packed import unpack
 from ...backups.provenance import read_provenance
 from ...backups.raw import complete, is_database
 from ...backups.seal import SUFFIX as SEALED
@@ -151,6 +152,8 @@ class Fetcher:
             sealed, path = path, self.folder / copy.name.removesuffix(SEALED)
             unseal(sealed, path, self.cluster.backup.identity, self.sent)
             sealed.unlink()
+        if found is None:
+            unpack(path, self.sent)
         if raw := found is None and is_database(path):
             complete(path)
         _refuse_damaged(path, found)

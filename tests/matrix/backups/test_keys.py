@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import gzip
+import tarfile
+import zipfile
+
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import database_load, drive, full_database
 from tests.cluster.killing import CUT, KILLED
+from tests.cluster.slow_line import slow_line
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -74,3 +79,31 @@ def test_usage_works_during_nospace_and_no_key_is_written(lab3, tmp_path):
     assert "gone" in shown
     assert "secret" not in shown
     assert drive.run(lab3, "restore", "--from", "latest", "--key", "gone", "-y").code == 4
+
+
+def test_packed_snapshots_are_restored_and_a_large_value_passes_a_slow_line(lab3, tmp_path):
+    """The value needs 35 s to the member, and 19 s back."""
+    drive.deploy(lab3)
+    node, digest = lab3.nodes[0], "etcdctl.sh get /large | sha256sum"
+    execute(node, "head -c 1400000 /dev/urandom | etcdctl.sh put /large")
+    wanted = execute(node, digest)
+    drive.edit(lab3, backup=f"{{to: [{tmp_path}/plain]}}")
+    drive.must(lab3, "backup")
+    (snapshot,) = (tmp_path / "plain").glob("*.db")
+    (tmp_path / "etcd.gz").write_bytes(gzip.compress(snapshot.read_bytes()))
+    with zipfile.ZipFile(tmp_path / "etcd.zip", "w", zipfile.ZIP_DEFLATED) as archive:
+        archive.write(snapshot, "on-demand-n1-1643147887")
+    with tarfile.open(tmp_path / "etcd.tgz", "w:gz") as archive:
+        archive.add(snapshot.parent, "backups")
+    assert "/large" in drive.must(lab3, "usage", "--from", str(tmp_path / "etcd.tgz")).out
+
+    execute(node, "etcdctl.sh del /large")
+    drive.must(lab3, "restore", "--from", str(tmp_path / "etcd.zip"), "--confirm", lab3.name)
+    assert execute(node, digest) == wanted
+
+    execute(node, "etcdctl.sh del /large")
+    with slow_line(lab3, down=600e3, up=320e3):
+        drive.must(
+            lab3, "restore", "--from", str(tmp_path / "etcd.gz"), "--prefix", "/", "--confirm", lab3.name
+        )
+    assert execute(node, digest) == wanted

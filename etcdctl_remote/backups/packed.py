@@ -1,0 +1,145 @@
+"""Unpack a snapshot that another tool has stored with gzip, zip or tar. The file is untrusted.
+
+Formats and snapshots are known by their first bytes, since k3s and RKE give a snapshot no suffix. An archive's other
+files, such as RKE's state with its private keys, are left out. No name from an archive becomes a path.
+"""
+
+from __future__ import annotations
+
+import gzip
+import tarfile
+import zipfile
+import zlib
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from itertools import islice
+from pathlib import Path
+from typing import IO, NamedTuple, TypeVar
+
+from ..errors import Refused, unchanged
+from ..plan.steps.snapshot import Damaged
+from ..quantities import size
+from ..untrusted import line
+from .raw import has_magic
+from .spool import refuse_full
+from .store import Sent
+
+LARGEST = 16 << 30
+"""Bytes after unpacking: twice the largest database that etcd recommends."""
+ENTRIES = 10_000
+"""The most files and folders in an archive."""
+NAMED = 5
+SPARE = 64 << 20
+"""Bytes that stay free on this computer."""
+_GZIP, _ZIP = b"\x1f\x8b", (b"PK\3\4", b"PK\5\6")
+_TAR, _TAR_AT, _HEAD = b"ustar", 257, 512
+_OTHERS = {
+    b"\xfd7zXZ\0": "xz",
+    b"BZh": "bzip2",
+    b"\x28\xb5\x2f\xfd": "zstd",
+    b"\x04\x22\x4d\x18": "lz4",
+    b"\x78\x9c": "zlib",
+    b"\x1f\x9d": "compress",
+    b"7z\xbc\xaf": "7-Zip",
+    b"Rar!": "RAR",
+}
+_ENCRYPTED = 1
+"""A flag of an entry in a zip file."""
+_BROKEN = (OSError, EOFError, ValueError, RuntimeError, zlib.error, zipfile.BadZipFile, tarfile.TarError)
+
+T = TypeVar("T")
+
+
+class Entry(NamedTuple):
+    """A file in an archive."""
+
+    name: str
+    open: Callable[[], IO[bytes]]
+
+
+def unpack(path: Path, sent: Sent) -> None:
+    """Replace a packed file by the one snapshot in it. Any other file stays as it is."""
+    for magic, program in _OTHERS.items():
+        if _head(path).startswith(magic):
+            raise _unreadable(path, f"is packed with {program}, but only gzip, zip and tar are read")
+    try:
+        if packed := _head(path).startswith(_GZIP):
+            with gzip.open(path) as content:
+                _replace(path, content, sent)
+        if has_magic(head := _head(path)):
+            return
+        if head.startswith(_ZIP):
+            _unzip(path, sent)
+        elif head.startswith(_TAR, _TAR_AT):
+            _untar(path, sent)
+        elif packed:
+            raise _unreadable(path, "is packed with gzip, but its content is not a snapshot of etcd")
+    except _BROKEN as error:
+        said = f"{path.name} cannot be unpacked: {line(error, 200)}"
+        hint = "the file may be damaged or truncated: copy it again, or choose another backup"
+        raise unchanged(Damaged(said, hint)) from error
+
+
+def _unzip(path: Path, sent: Sent) -> None:
+    with zipfile.ZipFile(path) as archive:
+        files = _limited(path, archive.infolist())
+        if any(each.flag_bits & _ENCRYPTED for each in files):
+            raise _unreadable(path, "is a zip file with a password")
+        # With other methods, Python does not limit the memory of one read.
+        if any(each.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED) for each in files):
+            raise _unreadable(path, "is a zip file with another method than Deflate")
+        _take_snapshot(path, [Entry(each.filename, partial(archive.open, each)) for each in files], sent)
+
+
+def _untar(path: Path, sent: Sent) -> None:
+    with tarfile.open(path, "r:") as archive:
+        files = [each for each in _limited(path, archive) if each.isfile()]
+        extract = partial(tarfile.ExFileObject, archive)
+        _take_snapshot(path, [Entry(each.name, partial(extract, each)) for each in files], sent)
+
+
+def _limited(path: Path, entries: Iterable[T]) -> list[T]:
+    found = list(islice(entries, ENTRIES + 1))
+    if len(found) > ENTRIES:
+        raise _unreadable(path, f"holds more than {ENTRIES} files")
+    return found
+
+
+def _take_snapshot(path: Path, files: Sequence[Entry], sent: Sent) -> None:
+    snapshots = list(filter(_is_snapshot, files))
+    if not snapshots:
+        raise _unreadable(path, f"holds no plain snapshot of etcd (its files: {_named(files) or 'none'})")
+    if len(snapshots) > 1:
+        raise _unreadable(path, f"holds {len(snapshots)} snapshots ({_named(snapshots)})")
+    with snapshots[0].open() as content:
+        _replace(path, content, sent)
+
+
+def _is_snapshot(file: Entry) -> bool:
+    with file.open() as content:
+        return has_magic(content.read(_HEAD))
+
+
+def _replace(path: Path, content: IO[bytes] | gzip.GzipFile, sent: Sent) -> None:
+    """Write the content under the name of the packed file, which is open. Sizes in its headers are not believed."""
+    path.unlink()
+    path.touch(0o600)
+    with path.open("wb") as file:
+        while piece := content.read(1 << 20):
+            if file.tell() + len(piece) > LARGEST:
+                raise _unreadable(path, f"unpacks to more than the limit of {size(LARGEST)}")
+            refuse_full(path.parent, SPARE)
+            sent(file.write(piece))
+
+
+def _head(path: Path) -> bytes:
+    with path.open("rb") as file:
+        return file.read(_HEAD)
+
+
+def _named(files: Sequence[Entry]) -> str:
+    return ", ".join(line(each.name, 100) for each in files[:NAMED]) + (", …" if files[NAMED:] else "")
+
+
+def _unreadable(path: Path, why: str) -> Refused:
+    return unchanged(Refused(f"{path.name} {why}", "unpack it yourself, and give one snapshot to `--from`"))
