@@ -18,6 +18,8 @@ from .bbolt import Database, Entry, Malformed
 
 _KEY, _VALUE, _LEASE = 1, 5, 6
 _ANOTHER = "choose another backup from `backup.list`"
+_COMPACTED = (b"meta", b"scheduledCompactRev")
+"""The bucket and the entry with the revision of the last compaction."""
 _NAME = 17
 """Bytes of an entry's name without the `t`."""
 
@@ -54,6 +56,8 @@ class Revisions:
         """Bytes of free pages, once all revisions are read."""
         self.last = 0
         """The number of the last revision, likewise."""
+        self.current = 1
+        """The revision that etcd reports, likewise. It is higher if a compaction has removed the last deletions."""
 
     def __iter__(self) -> Iterator[Revision]:
         try:
@@ -73,9 +77,12 @@ class Revisions:
                     if entry[1]:  # a restore raises the revision by an empty entry
                         yield _revision(entry, before)
                     before = entry[0]
+                elif (name, entry[0]) == _COMPACTED:
+                    self.current = int.from_bytes(entry[1][:8])
             self.last = max(self.last, int.from_bytes(before[:8]))
         if not has_keys:
             raise Malformed("it has no bucket for keys")
+        self.current = max(self.current, self.last)
         self.free = self._path.stat().st_size - database.used
 
 

@@ -99,7 +99,7 @@ def _measured(table: sqlite3.Connection, path: Path, prefix: bytes, depth: int) 
         live,
         whole - live,
         revisions.free,
-        revisions.last,
+        revisions.current,
         tree(prefix, keys("ORDER BY rowid"), depth),
         tuple(keys(f"AND alive ORDER BY live DESC LIMIT {TOP}")),
         tuple(keys(f"AND writes > 1 ORDER BY writes DESC LIMIT {TOP}")),

@@ -1,0 +1,183 @@
+"""Our readers agree with a real etcd on loopback, after each thing that a task can do to its database."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+from base64 import b64decode
+from contextlib import ExitStack
+from itertools import count
+
+import pytest
+
+from etcdctl_remote.backups.differences import History, differences
+from etcdctl_remote.backups.raw import complete
+from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.observed.keys import Selection
+from etcdctl_remote.operations.backups.fetch import FetchedBackup
+from etcdctl_remote.operations.clients import old_keys
+from etcdctl_remote.operations.keys.restore import keys_in_backup
+from etcdctl_remote.operations.keys.usage import usage
+from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.contract.tls_member import ETCDCTL_TIMEOUTS
+from tests.waiting import PATIENCE, until
+
+PEER = "http://127.0.0.1:1"
+RAISED = ("--bump-revision=1000000000", "--mark-compacted")
+
+
+class Member:
+    """A cluster of one that is stopped, restored and started again."""
+
+    def __init__(self, programs, folder, stack):
+        self.programs, self.folder, self.stack = programs, folder, stack
+        self.data, self.numbers, self.login = folder / "data", count(), ()
+
+    def start(self, version, *flags):
+        self.release = self.programs(version)
+        self.process, self.client = self.stack.enter_context(running_etcd(self.release, self.data, *flags))
+        assert wait_for_leader(self.process, self.client), (self.folder / "log").read_text()[-3000:]
+
+    def stop(self):
+        self.process.terminate()
+        self.process.wait(PATIENCE)
+
+    def run(self, program, *words, check=True):
+        argv = [self.release / program, *map(str, words)]
+        done = subprocess.run(argv, env=ETCDCTL_TIMEOUTS, capture_output=True, timeout=PATIENCE, check=False)
+        assert done.returncode == 0 or not check, done.stderr
+        return done.stdout.decode()
+
+    def etcdctl(self, *words, check=True):
+        return self.run("etcdctl", f"--endpoints={self.client}", *self.login, *words, check=check)
+
+    def everything(self):
+        return json.loads(self.etcdctl("get", "/", "--prefix", "-w", "json"))
+
+    def write(self):
+        """Leave a new key, a rewritten one, an empty one with a lease, and as the last write a deletion."""
+        number = next(self.numbers)
+        self.etcdctl("put", f"/new/{number}", "x" * 9000)
+        self.etcdctl("put", "/again", number)
+        self.etcdctl("put", "/lock", "", "--lease", self.etcdctl("lease", "grant", 3600).split()[1])
+        self.etcdctl("put", "/gone", number)
+        self.etcdctl("del", "/gone")
+
+    def compact(self):
+        self.etcdctl("compact", "--physical", self.everything()["header"]["revision"])
+
+    def restore(self, version, snapshot):
+        self.stop()
+        self.data.rename(self.folder / f"moved-aside.{next(self.numbers)}")
+        tool, *raised = ("etcdctl",) if version.startswith("3.4") else ("etcdutl", *RAISED)
+        member = ("--name=n1", f"--initial-cluster=n1={PEER}", f"--initial-advertise-peer-urls={PEER}")
+        self.run(tool, "snapshot", "restore", snapshot, f"--data-dir={self.data}", *member, *raised)
+        self.start(version)
+
+    def assert_read(self):
+        """Check a new snapshot, and return it."""
+        path = self.folder / f"{next(self.numbers)}.db"
+        self.etcdctl("snapshot", "save", path)
+        assert_holds(path, self.everything())
+        return path
+
+    def assert_read_after_upkeep(self):
+        self.assert_read()
+        self.write()
+        before = History.read("before", self.assert_read())
+        self.compact()
+        self.assert_read()
+        self.etcdctl("defrag")
+        after = self.assert_read()
+        assert list(differences(before, History.read("after", after))) == []
+        return after
+
+
+def assert_holds(path, answer):
+    revision = answer["header"]["revision"]
+    wanted = {
+        b64decode(each["key"]): (b64decode(each.get("value", "")), "lease" in each)
+        for each in answer.get("kvs", ())
+    }
+    found = keys_in_backup(FetchedBackup(path, path.name), Selection((b"",)))
+    assert {each.key: (each.value, each.leased) for each in found} == wanted
+    measured, old = usage(path), old_keys.in_file(path)
+    assert (measured.tree.keys, old.count) == (len(wanted), len(wanted))
+    assert old.leased == {key for key, (_, leased) in wanted.items() if leased}
+    assert (measured.revision, History.read("n1", path).last) == (revision, revision)
+
+
+@pytest.fixture
+def member(programs, tmp_path):
+    with ExitStack() as stack:
+        yield Member(programs, tmp_path, stack)
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_a_database_is_read_after_two_restores_an_undo_and_a_recovery(member, version, tmp_path):
+    member.start(version)
+    first = member.assert_read_after_upkeep()
+    member.restore(version, first)
+    member.restore(version, member.assert_read())
+    member.assert_read_after_upkeep()
+
+    # An undo and a recovery both restore the snapshot of a temporary etcd: on old data, and on a killed member's.
+    for data in (min(tmp_path.glob("moved-aside.*")), None):
+        member.write()
+        member.process.kill()
+        member.stop()
+        member.data = data or member.data
+        member.start(version, "--force-new-cluster")
+        member.restore(version, member.assert_read())
+        member.assert_read_after_upkeep()
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_a_database_is_read_with_an_alarm_with_auth_and_as_a_members_file(member, version, tmp_path):
+    member.start(version, "--quota-backend-bytes=1000000", "--bcrypt-cost=4")
+    member.write()
+    until(lambda: not member.etcdctl("put", "/large", "x" * 100_000, check=False))
+    assert "NOSPACE" in member.etcdctl("alarm", "list")
+    member.assert_read()
+    member.compact()
+    for words in ("defrag", "alarm disarm", "user add root:x", "user grant-role root root", "auth enable"):
+        member.etcdctl(*words.split())
+    member.login = ("--user=root:x",)
+    member.assert_read_after_upkeep()
+    member.etcdctl("auth", "disable")
+    member.login = ()
+
+    answer = member.everything()
+    member.stop()
+    raw = shutil.copy(member.data / "member/snap/db", tmp_path / "raw.db")
+    complete(raw)
+    assert_holds(raw, answer)
+    member.restore(version, raw)
+    member.assert_read()
+
+
+def test_a_restored_database_is_read_after_each_upgrade_and_downgrade(member):
+    def status():
+        return json.loads(member.etcdctl("endpoint", "status", "-w", "json"))[0]["Status"]
+
+    def wait_for_storage(version):
+        until(lambda: status().get("storageVersion", "3.5")[:3] == version[:3], status)
+
+    oldest, *newer = sorted(FOR_TESTS)
+    member.start(oldest)
+    member.assert_read_after_upkeep()
+    for version in newer:
+        member.stop()
+        member.start(version)
+        wait_for_storage(version)
+        member.restore(version, member.assert_read_after_upkeep())
+        member.write()
+    for version in reversed(newer[:-1]):
+        member.etcdctl("downgrade", "enable", version[:3])
+        wait_for_storage(version)
+        member.assert_read()
+        member.stop()
+        member.start(version)
+        member.assert_read_after_upkeep()
+        until(lambda: not status().get("downgradeInfo", {}).get("enabled"), status)
