@@ -2,6 +2,9 @@
 
 In an expression, `JOB` stands for the members' label and `CLUSTER` for that of our own textfiles (`certs --metrics`,
 `backup.list --metrics`). In a text, `NODE` stands for the member's name.
+
+No planned task may fire a rule. So a rule about a rate lasts longer than its window, and one about a restart lasts
+longer than Prometheus shows a single sample: a minute, by default.
 """
 
 from __future__ import annotations
@@ -32,14 +35,23 @@ ROUND_TRIP = quantile("network_peer_round_trip_time", "10m")
 QUOTA_USED = "etcd_mvcc_db_total_size_in_bytes{JOB} / etcd_server_quota_backend_bytes{JOB}"
 _VOTERS = "up{JOB} unless on (instance) last_over_time(etcd_server_is_learner{JOB}[1d]) == 1"
 _DAY = 86400
+_LEADERS = "etcd_server_leader_changes_seen_total{JOB}"
+_FLAPPING = f"increase({_LEADERS}[15m]) > 4 and ({_LEADERS} > 5 or increase({_LEADERS}[1h]) > 15)"
+"""A rolling restart counts twice: the transfer, and the first leader that a new process sees. But it also resets the
+counter, so one process must have seen all the changes. Leaders that crash in turn show by outlasting any task."""
+_GROWING = " and ".join(
+    f"predict_linear(etcd_mvcc_db_total_size_in_bytes{{JOB}}[{window}], 4 * 3600) > etcd_server_quota_backend_bytes{{JOB}}"
+    for window in ("4h", "20m")
+)
+"""In the long window alone, the one jump of a restore or a new member looks like growth for hours."""
 
 ALERTS = (
-    Alert("MemberDown", "warning", "up{JOB} == 0", "1m", "NODE does not answer", "status"),
+    Alert("MemberDown", "warning", "up{JOB} == 0", "15m", "NODE does not answer", "status"),
     Alert("NoQuorum", "critical", f"sum({_VOTERS}) <= count({_VOTERS}) / 2 or absent(up{{JOB}})", "1m",
           "no majority of the voters answers Prometheus", "status"),
-    Alert("NoLeader", "critical", "etcd_server_has_leader{JOB} == 0", "30s",
+    Alert("NoLeader", "critical", "etcd_server_has_leader{JOB} == 0", "1m",
           "NODE has no leader, and accepts no writes", "status"),
-    Alert("LeaderChanges", "warning", "max(increase(etcd_server_leader_changes_seen_total{JOB}[15m])) > 4", "5m",
+    Alert("LeaderChanges", "warning", f"max({_FLAPPING})", "5m",
           "the leader keeps changing", "logs --level warn --since 30m"),
     Alert("Alarm", "critical", "max by (alarm_type) (etcd_debugging_server_alarms{JOB}) > 0", "30s",
           "the alarm {{ $labels.alarm_type }} stops all writes", "alarms.resolve"),
@@ -47,15 +59,14 @@ ALERTS = (
           "the database of NODE is at its quota, where writes stop", "status"),
     Alert("DatabaseNearlyFull", "warning", f"0.8 < {QUOTA_USED} <= 0.95", "10m",
           "the database of NODE takes over 80 % of its quota", "status"),
-    Alert("DatabaseGrowing", "warning",
-          "predict_linear(etcd_mvcc_db_total_size_in_bytes{JOB}[4h], 4 * 3600) > etcd_server_quota_backend_bytes{JOB} "
-          f"and {QUOTA_USED} > 0.5", "30m", "the database of NODE will reach its quota within four hours", "compact"),
+    Alert("DatabaseGrowing", "warning", f"{_GROWING} and {QUOTA_USED} > 0.5", "30m",
+          "the database of NODE will reach its quota within four hours", "compact"),
     Alert("DatabaseFragmented", "warning",
           "etcd_mvcc_db_total_size_in_use_in_bytes{JOB} / etcd_mvcc_db_total_size_in_bytes{JOB} < 0.5 "
           f"and {QUOTA_USED} > 0.5", "6h", "most of the large database of NODE is free pages", "defrag"),
     Alert("DiskSlow", "warning", f"0.02 < {FSYNC} <= 0.1", "15m",
           "NODE needs over 20 ms to sync its log; etcd asks for 10", "logs --node NODE --level warn --since 30m"),
-    Alert("DiskVerySlow", "critical", f"{FSYNC} > 0.1", "5m",
+    Alert("DiskVerySlow", "critical", f"{FSYNC} > 0.1", "10m",
           "NODE needs over 100 ms to sync its log, which can cause elections",
           "logs --node NODE --level warn --since 30m"),
     Alert("PeersSlow", "warning", f"{ROUND_TRIP} > ELECTION / 5", "15m",

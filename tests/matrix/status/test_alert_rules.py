@@ -76,6 +76,28 @@ CASES = {
     "BackupsUnchecked": tuple({f"{OURS}backup_store_up": each} for each in (0, 1)),
 }
 
+LEADERS = "etcd_server_leader_changes_seen_total"
+# A list has a value for each minute, and the last one stays.
+EVENTS = {
+    "two rolling restarts and a transfer": ("LeaderChanges", {LEADERS: [40] * 20 + [41, 1, 2, 1, 2]}, False),
+    "six rolling restarts": ("LeaderChanges", {LEADERS: [40] * 20 + [1, 2] * 6}, False),
+    "five elections": ("LeaderChanges", {LEADERS: [1] * 20 + [2, 3, 4, 5, 6]}, True),
+    "elections after a restart": ("LeaderChanges", {LEADERS: [40] * 20 + [1, 3, 6]}, True),
+    "leaders crash in turn": ("LeaderChanges", {LEADERS: [1, 1, 2, 2, 3, 3] * 8}, True),
+    "a slow reboot": ("MemberDown", {"up": [1] + [0] * 14 + [1]}, False),
+    "a host that stays down": ("MemberDown", {"up": [1] + [0] * 16 + [1]}, True),
+    "one sample during a start": ("NoLeader", {"etcd_server_has_leader": [1, 0, 1]}, False),
+    "two samples without a leader": ("NoLeader", {"etcd_server_has_leader": [1, 0, 0, 1]}, True),
+    "a restore of more data": ("DatabaseGrowing", {SIZE: [100] * 240 + [700], **QUOTA}, False),
+    "a new member gets the data": ("DatabaseGrowing", {SIZE: [1, 1, 700], **QUOTA}, False),
+    "three minutes of copying": (
+        "DiskVerySlow",
+        within(FSYNC, 0.128, 0.256)
+        | {f'{FSYNC} le="{bound}"': [0] * 10 + [60, 120, 180] for bound in (0.256, "+Inf")},
+        False,
+    ),
+}
+
 
 def series(name, value):
     metric, _, own = name.partition(" ")
@@ -87,10 +109,11 @@ def series(name, value):
     }
     labels["instance"] = labels["node"]
     text = ",".join(f'{label}="{each}"' for label, each in labels.items())
-    return {
-        "series": f"{metric}{{{text}}}",
-        "values": f"{value}{'' if isinstance(value, str) else '+0'}x{MINUTES}",
-    }
+    if isinstance(value, list):
+        values = " ".join(map(str, value)) + f"+0x{MINUTES - len(value)}"
+    else:
+        values = f"{value}{'' if isinstance(value, str) else '+0'}x{MINUTES}"
+    return {"series": f"{metric}{{{text}}}", "values": values}
 
 
 @pytest.fixture
@@ -118,5 +141,21 @@ def test_an_alert_fires_only_when_it_should(folder, name):
     ]
     (folder / "test.yml").write_text(
         yaml.safe_dump({"rule_files": ["alerts.yml"], "evaluation_interval": "1m", "tests": tests})
+    )
+    promtool(folder, "test", "rules", "test.yml")
+
+
+@pytest.mark.parametrize("event", EVENTS)
+def test_planned_work_fires_at_no_time_but_a_similar_fault_does(folder, event):
+    name, given, fires = EVENTS[event]
+    ever = f'count(count_over_time(ALERTS{{alertname="Etcd{name}", alertstate="firing"}}[{MINUTES}m]))'
+    expected = [{"labels": "{}", "value": 1}] if fires else []
+    test = {
+        "interval": "1m",
+        "input_series": [series(*each) for each in given.items()],
+        "promql_expr_test": [{"expr": ever, "eval_time": f"{MINUTES}m", "exp_samples": expected}],
+    }
+    (folder / "test.yml").write_text(
+        yaml.safe_dump({"rule_files": ["alerts.yml"], "evaluation_interval": "30s", "tests": [test]})
     )
     promtool(folder, "test", "rules", "test.yml")

@@ -43,7 +43,7 @@ def test_a_port_without_tls_needs_no_certificate(lab_factory, tmp_path):
         assert_quiet_and_drawn(found, tmp_path)
 
 
-def test_alerts_fire_for_a_full_database_a_member_down_and_no_leader(lab_factory, tmp_path):
+def test_alerts_fire_for_a_full_database_and_no_leader_and_a_member_down_is_pending(lab_factory, tmp_path):
     lab = lab_factory(version="3.7.5")
     n1, n2, n3 = lab.nodes
     drive.edit(lab, settings="{quota-backend-bytes: 32MiB}")
@@ -58,9 +58,28 @@ def test_alerts_fire_for_a_full_database_a_member_down_and_no_leader(lab_factory
         assert_quiet_and_drawn(found, tmp_path)
         execute(n1, FILL)
         execute(n3, "systemctl stop etcd")
-        fire(("EtcdAlarm", None), ("EtcdMemberDown", "n3"))
+        fire(("EtcdAlarm", None))
+        until(lambda: ("EtcdMemberDown", "n3") in found.alerts("pending"), found.alerts)
         assert "EtcdDatabaseFull" in {name for name, _ in found.alerts()}  # the members' files differ in size
         assert "`etcdctl-remote alarms.resolve`" in found.alerts()["EtcdAlarm", None]
         assert {name for name, _ in found.alerts()}.isdisjoint({"EtcdNoQuorum", "EtcdNoLeader"})
         execute(n2, "systemctl stop etcd")
         fire(("EtcdNoLeader", "n1"), ("EtcdNoQuorum", None))
+
+
+def test_four_rolling_restarts_raise_no_alert_but_a_leader_that_keeps_changing_does(lab_factory, tmp_path):
+    lab = lab_factory(version="3.5.37")
+    drive.edit(lab, ports="{metrics: {port: 2381, tls: false}}")
+    drive.deploy(lab)
+    drive.must(lab, "monitoring", "--out", str(tmp_path))
+    with prometheus.scraping(tmp_path) as found:
+        drive.must(lab, "upgrade", "--to", "3.7.5", "-y", "--confirm", lab.name)
+        drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
+        until(lambda: found.values("up") == ["1"] * 3)
+        assert found.values("increase(etcd_server_leader_changes_seen_total[15m]) > 4")
+        assert found.get("query", query='ALERTS{alertname="EtcdLeaderChanges"}[1h]')["result"] == []
+        assert found.get("query", query='ALERTS{alertstate="firing"}[1h]')["result"] == []
+
+        for node in lab.nodes * 2:
+            drive.must(lab, "move-leader", "--to", node.name, "-y")
+        until(lambda: ("EtcdLeaderChanges", None) in found.alerts("pending"), found.alerts)
