@@ -50,7 +50,7 @@ _BROKEN = (OSError, EOFError, ValueError, RuntimeError, zlib.error, zipfile.BadZ
 T = TypeVar("T")
 
 
-class Entry(NamedTuple):
+class _File(NamedTuple):
     """A file in an archive."""
 
     name: str
@@ -88,14 +88,14 @@ def _unzip(path: Path, sent: Sent) -> None:
         # With other methods, Python does not limit the memory of one read.
         if any(each.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED) for each in files):
             raise _unreadable(path, "is a zip file with another method than Deflate")
-        _take_snapshot(path, [Entry(each.filename, partial(archive.open, each)) for each in files], sent)
+        _take_snapshot(path, [_File(each.filename, partial(archive.open, each)) for each in files], sent)
 
 
 def _untar(path: Path, sent: Sent) -> None:
     with tarfile.open(path, "r:") as archive:
         files = [each for each in _limited(path, archive) if each.isfile()]
         extract = partial(tarfile.ExFileObject, archive)
-        _take_snapshot(path, [Entry(each.name, partial(extract, each)) for each in files], sent)
+        _take_snapshot(path, [_File(each.name, partial(extract, each)) for each in files], sent)
 
 
 def _limited(path: Path, entries: Iterable[T]) -> list[T]:
@@ -105,7 +105,7 @@ def _limited(path: Path, entries: Iterable[T]) -> list[T]:
     return found
 
 
-def _take_snapshot(path: Path, files: Sequence[Entry], sent: Sent) -> None:
+def _take_snapshot(path: Path, files: Sequence[_File], sent: Sent) -> None:
     snapshots = list(filter(_is_snapshot, files))
     if not snapshots:
         raise _unreadable(path, f"holds no plain snapshot of etcd (its files: {_named(files) or 'none'})")
@@ -115,7 +115,7 @@ def _take_snapshot(path: Path, files: Sequence[Entry], sent: Sent) -> None:
         _replace(path, content, sent)
 
 
-def _is_snapshot(file: Entry) -> bool:
+def _is_snapshot(file: _File) -> bool:
     with file.open() as content:
         return has_magic(content.read(_HEAD))
 
@@ -137,7 +137,7 @@ def _head(path: Path) -> bytes:
         return file.read(_HEAD)
 
 
-def _named(files: Sequence[Entry]) -> str:
+def _named(files: Sequence[_File]) -> str:
     return ", ".join(line(each.name, 100) for each in files[:NAMED]) + (", …" if files[NAMED:] else "")
 
 
