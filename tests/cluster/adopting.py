@@ -42,10 +42,11 @@ def edit(lab, **sections):
 
 
 def managers(lab, installer):
-    """Say for each node who runs its etcd: `ours`, `theirs`, or `nobody`."""
+    """Say for each node who runs its etcd: `ours`, `theirs`, `nobody`, or `unknown` in the middle of a change."""
     script = """pid=$(pgrep -x etcd) || { echo nobody; exit; }
     if grep -qz ^ETCDCTL_REMOTE_DIGEST= /proc/$pid/environ; then echo ours
-    else grep -q "/$1\\$" /proc/$pid/cgroup && systemctl is-enabled -q "$1" && echo theirs; fi"""
+    elif grep -q "/$1\\$" /proc/$pid/cgroup && systemctl is-enabled -q "$1"; then echo theirs
+    else echo unknown; fi"""
     return each(lab.nodes, lambda node: execute(node, script, installer.unit).strip())
 
 
