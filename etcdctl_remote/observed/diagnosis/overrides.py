@@ -106,6 +106,8 @@ def _so_far(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
     if host.unit.flags and host.unit.digest and host.unit.digest in unit[0].text:
         running = dict(flag.lstrip("-").partition("=")[::2] for flag in host.unit.flags)
         found = {name: running.get(name, "") for name in FIXED}
+        if host.installed and found["data-dir"] == host.installed.data:
+            del found["data-dir"]  # the same directory, though the unit may reach it by a link
     else:
         logs = [line.value for line in option(unit, "AssertPathExistsGlob") if "/member/wal/" in line.value]
         found = {"data-dir": logs[0][1:].partition("/member/wal/")[0], "wal-dir": ""} if logs else {}

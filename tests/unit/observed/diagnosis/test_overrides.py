@@ -87,6 +87,13 @@ def test_a_unit_that_a_deploy_has_corrected_may_replace_the_edited_process(tmp_p
     assert overrides(tmp_path, {}, edited) == []
 
 
+@pytest.mark.parametrize("linked", [True, False])
+def test_a_unit_may_name_the_data_by_a_link_but_not_a_copy(tmp_path, linked):
+    host = HOST if linked else replace(HOST, installed=replace(UNIT_CONFIG, data="/old"))
+    files = {UNIT: TEXT.replace("--data-dir=/var/lib/etcd", "--data-dir=/old")}
+    assert overrides(tmp_path, files, host) == ([] if linked else [f"{UNIT} sets --data-dir=/old"])
+
+
 def test_variables_of_other_programs_stay_on_the_host(tmp_path):
     said = answer(tmp_path, {MINE: "EnvironmentFile=ROOT/e", "e": f"PASSWORD=hunter2\n{FORCE}"})
     assert (FORCE in said, "hunter2" in said) == (True, False)
