@@ -32,7 +32,8 @@ _THAW = {"signal": ("the signal STOP", "kill -s CONT"), "freezer": ("the cgroup 
 
 def obstacles(host: HostState) -> tuple[Obstacle, ...]:
     """List them, a cause before its effects: on a read-only disk, no file is writable."""
-    found = (*host.overrides, *(each for check in _CHECKS for each in check(host)), damaged_database(host))
+    others = (each for check in _CHECKS for each in check(host))
+    found = (*_flags(host), *host.overrides, *others, damaged_database(host))
     return tuple(filter(None, found))
 
 
@@ -228,4 +229,4 @@ def damaged_database(host: HostState) -> Obstacle | None:
     return Obstacle(seen, f"replace the member with `replace-node --name {host.node}`")
 
 
-_CHECKS = (_unit, _disk, missing_account, _files, _permissions, _limits, _flags)
+_CHECKS = (_unit, _disk, missing_account, _files, _permissions, _limits)
