@@ -150,7 +150,7 @@ def _last_primary(scope: PatroniScope) -> bytes:
     members = scope.members
     if scope.config.get("standby_cluster"):
         found = [name for name, said in members.items() if said.get("role") == "standby_leader"]
-    elif all(said.get("role") == "replica" and all(_position(said)) for said in members.values()):
+    elif all(said.get("role") == "replica" for said in members.values()) and _comparable(members.values()):
         furthest = max(map(_position, members.values()))
         sources = (name for name, said in members.items() if said.get("replication_state") != "streaming")
         found = [
@@ -159,6 +159,11 @@ def _last_primary(scope: PatroniScope) -> bytes:
     else:
         found = []
     return found[0] if len(found) == 1 else b""
+
+
+def _comparable(reports: Collection[Mapping[str, Any]]) -> bool:
+    """Whether all report their position. An only member needs no timeline: it may allow no replication to read it."""
+    return all(wal and (timeline or len(reports) == 1) for timeline, wal in map(_position, reports))
 
 
 def _may_have_led(scope: PatroniScope, name: bytes) -> bool:

@@ -54,6 +54,11 @@ def test_replica_of_an_absent_primary_is_not_promoted(recorded):
     assert written(members, **recorded) is None
 
 
+def test_only_a_single_member_is_promoted_without_its_timeline():
+    assert next_write(scopes({"a": member(timeline=None)})[PREFIX], [b"a"], 21).value == b'{"member": "a"}'
+    assert written({"a": member(timeline=None), "b": member()}) is None
+
+
 def test_no_member_is_promoted_if_none_was_known():
     assert next_write(scopes({"b": member()})[PREFIX], [], 21) is None
 
