@@ -18,6 +18,7 @@ from .sockets import Source, admitted
 CHECK = "network"
 UNREAD = "ALERT_INTERNAL_ERROR"
 """OpenSSL's name for the alert of an etcd that cannot read its own certificate, which it reads at each handshake."""
+_REJECTED = ("ALERT_UNKNOWN_CA", "ALERT_BAD_CERTIFICATE")
 SKIP_SAN = ("peer-skip-client-san-verification", "experimental-peer-skip-client-san-verification")
 
 
@@ -27,12 +28,18 @@ def reach(
     """Turn a probe into findings: one for each blocked port, wrong address or wrong certificate."""
     found = [
         *blocked(cluster, facts, probe.trials),
-        *mistaken(probe.trials),
+        *mistaken(trial for trial in probe.trials if not _awaits_signature(generation, trial)),
         *_sources(cluster, generation, probe),
         *_unprobed(cluster, facts, probe),
     ]
     bad = {finding.node for finding in found}
     return [*(_good(name, probe) for name in facts if name not in bad and _tried(name, probe)), *found]
+
+
+def _awaits_signature(generation: Generation, trial: Trial) -> bool:
+    """Whether a member, whose own certificate was right, has rejected the placeholder of a new node."""
+    slot = trial.conn.source, Kind.PEER if trial.conn.kind == "peer" else Kind.CLIENT
+    return slot in generation.pending and slot not in generation.present and trial.seen.endswith(_REJECTED)
 
 
 def _tried(node: str, probe: Probe) -> bool:

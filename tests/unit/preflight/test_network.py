@@ -10,7 +10,7 @@ from ipaddress import ip_address
 from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.findings import Finding, Grade
-from etcdctl_remote.pki.profiles import Address
+from etcdctl_remote.pki.profiles import Address, Kind
 from etcdctl_remote.preflight.bash_dial import judge
 from etcdctl_remote.preflight.connections import Connection, Trial, among, split
 from etcdctl_remote.preflight.facts import Facts
@@ -211,6 +211,17 @@ def test_tls_failure_names_source_target_and_address() -> None:
     trial = Trial(way("n1", "n2", "client"), "certificate", "unable to get local issuer certificate")
     (bad,) = [f for f in findings([trial]) if f.result is Grade.FAIL]
     assert "n1 → n2 (10.226.82.12 port 2379): TLS failed: unable to get local issuer" in bad.message
+
+
+def test_members_may_reject_only_the_placeholder_of_a_new_node():
+    planned = replace(certificates(), pending={("n1", Kind.PEER): None})
+    trials = (
+        Trial(way("n1", "n2", "peer"), "certificate", "TLSV1_ALERT_UNKNOWN_CA"),
+        Trial(way("n1", "n3", "peer"), "certificate", "unable to get local issuer certificate"),
+        Trial(way("n2", "n3", "peer"), "certificate", "TLSV1_ALERT_UNKNOWN_CA"),
+    )
+    found = reach(cluster(), planned, {}, Probe(trials=trials))
+    assert [f.message[:7] for f in found if f.result is Grade.FAIL] == ["n1 → n3", "n2 → n3"]
 
 
 def test_bash_connect_result_overrides_the_ssh_error() -> None:
