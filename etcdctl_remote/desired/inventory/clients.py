@@ -9,6 +9,11 @@ from .yamltree import Finding, Path, mapping
 
 PATRONI_PREFIX = "/service/"
 """Patroni's default `namespace`."""
+STATIC_POD = "static-pod"
+"""The `reload` that is built in, for kubeadm's API server."""
+_NEEDS_READY = (
+    f"`{STATIC_POD}` could stop all API servers at once; add `ready: curl -sfk https://localhost:6443/readyz`"
+)
 _WITHOUT_PREFIX = ("patroni", "apiserver", "prometheus")
 _WITH_PASSWORDS = (
     "etcd takes no user from a certificate here, and kube-apiserver cannot log in with a password"
@@ -39,6 +44,8 @@ def errors(data: object) -> Iterator[Finding]:
                 True,
                 'with `auth`, a client may use only the keys under its `prefix`; add one, or "" for all',
             )
+        if client.get("reload") == STATIC_POD and not client.get("ready"):
+            yield (*path, "reload"), False, _NEEDS_READY
         yield from _place(path, client)
     yield from _twice(data)
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from ... import scripts
 from ...desired.client_files import CURRENT, LOADED, ClientFiles
+from ...desired.inventory.clients import STATIC_POD
 from ...desired.inventory.model import ClientSpec
 from ...errors import CommandFailed
 from ...pki import disk, gitignore
@@ -20,8 +21,6 @@ READY_SECONDS = 120
 RELOAD_SECONDS = 300
 NOT_READY = 69
 """The script's exit code."""
-STATIC_POD = "static-pod"
-"""The `reload` that is built in, for kubeadm's API server."""
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 
 

@@ -16,6 +16,7 @@ from tests.unit.desired.inventories import parse_inventory
         ("auth: true\nclients: {app: {}}", "only the keys under its `prefix`"),
         ("auth: true\nsettings: {auth-token: simple}", "remove `auth-token`"),
         ("auth: true\ntls: {clients: off}\nclients: {k: {kind: apiserver}}", "cannot log in with a password"),
+        ("clients: {k: {kind: apiserver, hosts: [cp1], reload: static-pod}}", "add `ready: "),
         ("clients: {n1: {}}", "is the name of a node"),
         ("clients: {app: {group: app}}", "`group` needs `hosts`"),
         ("clients: {app: {hosts: [db1], to: /etc}}", "only this client uses"),
