@@ -74,4 +74,4 @@ def _not_updated(problem: Problem) -> Plan:
         *hosts,
         "when that is fixed, run `backup.schedule`",
     )
-    return Plan("", notes=notes, incomplete=True)
+    return Plan("", notes=notes, left_out=("the backup schedule",), incomplete=True)

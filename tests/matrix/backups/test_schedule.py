@@ -169,15 +169,17 @@ def small_disks(lab: Lab) -> Iterator[None]:
 
 
 def test_a_full_disk_gets_no_backup(lab: Lab) -> None:
-    """Refused with what is missing, and the unit has failed; nothing half is there, and etcd runs on."""
+    """Refused with what is missing, on each node, also out of turn; nothing half is there, and etcd runs on."""
     pids = drive.pids(lab)
     with small_disks(lab):
         fired = fire(lab)
         assert list(backups(lab).values()) == [[faults.BALLAST]] * 3
-    (failed,) = [said for result, said in fired.values() if result != "success"]
-    assert re.search(rf"^{folder(lab)} has -\d+ bytes free for backups, but \d+ are needed: ", failed)
+    failed = [said for result, said in fired.values() if result != "success"]
     status = drive.document(lab, "status")
-    assert (status["advice_codes"], failed in status["advice"][0]) == (["schedule-failed"], True)
+    assert status["advice_codes"] == ["schedule-failed"] * 3
+    for said, advice in zip(failed, status["advice"], strict=True):
+        assert re.search(rf"^{folder(lab)} has -\d+ bytes free for backups, but \d+ are needed: ", said)
+        assert said in advice
     assert follow(lab) == ["backup.schedule"]
     assert drive.pids(lab) == pids
 
