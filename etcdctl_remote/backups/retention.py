@@ -4,6 +4,7 @@ One backup is kept for each hour, day, week and month (UTC) that has any: the ne
 the cluster was rebuilt with another id in that period, one is kept for each id.
 
 The policy is also applied without the disputed and unconfirmed backups, so that a long outage pushes out no good one.
+After a downgrade, it is also applied to those that the cluster's version can restore.
 
 A backup dated in the future is always kept, and does not count for any period.
 
@@ -17,7 +18,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from ..desired.inventory.model import KeepSpec
+from ..desired.inventory.model import KeepSpec, Version
 from .manifest import Manifest
 from .order import newest_first
 
@@ -45,6 +46,7 @@ def judge(
     now: datetime,
     unproven: Collection[str] = (),
     made: Sequence[str] = (),
+    version: Version | None = None,
 ) -> tuple[Decision, ...]:
     """Judge the backups of one cluster in one store, newest first. The origin of the `unproven` ones is not proven.
 
@@ -60,6 +62,8 @@ def judge(
     known = everything[len(ahead) :]
     found, other = (newest_first(known, unproven, made, by_revision=by) for by in (False, True))
     kept = [*_staying(found, keep, unproven), *(_staying(other, keep, unproven) if other != found else ())]
+    if version:
+        kept += _staying([each for each in found if not each.too_new_for(version)], keep, unproven)
     judged = (
         Decision(each, tuple(why for why in kept[0] if any(each in one[why] for one in kept)))
         for each in found

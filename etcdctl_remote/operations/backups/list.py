@@ -110,7 +110,7 @@ def listed(cluster: ClusterSpec, stores: Iterable[BackupStore], now: datetime) -
     def read(store: BackupStore) -> StoreListing:
         found = look(store, cluster.name, by)
         unproven = by.unproven(found.doubts)
-        verdicts = judge(found.manifests, cluster.backup.keep, now, unproven, by.made)
+        verdicts = judge(found.manifests, cluster.backup.keep, now, unproven, by.made, cluster.version)
         place = StoreListing(
             store.url, found, verdicts, unproven=unproven, hidden=hidden_backups(store, cluster.name)
         )

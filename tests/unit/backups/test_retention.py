@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.backups.manifest import Manifest, pki_of
 from etcdctl_remote.backups.retention import judge
-from etcdctl_remote.desired.inventory.model import KeepSpec
+from etcdctl_remote.desired.inventory.model import KeepSpec, Version
 
 from .manifests import NOW, manifest
 
@@ -185,3 +185,9 @@ def test_backups_of_a_long_outage_push_out_no_confirmed_one():
     found[:3] = [replace(each, agreement=outage) for each in found[:3]]
     kept = [bool(each.why) for each in judge(found, KeepSpec(2, 0, 0, 0, 0), LATER)]
     assert kept == [True, True, False, True, True, False]
+
+
+def test_after_a_downgrade_the_newest_backup_that_restores_stays():
+    older, old = (replace(manifest(NOW - timedelta(days=days)), version="3.5.37") for days in (2, 1))
+    found = judge([manifest(), old, older], KeepSpec(1, 0, 0, 0, 0), LATER, version=Version(3, 5, 37))
+    assert [each.manifest for each in found if not each.why] == [older]
