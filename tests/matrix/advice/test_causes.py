@@ -252,9 +252,8 @@ def test_a_member_that_is_listed_under_the_name_of_its_copy_gets_its_own_back(la
     execute(original, "systemctl kill -s STOP etcd")
     copy_files(original, copy, "/var/lib/etcd")
     execute(copy, "timeout 60 systemctl start etcd; systemctl stop etcd")
-    execute(
-        lab.node("n1"), "systemctl restart --no-block etcd"
-    )  # a new term forgets what the copy acknowledged
+    # One heartbeat of this term would crash the original, because it lacks what the copy has acknowledged.
+    execute(lab.node("n1"), "systemctl stop etcd")
     execute(original, "systemctl kill -s CONT etcd")
     execute(lab.node("n1"), "timeout 60 systemctl start etcd")
     assert ends_well(lab) == ["replace-node --name n2", "restart --node n3"]

@@ -89,7 +89,7 @@ def test_a_unit_that_a_deploy_has_corrected_may_replace_the_edited_process(tmp_p
 
 @pytest.mark.parametrize("linked", [True, False])
 def test_a_unit_may_name_the_data_by_a_link_but_not_a_copy(tmp_path, linked):
-    host = HOST if linked else replace(HOST, installed=replace(UNIT_CONFIG, data="/old"))
+    host = replace(HOST, installed=replace(UNIT_CONFIG, data="/var/lib/etcd" if linked else "/old"))
     files = {UNIT: TEXT.replace("--data-dir=/var/lib/etcd", "--data-dir=/old")}
     assert overrides(tmp_path, files, host) == ([] if linked else [f"{UNIT} sets --data-dir=/old"])
 
