@@ -10,6 +10,7 @@ from pathlib import Path
 from ... import untrusted
 from ...backups.revisions import Revisions
 from ...backups.spool import spool
+from ...backups.stored_cluster import StoredCluster, stored_cluster
 from ...errors import Failed
 from ...observed import patroni
 from ...observed.keys import KeyValue
@@ -32,6 +33,7 @@ class OldKeys:
     count: int = 0
     leased: frozenset[bytes] = frozenset()
     scopes: Scopes = field(default_factory=dict)
+    cluster: StoredCluster = field(default_factory=StoredCluster)
 
     def notes(self, *, with_patroni: bool) -> Iterator[str]:
         """Count the keys with a lease that come back."""
@@ -67,7 +69,9 @@ def in_file(path: Path) -> OldKeys:
     except Damaged:
         return OldKeys()
     with_lease = frozenset(key for key in leased if leased[key])
-    return OldKeys(revisions.last, len(leased), with_lease, patroni.scopes(last.values()))
+    return OldKeys(
+        revisions.last, len(leased), with_lease, patroni.scopes(last.values()), stored_cluster(path)
+    )
 
 
 def newest(session: Session, directories: Mapping[str, Sequence[str]]) -> OldKeys:

@@ -41,7 +41,7 @@ class Pause:
     @property
     def into(self) -> Path:
         """Where the changed snapshot is saved."""
-        return self.folder / "patroni-paused.snapshot"
+        return self.folder / "edited.snapshot"
 
     @property
     def needed(self) -> bool:

@@ -25,7 +25,9 @@ from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import CreateUser, InstallUnit, Remove
 from ...plan.steps.restore import Places, PrepareData, SwapData
+from ...secret import Login
 from ..carry_out import take_back
+from ..clients.old_keys import OldKeys
 from ..clients.pause_patroni import Pause
 from ..deploy.start_stop import DEADLINE
 from ..rollout import pending_change
@@ -57,7 +59,14 @@ class Rebuild:
     @property
     def source(self) -> Path:
         """The snapshot that the members are built from."""
-        return self.pause.into if self.pause and self.pause.needed else self.snapshot
+        return self.pause.into if self.pause and (self.pause.needed or self.login) else self.snapshot
+
+    @property
+    def login(self) -> Login | None:
+        """The login of our tasks, if it has to be written into the data."""
+        return (
+            self.want.generation.login if self.pause and needs_login(self.cluster, self.pause.old) else None
+        )
 
     @property
     def cluster(self) -> ClusterSpec:
@@ -84,6 +93,11 @@ class Rebuild:
         return member_id([self.cluster.peer_url(node)], self.token)
 
 
+def needs_login(cluster: ClusterSpec, old: OldKeys) -> bool:
+    """Whether only a password gives the role root in this data. The password of that time may be lost."""
+    return old.cluster.auth and not cluster.knows_certificates
+
+
 def with_certificates(session: Session, job: Rebuild) -> Rebuild:
     """Sign and save the certificates. Call it after the confirmation, so that a declined plan leaves nothing."""
     return replace(job, want=replace(job.want, generation=session.issued(job.want.generation)))
@@ -91,7 +105,7 @@ def with_certificates(session: Session, job: Rebuild) -> Rebuild:
 
 def prepare(job: Rebuild) -> tuple[Stage, ...]:
     """Plan the slow steps that disturb no member: install etcd, restore the data, try a new unit."""
-    cluster, first = job.cluster, tuple(_pause_patroni(job))
+    cluster, first = job.cluster, tuple(_edit(job))
     steps: list[Step] = []
     for node in cluster.nodes:
         install = [step for step in _install(job, node) if not any(step in stage.steps for stage in first)]
@@ -111,13 +125,19 @@ def prepare(job: Rebuild) -> tuple[Stage, ...]:
     return *first, Stage("Prepare the new data on all hosts, next to the current data", tuple(steps))
 
 
-def _pause_patroni(job: Rebuild) -> Iterator[Stage]:
-    if job.pause and job.pause.needed:
-        cluster, node = job.cluster, job.cluster.nodes[0]
-        title = "in a copy of the snapshot, pause Patroni and delete its leader key"
-        where = cluster.paths.data, cluster.user, job.command[0]
-        edit = EditSnapshot(node.name, title, job.snapshot, job.source, job.pause.requests, *where)
-        yield Stage("Keep PostgreSQL's primary", (*filter(_harmless, _install(job, node)), edit))
+def _edit(job: Rebuild) -> Iterator[Stage]:
+    if not job.pause or job.source == job.snapshot:
+        return
+    changes = {}
+    if job.pause.needed:
+        changes["PostgreSQL's primary"] = "pause Patroni and delete its leader key"
+    if job.login:
+        changes["the login of these tasks"] = f"give the user {job.login.user} its present password"
+    cluster, node = job.cluster, job.cluster.nodes[0]
+    title = f"in a copy of the snapshot, {', and '.join(changes.values())}"
+    where = cluster.paths.data, cluster.user, job.command[0]
+    edit = EditSnapshot(node.name, title, job.snapshot, job.source, job.pause.requests, *where, job.login)
+    yield Stage(f"Keep {' and '.join(changes)}", (*filter(_harmless, _install(job, node)), edit))
 
 
 def stop(cluster: ClusterSpec, now: ClusterState) -> Iterator[Stage]:

@@ -10,7 +10,7 @@ Dangers, and what is done about them:
   runs. Then a second plan renames the directories back (`undo_renames`), and says which clients must restart.
 - The run may be interrupted. The next run starts again from the old data, or only finishes if all hosts have it in place.
 
-Renames are also used if the old data has no majority, or if the etcd version cannot raise revisions and no Patroni uses it.
+Renames are also used if the old data has no majority, or if etcd cannot raise revisions and the data needs no change.
 """
 
 from __future__ import annotations
@@ -22,7 +22,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ...backups.spool import refuse_full
+from ...backups.stored_cluster import StoredCluster
 from ...codes import Coded
+from ...desired.etcd import versions
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.state import ClusterState, quorum
@@ -57,6 +59,8 @@ from .rebuild import Rebuild
 from .undo_renames import undo_by_renames
 from .verify_members import verify_members
 
+_FROM_BACKUP = "find a backup from that time with `backup.list`, then run `restore --from BACKUP`"
+
 
 def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     """Bring back the data that the last restore moved aside."""
@@ -71,8 +75,9 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     if note is None or before is None:
         return undo_by_renames(session, consent, want, why="")
     old = old_keys.newest(session, {node: (config.data,) for node, config in before.installed.items()})
+    _refuse_newer(cluster, old.cluster)
     pause = Pause.of(session, old, folder)
-    if not (revisions.can_raise(cluster.version) or pause.old.scopes or pause.today):
+    if not (revisions.can_raise(cluster.version) or _needs_change(cluster, pause)):
         return _by_renames(session, consent, want, pause, "")
 
     other_members.refuse_running(session, cluster, now)
@@ -158,7 +163,13 @@ def _switch(job: Rebuild) -> tuple[Stage, ...]:
 
 
 def _by_renames(session: Session, consent: Consent, want: DesiredState, pause: Pause, why: str) -> Plan:
-    """Move the old data back as it is, unless Patroni would act on its leader key. `why` says what else has failed."""
+    """Move the old data back as it is, unless its members or leader keys are outdated. `why` says what else has failed."""
+    if gone := pause.old.cluster.peer_urls - _peer_urls(want.cluster):
+        raise Refused(
+            f"the previous data could not be rebuilt: {why}. It cannot be moved back as it is, because it lists "
+            f"members that the inventory lacks: {', '.join(sorted(gone))}; nothing was changed",
+            f"fix that, then run the task again. Or {_FROM_BACKUP}",
+        )
     today = pause.read_again() or pause.today
     harm = [f"{scope} may promote a replica" for scope in today.values() if scope.members]
     if pause.old.scopes and not today:
@@ -173,6 +184,28 @@ def _by_renames(session: Session, consent: Consent, want: DesiredState, pause: P
         )
     notes = (*pause.old.notes(with_patroni=True), *stale_leaders(pause.old))
     return undo_by_renames(session, consent, want, why, notes)
+
+
+def _needs_change(cluster: ClusterSpec, pause: Pause) -> bool:
+    """Whether the old data has Patroni's keys, other members than the inventory, or a password that may be outdated."""
+    old = pause.old
+    differ = old.cluster.peer_urls and old.cluster.peer_urls != _peer_urls(cluster)
+    return bool(old.scopes or pause.today or differ or rebuild.needs_login(cluster, old))
+
+
+def _peer_urls(cluster: ClusterSpec) -> set[str]:
+    return {cluster.peer_url(node) for node in cluster.nodes}
+
+
+def _refuse_newer(cluster: ClusterSpec, old: StoredCluster) -> None:
+    """Refuse data from before a downgrade: no member would start with it."""
+    if old.minor > cluster.version.minor:
+        line = f"3.{old.minor}"
+        raise Refused(
+            f"the previous data was written by etcd {line}, so etcd {cluster.version} cannot start with it; "
+            "nothing was changed",
+            f"run `upgrade --to {versions.newest(line)}` first" if line in versions.lines() else _FROM_BACKUP,
+        )
 
 
 def _title(job: Rebuild) -> str:
@@ -201,7 +234,7 @@ def _take_out_furthest(
     except Unreadable as problem:
         others = {name: log for name, log in logs.items() if name != best.node}
         if len(others) < quorum(len(job.cluster.nodes)):
-            problem.hint = "find a backup from that time with `backup.list`, then run `restore --from BACKUP`"
+            problem.hint = _FROM_BACKUP
             raise
         session.ui.tell(f"{problem.message}; using the data of {furthest(others).node} instead")
         _take_out_furthest(session, job, before, others)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from ... import scripts
 from ...remote.host import Command, Host
+from ...secret import Login
 from ..step import Progress, adding_up
 from .restore import MARGIN, restore_timeout
 from .snapshot import received
@@ -34,6 +35,8 @@ class EditSnapshot:
     data: str
     user: str
     tool: str
+    login: Login | None = None
+    """A user that gets this password and the role root."""
     diff: str = ""
 
     def __str__(self) -> str:
@@ -43,7 +46,8 @@ class EditSnapshot:
         from ...pki.temporary_root import temporary_root
 
         self.into.unlink(missing_ok=True)
-        if not (lines := "".join(f"{line}\n" for line in self.requests(self.snapshot))):
+        lines = "".join(f"{line}\n" for line in self.requests(self.snapshot))
+        if not (lines or self.login):
             self.into.symlink_to(self.snapshot.absolute())
             return "no key was found to change"
         size = self.snapshot.stat().st_size
@@ -52,7 +56,9 @@ class EditSnapshot:
             scripts.load("restore/edit"), values, about=self.title, timeout=restore_timeout(size)
         )
         with tempfile.TemporaryFile(dir=self.into.parent) as given, self.snapshot.open("rb") as snapshot:
-            given.write(f"{lines}\n".encode())
+            if self.login:
+                given.write(f"{self.login.user} ".encode() + self.login.password.reveal)
+            given.write(f"\n{lines}\n".encode())
             shutil.copyfileobj(snapshot, given)
             given.seek(0)
             received(host, command, self.into, adding_up(progress, size), size, given)

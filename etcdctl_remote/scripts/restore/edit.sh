@@ -1,6 +1,7 @@
 #!/bin/sh
-# Have a temporary etcd change some keys of a snapshot, and print the new snapshot. Standard input has a request of
-# `etcdctl txn` on each line, an empty line, and the snapshot.
+# Have a temporary etcd change some keys of a snapshot, and print the new snapshot. Standard input has a line that is
+# empty or has a user and a password for the role root, a request of `etcdctl txn` on each further line, an empty line,
+# and the snapshot.
 # Arguments: $1 the data directory, $2 etcd's user, $3 etcdutl (etcdctl for 3.4), $4 what `lib/temporary_root.sh`
 # takes, $5 the KiB that have to be free.
 # Writes: restored.new in that directory, removed at the end. The directory is made if it is missing.

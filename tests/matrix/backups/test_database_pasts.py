@@ -13,14 +13,19 @@ import pytest
 
 from etcdctl_remote.backups.differences import History, differences
 from etcdctl_remote.backups.raw import complete
+from etcdctl_remote.backups.stored_cluster import stored_cluster
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.keys import Selection
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.clients import old_keys
 from etcdctl_remote.operations.keys.restore import keys_in_backup
 from etcdctl_remote.operations.keys.usage import usage
+from etcdctl_remote.plan.step import silently
+from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
+from etcdctl_remote.secret import Login, Secret
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.contract.tls_member import ETCDCTL_TIMEOUTS
+from tests.simulation.fake_hosts import LocalHost
 from tests.waiting import PATIENCE, until
 
 PEER = "http://127.0.0.1:1"
@@ -144,7 +149,8 @@ def test_a_database_is_read_with_an_alarm_with_auth_and_as_a_members_file(member
     for words in ("defrag", "alarm disarm", "user add root:x", "user grant-role root root", "auth enable"):
         member.etcdctl(*words.split())
     member.login = ("--user=root:x",)
-    member.assert_read_after_upkeep()
+    stored = stored_cluster(member.assert_read_after_upkeep())
+    assert (stored.auth, stored.minor) == (True, int(version.split(".")[1]))
     member.etcdctl("auth", "disable")
     member.login = ()
 
@@ -154,7 +160,26 @@ def test_a_database_is_read_with_an_alarm_with_auth_and_as_a_members_file(member
     complete(raw)
     assert_holds(raw, answer)
     member.restore(version, raw)
-    member.assert_read()
+    stored = stored_cluster(member.assert_read())
+    assert (stored.auth, stored.peer_urls) == (False, {PEER})
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+@pytest.mark.parametrize("user", ["known", "new"])
+def test_a_snapshot_whose_passwords_are_lost_gets_our_login(member, version, user, tmp_path):
+    member.start(version, "--bcrypt-cost=4")
+    member.write()
+    for words in ("user add known:x", "user add root:x", "user grant-role root root", "auth enable"):
+        member.etcdctl(*words.split())
+    member.login, edited = ("--user=root:x",), tmp_path / "edited.db"
+    where = str(member.data), "root", str(max(member.release.glob("etcd?tl")))
+    step = EditSnapshot(
+        "n1", "edit", member.assert_read(), edited, lambda _: (), *where, Login(user, Secret(b"y"))
+    )
+    step.run(LocalHost("n1"), silently)
+    member.restore(version, edited)
+    member.login = (f"--user={user}:y",)
+    assert "known" in member.etcdctl("user", "list")
 
 
 def test_a_restored_database_is_read_after_each_upgrade_and_downgrade(member):

@@ -1,0 +1,44 @@
+"""What a database says about its cluster, read without etcd (server/storage/schema/bucket.go)."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+from .bbolt import Database, Malformed
+
+_BUCKETS = (b"members", b"cluster", b"auth")
+_PEER_URL = re.compile(rb'"peerURLs":\["([!#-~]{1,300})"')
+_MINOR = re.compile(rb"3\.([0-9]{1,3})")
+
+
+@dataclass(frozen=True)
+class StoredCluster:
+    """The defaults stand for a file that cannot be read."""
+
+    peer_urls: frozenset[str] = frozenset()
+    """The first one of each member."""
+    minor: int = 0
+    """The minor version that the members had agreed on: 6 for etcd 3.6."""
+    auth: bool = False
+
+
+def stored_cluster(path: Path) -> StoredCluster:
+    """Read a snapshot or a database file."""
+    try:
+        with path.open("rb") as file:
+            found = {
+                name: {key: value for key, value, _ in entries}
+                for name, entries in Database(file).buckets()
+                if name in _BUCKETS
+            }
+    except Malformed:
+        return StoredCluster()
+    members, cluster, auth = (found.get(name, {}) for name in _BUCKETS)
+    minor = _MINOR.match(cluster.get(b"clusterVersion", b""))
+    return StoredCluster(
+        frozenset(url[1].decode() for url in map(_PEER_URL.search, members.values()) if url),
+        int(minor[1]) if minor else 0,
+        auth.get(b"authEnabled") == b"\x01",
+    )
