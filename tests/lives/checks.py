@@ -27,6 +27,7 @@ READING = (
 TURNS = 4
 TASKS = {"status", "plan", "backup.list", *(line.split()[0] for line in READING)}
 """All that the checks run."""
+_TIMERS = "systemctl list-timers --no-legend etcd-backup.timer"
 _TAKE_TURN = """systemctl start etcd-backup 2>&1 && systemctl is-active -q etcd-backup.timer || echo FAILED
 journalctl --sync; journalctl -q -t etcd-backup -n 20 -o cat | grep -v ^removed | tail -n 1"""
 
@@ -80,8 +81,9 @@ def reading_tasks(life):
 
 
 def schedule(life):
-    """A scheduled backup succeeds, and every member has its turns."""
+    """A scheduled backup succeeds, and every member has its turns. Without a schedule, none has a timer."""
     if "schedule" not in life.model.facts:
+        assert not any(each(life.members, lambda node: execute(node, _TIMERS).strip()))
         return
     said = each(life.members, lambda node: execute(node, _TAKE_TURN))
     assert "FAILED" not in str(said), said
@@ -93,7 +95,9 @@ def schedule(life):
 
 def backups(life):
     """A backup that the check accepts can be restored. The dry run starts an etcd from it."""
-    if life.attempt("backup.list --check").code == 0:
+    checked = life.attempt("backup.list --check -o json")
+    assert "error" not in checked.json(), checked
+    if checked.code == 0:
         done = life.attempt("restore --from latest --dry-run")
         assert done.code == 0, done
     else:

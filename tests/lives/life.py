@@ -150,7 +150,9 @@ class Life:
             model.keys = model.before_restore
             return
         said = done.out + done.err
-        restored = model.backups[min((name for name in model.backups if name in said), key=said.index)]
+        announced = min((name for name in model.backups if name in said), key=said.index)
+        assert announced == max(model.backups), f"`latest` is not the newest backup: {done}"
+        restored = model.backups[announced]
         if "--prefix" in words:
             model.keys = restored | model.keys
         else:

@@ -31,6 +31,11 @@ EXCUSED = {
 _WIPE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -rf /var/lib/etcd/*"
 _REINSTALL = f"""systemctl disable -q --now etcd-backup.timer
 rm -rf /etc/etcdctl-remote /var/lib/etcdctl-remote /etc/systemd/system/etcd* /var/backups/etcd-*; {drive.BLANK}"""
+_OLD_DATA_GONE = (
+    "has a record of a restore to undo",
+    "there is no data from before",
+    "before that restore, ",
+)
 _LARGE = "head -c 750000 /dev/urandom | base64 | etcdctl.sh put /large 2>&1"
 _FILL = f'for _ in $(seq 60); do said=$({_LARGE}) || break; done; echo "$said"'
 
@@ -118,10 +123,19 @@ def diagnose(life, number):
 
 @step("restore backup.save", needs="undo", gives="!undo backup")
 def undo(life, number):
-    """It may refuse, because later steps can take the old data away. Then nothing has changed."""
-    done = life.attempt(f"restore --undo {life.confirm}")
-    assert done.code in (0, REFUSED), done
+    """Later steps may have taken the old data away. After a downgrade it advises an upgrade, which is taken back here."""
+    line, minor = f"restore --undo {life.confirm}", _minor(life)
+    done = life.attempt(line)
+    if done.code and not any(text in done.err for text in _OLD_DATA_GONE):
+        assert done.code == REFUSED, done
+        life.run(line)
+    while _minor(life) > minor:
+        life.run(f"downgrade --to 3.{_minor(life) - 1}")
     life.run("backup")
+
+
+def _minor(life):
+    return int(life.inventory["version"].split(".")[1])
 
 
 @step("rotate-certs")
