@@ -108,7 +108,7 @@ class Journal:
 
     def plan(self, plan: Plan) -> None:
         """Record the plan when it is shown, or before its first step; without file contents, and once."""
-        if self._shown is not None and plan.stages == self._shown.stages:
+        if self._shown is not None and list(plan.steps) == list(self._shown.steps):
             return
         self._shown = plan
         stages = [
