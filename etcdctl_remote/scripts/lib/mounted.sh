@@ -7,7 +7,7 @@ mounts() {
   listed=
   stat -L -c '%i %n' /proc/[0-9]*/ns/mnt | sort -n | while read -r namespace link; do
     [ "$namespace" != "$listed" ] || continue
-    cut -d' ' -f4,5 "${link%/ns/mnt}/mountinfo" || continue
+    sed -E 's/^([^ ]+ ){3}([^ ]+ [^ ]+).*/\2/' "${link%/ns/mnt}/mountinfo" || continue
     listed=$namespace
   done
 } 2>/dev/null

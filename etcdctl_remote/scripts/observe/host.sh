@@ -94,7 +94,9 @@ case $installed in '') section foreign; others_etcd 2>/dev/null ;; *)
   section installed
   printf '%s\n' "data=$data" "wal=$wal" "config=$config" "etcdctl=$etcdctl" "endpoint=$endpoint" \
     "token=$token" "members=$members" "by=$by"
-  [ ! -e "${unit_file%/*}/etcd-backup.timer" ] || [ ! -e "$config/backup.sh" ] || section scheduled
+  if { read -r heading <"${unit_file%/*}/etcd-backup.timer"; } 2>/dev/null; then
+    case $heading in *etcdctl-remote*) section scheduled ;; esac
+  fi
   section missing; for f in "${etcdctl%ctl}" "$etcdctl"; do runs "$f" || printf '%s\n' "$f"; done
   for f in ca.crt peer-ca.crt server.crt server.key peer.crt peer.key etcdctl.crt etcdctl.key; do
     [ -s "$config/$current/$f" ] || printf '%s\n' "$config/$current/$f"
