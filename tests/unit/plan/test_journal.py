@@ -159,6 +159,15 @@ Executor(Fleet({"n1": NamedHost("n1")}), None, journal).execute(plan)
 """
 
 
+def test_a_plan_is_recorded_once_although_its_notes_and_gates_change(tmp_path):
+    path, steps = tmp_path / "j.jsonl", (FunctionStep("n1", "write /a"),)
+    journal = Journal(path)
+    journal.start("deploy", "demo", {})
+    journal.plan(Plan("deploy", (Stage("Write", steps),), notes=("shown",)))
+    journal.plan(Plan("deploy", (Stage("Write", steps, gate=lambda now: None),)))
+    assert [entry["event"] for entry in entries(path)] == ["start", "plan"]
+
+
 def test_a_killed_process_leaves_a_readable_journal(tmp_path: Path) -> None:
     """The last line names the step that was under way; there is no end; the next run appends."""
     path = tmp_path / "j.jsonl"
