@@ -42,7 +42,7 @@ def test_stopped_members_come_first_and_then_the_lost_quorum(lab):
     assert not {code for code, _ in lasting(lab)} & {"stopped", "crashing", "no-quorum"}
 
 
-def test_crashing_member_comes_first_with_its_cause(lab):
+def test_crashing_member_comes_first_and_the_advice_shows_its_cause(lab):
     node = lab.node("n2")
     execute(
         node, "systemctl stop etcd; chmod 0 /var/lib/etcd/member/snap/db; systemctl start --no-block etcd"
@@ -50,7 +50,8 @@ def test_crashing_member_comes_first_with_its_cause(lab):
     until(lambda: int(execute(node, "systemctl show -P NRestarts etcd")) > 1, pause=0.5)
     found = lasting(lab)
     assert list(found)[:1] == [("crashing", "n2")]
-    assert "/var/lib/etcd" in found["crashing", "n2"]["help"]
+    assert "`status`" in found["crashing", "n2"]["help"]
+    assert "no access to /var/lib/etcd/member/snap/db" in drive.must(lab, "status").out
 
 
 def test_unreachable_host_comes_first(lab):
