@@ -83,6 +83,7 @@ def test_patroni_is_recognised_in_data_whose_revisions_were_raised(programs, tmp
         check=True,
     )
     before = old_keys.in_file(snapshot)
+    restored = replace(before.cluster, peer_urls={"http://localhost:2380"})
     assert old_keys.in_file(tmp_path / "new/member/snap/db") == replace(
-        before, revision=before.revision + 1000
+        before, revision=before.revision + 1000, cluster=restored
     )
