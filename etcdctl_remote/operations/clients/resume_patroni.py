@@ -55,7 +55,7 @@ def resume(session: Session, todo: Plan) -> Plan:
             return Plan("")
         note = Coded(
             "patroni-paused",
-            f"the data is restored, but {problem.what}, so it may be STILL PAUSED. {BY_HAND}",
+            f"the data is restored, but {problem.what}, so a Patroni that uses this cluster may be STILL PAUSED. {BY_HAND}",
         )
         return Plan("", notes=(note,), left_out=("Patroni",), incomplete=True)
     if not members:

@@ -22,7 +22,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ...backups.spool import refuse_full
-from ...backups.stored_cluster import StoredCluster
 from ...codes import Coded
 from ...desired.etcd import versions
 from ...desired.inventory.model import ClusterSpec
@@ -33,8 +32,10 @@ from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
 from ..auth import tokens
 from ..backups.surviving_logs import Survivor, furthest, read_logs, snapshot_step, without_odd
+from ..cache import spool_dir
 from ..carry_out import carry_out
 from ..clients import old_keys
+from ..clients.old_keys import OldKeys
 from ..clients.pause_patroni import Pause, changed_leaders, stale_leaders
 from ..consent import Consent
 from ..rollout import apply
@@ -74,9 +75,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     before = old_members(cluster, now, note, moved_aside(cluster, note, session.observe)) if note else None
     if note is None or before is None:
         return undo_by_renames(session, consent, want, why="")
-    old = old_keys.newest(session, {node: (config.data,) for node, config in before.installed.items()})
-    _refuse_newer(cluster, old.cluster)
-    pause = Pause.of(session, old, folder)
+    pause = Pause.of(session, _read_old(session, cluster, before, note), folder)
     if not (revisions.can_raise(cluster.version) or _needs_change(cluster, pause)):
         return _by_renames(session, consent, want, pause, "")
 
@@ -163,11 +162,11 @@ def _switch(job: Rebuild) -> tuple[Stage, ...]:
 
 
 def _by_renames(session: Session, consent: Consent, want: DesiredState, pause: Pause, why: str) -> Plan:
-    """Move the old data back as it is, unless its members or leader keys are outdated. `why` says what else has failed."""
-    if gone := pause.old.cluster.peer_urls - _peer_urls(want.cluster):
+    """Move the old data back as it is, unless a part of it is outdated. `why` says what else has failed."""
+    if outdated := _outdated(want.cluster, pause.old):
         raise Refused(
-            f"the previous data could not be rebuilt: {why}. It cannot be moved back as it is, because it lists "
-            f"members that the inventory lacks: {', '.join(sorted(gone))}; nothing was changed",
+            f"the previous data could not be rebuilt: {why}. It cannot be moved back as it is, because "
+            f"{outdated}; nothing was changed",
             f"fix that, then run the task again. Or {_FROM_BACKUP}",
         )
     today = pause.read_again() or pause.today
@@ -186,6 +185,15 @@ def _by_renames(session: Session, consent: Consent, want: DesiredState, pause: P
     return undo_by_renames(session, consent, want, why, notes)
 
 
+def _outdated(cluster: ClusterSpec, old: OldKeys) -> str:
+    """Say why the old data would leave the cluster without a quorum, or these tasks without a login."""
+    if gone := old.cluster.peer_urls - _peer_urls(cluster):
+        return f"it lists members that the inventory lacks: {', '.join(sorted(gone))}"
+    if rebuild.needs_login(cluster, old):
+        return "it may have an older root password, with which no task could log in"
+    return ""
+
+
 def _needs_change(cluster: ClusterSpec, pause: Pause) -> bool:
     """Whether the old data has Patroni's keys, other members than the inventory, or a password that may be outdated."""
     old = pause.old
@@ -197,15 +205,26 @@ def _peer_urls(cluster: ClusterSpec) -> set[str]:
     return {cluster.peer_url(node) for node in cluster.nodes}
 
 
-def _refuse_newer(cluster: ClusterSpec, old: StoredCluster) -> None:
-    """Refuse data from before a downgrade: no member would start with it."""
-    if old.minor > cluster.version.minor:
-        line = f"3.{old.minor}"
+def _read_old(session: Session, cluster: ClusterSpec, before: ClusterState, note: RestoreNote) -> OldKeys:
+    """Read the old database, and refuse it if a downgrade may have followed: no member would start with it."""
+    places = {node: config.data for node, config in before.installed.items()}
+    old = old_keys.newest(session, {node: (data,) for node, data in places.items()})
+    if old.revision is None and note.done:  # an unfinished restore admits no other change
+        raise Refused(
+            "no database from before the restore could be downloaded and read, so it is unknown whether the members "
+            "would start with it; nothing was changed",
+            f"check that the user {cluster.user} can read member/snap/db in these directories, and that it fits into "
+            f"{spool_dir()} on this computer. If it is damaged, {_FROM_BACKUP}",
+            places,
+        )
+    if old.cluster.minor > cluster.version.minor:
+        line = f"3.{old.cluster.minor}"
         raise Refused(
             f"the previous data was written by etcd {line}, so etcd {cluster.version} cannot start with it; "
             "nothing was changed",
             f"run `upgrade --to {versions.newest(line)}` first" if line in versions.lines() else _FROM_BACKUP,
         )
+    return old
 
 
 def _title(job: Rebuild) -> str:

@@ -8,6 +8,7 @@ from pathlib import Path
 import pyrage
 import pytest
 
+from etcdctl_remote.operations.clients import old_keys
 from etcdctl_remote.operations.recovery import recover, restore, undo
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.plan_notes import SEALED
@@ -49,6 +50,7 @@ def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
         monkeypatch.setattr(module, "verify_members", lambda *given: None)
     for each in (recover, undo):
         monkeypatch.setattr(each, "read_logs", lambda session, now: survivor_logs(world, now))
+    monkeypatch.setattr(old_keys, "on_host", lambda *given: old_keys.OldKeys(revision=2))
     monkeypatch.setattr(restore, "trial_restore", lambda *given, **more: None)
     monkeypatch.setattr(restore.old_keys, "in_file", lambda path: restore.old_keys.OldKeys(1))
     monkeypatch.setattr(recover, "refuse_full", lambda *given: None)

@@ -8,10 +8,13 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.backups.stored_cluster import StoredCluster
+from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
-from etcdctl_remote.operations.clients import patroni
+from etcdctl_remote.operations.clients import old_keys, patroni
+from etcdctl_remote.operations.clients.old_keys import OldKeys
 from etcdctl_remote.operations.recovery import undo as module
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import ended_by, read_note
@@ -63,6 +66,7 @@ def restored(
         return survivor_logs(world, now)
 
     monkeypatch.setattr(module, "read_logs", read)
+    monkeypatch.setattr(old_keys, "on_host", lambda *given: OldKeys(revision=2))
     monkeypatch.setattr(module, "verify_members", lambda *given: None)
     want = DesiredState(found.cluster, found.session().prepare(), {})
     run(plan_restore(want, world.observe(), BACKUP), world)
@@ -225,3 +229,22 @@ def test_undo_does_not_fall_back_to_renames_while_patroni_runs(tmp_path, monkeyp
     with pytest.raises(Refused, match=r"no room.*promote a replica"):
         module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["since"]] * 3
+
+
+@pytest.mark.parametrize(
+    ("old", "reason"),
+    [
+        (OldKeys(), "could be downloaded and read"),
+        (OldKeys(2, cluster=StoredCluster(frozenset({"https://gone:2380"}))), "lacks: https://gone:2380"),
+        (OldKeys(2, cluster=StoredCluster(auth=True)), "older root password"),
+    ],
+)
+def test_data_that_may_be_outdated_is_not_renamed_back(tmp_path, monkeypatch, old, reason):
+    found, world = restored(tmp_path, monkeypatch)
+    world.fails[SnapshotFromData] = Refused("n1: there is no room")
+    monkeypatch.setattr(old_keys, "on_host", lambda *given: old)
+    monkeypatch.setattr(ClusterSpec, "knows_certificates", False)
+    with pytest.raises(Refused, match=reason):
+        module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
+    assert world.holds() == [["since"]] * 3
+    assert world.has_quorum()
