@@ -8,10 +8,10 @@ import sys
 from invoke.exceptions import ParseError
 from invoke.program import Program
 
-from .command_line import rewritten
-from .std_streams import flushed, hook
+from .command_line.rewriting import rewritten
+from .command_line.typos import explained
+from .console.std_streams import flushed, hook
 from .tasks.help import print_task, print_tasks
-from .typos import explained
 
 _PARSE_TASKS = Program.parse_tasks
 

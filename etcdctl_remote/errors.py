@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TypeVar
 
-from .codes import Coded, code_of
+from .values.codes import Coded, code_of
 
 _P = TypeVar("_P", bound="Problem")
 _T = TypeVar("_T")
@@ -115,6 +115,10 @@ class Overdue(Refused):
     """A command reached its host after its safety check had expired."""
 
     code = "overdue"
+
+
+class Damaged(Refused):
+    """The stored file is not what was saved."""
 
 
 class Interrupted(Problem):

@@ -14,8 +14,8 @@ from invoke.parser.argument import Argument
 from invoke.program import Program
 
 from . import __version__
-from .command_line import rewritten
-from .std_streams import handle_write_errors, note
+from .command_line.rewriting import rewritten
+from .console.std_streams import handle_write_errors, note
 from .tasks import namespace
 from .tasks.completion import candidates
 from .tasks.help import print_task, print_tasks
@@ -81,7 +81,7 @@ def _usage() -> Iterator[None]:
     try:
         yield
     except ParseError as error:
-        from .typos import explained
+        from .command_line.typos import explained
 
         note(explained(error))
         raise SystemExit(2) from error

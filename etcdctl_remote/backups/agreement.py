@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
-from ..untrusted import MEMBER, line
+from ..values.untrusted import MEMBER, line
 from . import fields
 
 LONGEST = 500

@@ -12,9 +12,8 @@ from contextlib import contextmanager, suppress
 from io import BufferedRandom
 from pathlib import Path
 
-from .. import durable
 from ..errors import Failed, Refused
-from ..pki import disk
+from ..local import disk, durable
 
 PIECE = 1 << 20
 """Bytes that are read and written at a time."""

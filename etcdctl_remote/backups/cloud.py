@@ -25,7 +25,7 @@ from xml.etree import ElementTree
 from ..desired.inventory.encoding import whole
 from ..desired.inventory.places import StoreAddress
 from ..errors import Failed, Problem, UsageError
-from ..installed import adding
+from ..local.installed import adding
 from ..remote.fleet import Fleet
 from .atomic_file import piece_writer, taken, writing
 from .cloud_errors import CREDENTIALS, Missing, describe, wants_sums

@@ -18,7 +18,7 @@ from pathlib import Path
 from ..desired.inventory.encoding import whole
 from ..desired.inventory.places import StoreAddress
 from ..errors import UsageError
-from ..untrusted import line
+from ..values.untrusted import line
 
 S3_ENDPOINT = "aws_endpoint_url_s3"
 """The library prefers this option, and the variable of that name, to `endpoint`."""

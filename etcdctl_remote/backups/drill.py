@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from .. import scripts, untrusted
+from .. import scripts
 from ..desired.layout import Layout
 from ..errors import CommandFailed, Failed
 from ..observed import etcdctl
@@ -25,7 +25,8 @@ from ..plan.steps.restore import MARGIN, restore_timeout
 from ..plan.steps.snapshot import said
 from ..remote import compression
 from ..remote.host import Command, Host
-from ..untrusted import SIGNED
+from ..values import untrusted
+from ..values.untrusted import SIGNED
 from .manifest import Content
 
 ROOM = 160 << 20

@@ -6,7 +6,7 @@ import re
 from datetime import UTC, datetime
 from typing import Any, TypeVar
 
-from ..untrusted import matching
+from ..values.untrusted import matching
 
 T = TypeVar("T", str, bool)
 

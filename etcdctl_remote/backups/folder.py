@@ -8,9 +8,8 @@ from dataclasses import dataclass, field
 from io import BufferedRandom
 from pathlib import Path
 
-from .. import durable
 from ..errors import Failed
-from ..pki import disk, gitignore
+from ..local import disk, durable, gitignore
 from .atomic_file import PIECE, explain_errors, failed, piece_writer, sweep, taken, writing
 from .store import Sent, listed
 

@@ -14,8 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ..errors import Failed, Problem, Refused, Unreachable
-from ..plan.steps.snapshot import Damaged
+from ..errors import Damaged, Failed, Problem, Refused, Unreachable
 from ..remote.fleet import Fleet
 from .manifest import LARGEST, PKI, STAMP, SUFFIX, Manifest, NoManifest, name_of
 from .provenance import Provenance

@@ -21,7 +21,7 @@ from typing import Any
 from ..desired.inventory.model import Version
 from ..desired.inventory.words import NAME
 from ..errors import Failed
-from ..untrusted import MEMBER, RELEASE, SHA256, SIGNED, line, number
+from ..values.untrusted import MEMBER, RELEASE, SHA256, SIGNED, line, number
 from . import fields
 from .agreement import Agreement
 

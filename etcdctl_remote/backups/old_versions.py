@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from xml.etree.ElementTree import Element
 
-from ..untrusted import digits
+from ..values.untrusted import digits
 from .cloud import Bucket
 from .listing import MANIFEST, backup_pattern
 from .manifest import pki_of

@@ -18,7 +18,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed
 from ..observed.host_answer import sections
 from ..remote.host import Command, Host
-from ..untrusted import digits, line
+from ..values.untrusted import digits, line
 from .manifest import Manifest
 
 LATEST = 253402300799

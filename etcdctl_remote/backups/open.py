@@ -10,7 +10,7 @@ from pathlib import Path
 from ..desired.inventory import places
 from ..desired.inventory.model import ClusterSpec
 from ..errors import UsageError, collecting, refuse_mistakes
-from ..secret import Secret
+from ..values.secret import Secret
 from .store import BackupStore
 
 Ask = Callable[[str], Secret]

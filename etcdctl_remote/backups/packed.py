@@ -16,10 +16,9 @@ from itertools import islice
 from pathlib import Path
 from typing import IO, NamedTuple, TypeVar
 
-from ..errors import Refused, unchanged
-from ..plan.steps.snapshot import Damaged
-from ..quantities import size
-from ..untrusted import line
+from ..errors import Damaged, Refused, unchanged
+from ..values.quantities import size
+from ..values.untrusted import line
 from .raw import has_magic
 from .spool import refuse_full
 from .store import Sent

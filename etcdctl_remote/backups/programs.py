@@ -9,10 +9,10 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-from ..acquire import cached
 from ..desired.host.hostspec import programs
 from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed
+from ..releases.acquire import cached
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 """As Linux calls them, and as etcd does."""

@@ -10,7 +10,7 @@ import hashlib
 import struct
 from pathlib import Path
 
-from .bbolt import MAGIC
+from ..etcd_files.bbolt import MAGIC
 
 _MAGIC, _AT = struct.pack("<I", MAGIC), 16
 """The bytes that bbolt writes after the header of its first page."""

@@ -20,7 +20,7 @@ from ..desired.inventory.model import SshSpec
 from ..desired.inventory.places import StoreAddress
 from ..errors import Failed, HostKeyRefused, LoginFailed, Unreachable
 from ..remote.ssh_config import route
-from ..secret import Secret
+from ..values.secret import Secret
 from .atomic_file import PART, PIECE, explain_errors, is_abandoned, piece_writer, taken, writing
 from .store import Sent, listed
 

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from ..errors import Failed
-from ..quantities import size
+from ..values.quantities import size
 
 PREFIX = "run."
 _HELD = "held"

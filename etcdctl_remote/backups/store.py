@@ -7,9 +7,8 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Protocol
 
-from ..errors import unchanged
-from ..plan.steps.snapshot import Damaged
-from ..quantities import size
+from ..errors import Damaged, unchanged
+from ..values.quantities import size
 
 Sent = Callable[[int], None]
 """Called with the number of bytes after each piece."""

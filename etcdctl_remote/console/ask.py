@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import TextIO
 
 from ..errors import LeftAtQuestion, NoTerminal, UsageError
-from ..secret import Secret
+from ..values.secret import Secret
 from .clean import one_line
 from .output import Output
 

@@ -8,10 +8,10 @@ from datetime import datetime
 
 from ..backups.manifest import Manifest
 from ..backups.retention import ALWAYS, Decision
-from ..installed import page
+from ..local.installed import page
 from ..operations.backups.list import Listings, StoreListing
 from ..operations.backups.prune import Pruned
-from ..quantities import age, size
+from ..values.quantities import age, size
 from .style import Paint
 from .tables import Cell, Table
 

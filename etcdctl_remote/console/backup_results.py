@@ -6,11 +6,11 @@ import json
 
 from ..backups.agreement import Agreement, Confirmation
 from ..backups.manifest import Manifest
-from ..codes import code_of
 from ..operations.backups.drill import describe
 from ..operations.backups.save import Saved
 from ..operations.backups.verify import Verification, Verified
-from ..quantities import seconds, size
+from ..values.codes import code_of
+from ..values.quantities import seconds, size
 from .tables import Cell, Table
 
 

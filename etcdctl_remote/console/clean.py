@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-from ..secret import redacted
+from ..values.secret import redacted
 
 _ESCAPES = re.compile(
     r"\x1b\[[0-?]*[ -/]*[@-~]"  # CSI: colours, cursor

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from .. import untrusted
 from ..operations.compare.comparison import Comparison, advise
+from ..values import untrusted
 from .tables import Cell, Table
 
 

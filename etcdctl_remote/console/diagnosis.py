@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 
 from ..operations.diagnose.diagnose import APART, Findings
 from ..operations.diagnose.rules import RULES
-from ..quantities import age, seconds
+from ..values.quantities import age, seconds
 from .clean import one_line
 from .style import Paint
 from .tables import Cell, Table

@@ -5,8 +5,8 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import dataclass
 
-from ..codes import code_of
 from ..errors import Failed, Problem
+from ..values.codes import code_of
 from .clean import clean
 from .output import Output
 from .style import Paint, plain

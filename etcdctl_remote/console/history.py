@@ -8,7 +8,7 @@ from itertools import islice
 
 from ..errors import UsageError
 from ..plan.entries import Entry, Tell, entries, quiet
-from ..quantities import seconds, size
+from ..values.quantities import seconds, size
 from .tables import Cell, Table
 
 _OUTCOMES = {

@@ -21,7 +21,7 @@ from rich.table import Table
 from rich.text import Text
 
 from ..plan.events import Event, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
-from ..quantities import seconds, size
+from ..values.quantities import seconds, size
 from .clean import one_line
 from .output import Output
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from ..observed.log_entry import LogEntry
-from ..quantities import counted
+from ..values.quantities import counted
 from .clean import clean, one_line
 from .lines import wrapped
 from .output import Output

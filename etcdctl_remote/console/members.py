@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ..codes import code_of
 from ..operations.status.members import MemberRow, Members
+from ..values.codes import code_of
 from .tables import Cell, Table
 
 HEADINGS = ("NODE", "MEMBER ID", "NAME", "ROLE", "PEER URL", "WHAT TO DO")

@@ -16,11 +16,11 @@ from dataclasses import dataclass, field
 from typing import Literal, Protocol, TextIO
 
 from ..errors import Failed
-from ..secret import redacted, redacted_all
-from ..std_streams import READER_GONE, abandon, describe
+from ..values.secret import redacted, redacted_all
 from .clean import clean, escaped
 from .commands import Commands
 from .lines import fitted
+from .std_streams import READER_GONE, abandon, describe
 from .style import Paint, columns, is_terminal, painter
 
 

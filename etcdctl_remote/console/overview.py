@@ -9,7 +9,7 @@ from pathlib import Path
 from ..observed.quota import NEARLY
 from ..observed.report import Status
 from ..operations.status.overview import Summary
-from ..quantities import age
+from ..values.quantities import age
 from .clean import one_line
 from .lines import visible, wrapped
 from .reports import STATE_COLOURS, status_document

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from typing import TextIO
 
 from ..errors import Failed
-from ..std_streams import abandon, describe
 from .clean import clean
+from .std_streams import abandon, describe
 
 
 def passthrough(stream: TextIO) -> Callable[[bytes], None]:

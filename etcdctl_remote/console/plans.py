@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ..plan.permit import dangers, risks
 from ..plan.step import PlainLines, Plan, Stage
-from ..quantities import counted
+from ..values.quantities import counted
 from .clean import clean, one_line
 from .diff_words import in_words
 from .lines import wrapped

@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
 
 from ..plan.events import Event, Listener, Said, StageStarted, StepDone, StepFailed, Waiting
-from ..quantities import seconds
+from ..values.quantities import seconds
 from .clean import one_line
 from .output import Output
 

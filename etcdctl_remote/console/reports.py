@@ -6,11 +6,11 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from ..codes import code_of
 from ..observed.findings import Finding, Grade, ordered
 from ..observed.health import EndpointHealth, StatusRow
 from ..observed.report import HealthReport, Status
-from ..quantities import counted, go_duration, size
+from ..values.codes import code_of
+from ..values.quantities import counted, go_duration, size
 from .tables import Cell, Table
 
 if TYPE_CHECKING:

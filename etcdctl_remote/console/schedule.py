@@ -7,7 +7,7 @@ from datetime import datetime
 
 from ..backups.on_nodes import OnNode
 from ..operations.backups.schedule import LATE, ScheduleReport, describe
-from ..quantities import age, size
+from ..values.quantities import age, size
 from .tables import Cell, Table
 
 SHOWN = 3

@@ -10,9 +10,9 @@ from ..desired import client_config
 from ..desired.client_config import TlsFiles
 from ..desired.inventory.model import ClusterSpec, NodeSpec, url
 from ..operations.certificates.issue import Issuance
-from ..pki.applications import stem
-from ..pki.bundle import CA
-from ..pki.issued import Issued
+from ..pki.clients.applications import stem
+from ..pki.clients.bundle import CA
+from ..pki.clients.issued import Issued
 
 OURS = "ETCDCTL_REMOTE_"
 """The prefix of our own environment variables, such as the one for the inventory."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from .. import untrusted
 from ..observed.wal_size import SHRINK
-from ..operations.keys.usage import Share, Usage
-from ..quantities import size
+from ..operations.diagnose.usage import Share, Usage
+from ..values import untrusted
+from ..values.quantities import size
 from .style import Paint
 from .tables import Cell, Table
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..codes import code_of
 from ..observed.health import MemberView
 from ..operations.status.gate import GateAnswer
+from ..values.codes import code_of
 from .tables import Cell, Table
 
 HEADINGS = ("MEMBER", "KIND", "COUNTS FOR QUORUM", "WHY NOT")

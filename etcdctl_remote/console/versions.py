@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ..desired.etcd import versions
-from ..newer_patches import Published
 from ..operations.status.versions import Versions
+from ..releases.newer_patches import Published
 from .tables import Cell, Table
 
 

@@ -15,7 +15,7 @@ from datetime import UTC, datetime
 from ..observed.quota import NEARLY
 from ..operations.watch.timeline import STEP, STEPS, MemberNow
 from ..operations.watch.watch import Watch
-from ..quantities import age, size
+from ..values.quantities import age, size
 from .clean import one_line
 from .lines import clipped
 from .output import Output

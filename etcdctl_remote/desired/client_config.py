@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from ..secret import Login
+from ..values.secret import Login
 from .inventory.model import ClusterSpec, url
 from .inventory.words import OWN_ADDRESS, is_local
 

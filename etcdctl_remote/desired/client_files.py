@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ..secret import Login, Secret
+from ..values.secret import Login, Secret
 from . import client_config
 from .client_config import TlsFiles
 from .host.hostspec import generation

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from ..errors import Refused
-from ..pki import gitignore
+from ..local import gitignore
 from . import releases
 from .hosts import execute, write
 from .model import Lab, LabNode, each

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ..errors import Failed, Refused, UsageError
-from ..quantities import counted
+from ..values.quantities import counted
 from . import access, image
 from .engine import answering
 from .hosts import LABEL, STATE, await_boot, execute, remove_network, start_all

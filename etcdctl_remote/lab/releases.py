@@ -21,9 +21,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from ..acquire import acquire
 from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed, Problem
+from ..releases.acquire import acquire
 from .machine import Say, arch, debian_mirror, need, quiet, sh
 
 BUILT_WITH_GO = ("3.5.37", "3.6.18", "3.7.5")

@@ -6,8 +6,8 @@ import base64
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
-from ..secret import Login
-from .gateway import AUTHENTICATE, Denied, MemberApi, decoded
+from ..etcd_api.gateway import AUTHENTICATE, Denied, MemberApi, decoded
+from ..values.secret import Login
 
 MARK = "etcdctl-remote"
 """A role without permissions, which marks the users that we created. It is part of every backup, as they are."""

@@ -15,15 +15,16 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from .. import untrusted
-from ..background import started
 from ..desired.inventory.model import ClusterSpec
+from ..etcd_api import gateway
+from ..etcd_api.gateway import STATUS, WAIT, Denied, Disabled, Gateway, MemberApi, Token, encoded, opening
+from ..etcd_api.responses import DIAL_SECONDS
+from ..local.background import started
 from ..remote.host import Host
-from ..secret import Login
-from . import etcdctl, gateway
+from ..values import untrusted
+from ..values.secret import Login
+from . import etcdctl
 from .certificates.tls import HTTP1, HTTP2
-from .certificates.wire import DIAL_SECONDS
-from .gateway import STATUS, WAIT, Denied, Disabled, Gateway, MemberApi, Token, encoded, opening
 from .member_state import Endpoint, Member
 from .state import HostState
 
@@ -97,7 +98,7 @@ class MemberConnections:
                 return Gateway.to(host, address, port, partial(self._context, host.name, HTTP1), wait)
             except Denied as refusal:
                 self._refused = refusal
-        from .grpc import Grpc
+        from ..etcd_api.grpc import Grpc
 
         token = self._tokens.setdefault(login, Token(login)) if login else None
         with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:

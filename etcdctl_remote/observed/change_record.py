@@ -10,11 +10,12 @@ from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Field, TypeAdapter
 
-from .. import scripts, untrusted
+from .. import scripts
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..pki.history import Stamp
 from ..remote.host import Command, Host
+from ..values import untrusted
 from .host_answer import sections
 
 Text = Annotated[str, AfterValidator(lambda text: untrusted.clean(text, 20_000).replace("`", "'"))]

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from .. import untrusted
-from . import wal
+from ..etcd_files import wal
+from ..values import untrusted
 from .state import Data
 
 

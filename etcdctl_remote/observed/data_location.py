@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from .. import untrusted
 from ..desired.inventory import words
+from ..values import untrusted
 from .data_directory import log_ids, read_contents
 from .file_state import PathState
 from .state import Data, HostState

@@ -8,12 +8,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from .. import scripts, untrusted
+from .. import scripts
 from ..desired.client_files import CA, CERTIFICATE, CURRENT, ENDPOINTS, LOADED, SOURCE
 from ..desired.host.spec import FileSpec
 from ..desired.inventory.model import ClientSpec
 from ..errors import Failed, Refused
 from ..remote.host import Command, Host
+from ..values import untrusted
 from .file_state import PathState
 from .host_answer import sections
 

@@ -6,7 +6,7 @@ import re
 import shlex
 from collections.abc import Sequence
 
-from .. import untrusted
+from ..values import untrusted
 from .file_state import Disk, Mount
 from .state import HostState
 

@@ -15,9 +15,9 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
-from .. import untrusted
 from ..desired.inventory.model import ClusterSpec, NodeSpec
-from ..untrusted import SIGNED
+from ..values import untrusted
+from ..values.untrusted import SIGNED
 from .member_state import Endpoint, Member
 
 HASH = (1 << 32) - 1

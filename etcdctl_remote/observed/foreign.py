@@ -12,9 +12,9 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from .. import untrusted
 from ..desired.inventory.model import ClusterSpec
-from ..quantities import size
+from ..values import untrusted
+from ..values.quantities import size
 
 PORTS = frozenset({2379, 2380})
 """etcd's default ports, assumed for an etcd that could be started and whose ports are unknown."""

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Literal
 
-from ..codes import Coded
+from ..values.codes import Coded
 from .member_state import Endpoint
 from .unit_state import UnitState
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from .. import untrusted
+from ..values import untrusted
 
 TICKS = 100
 """Ticks a second in /proc/PID/stat (USER_HZ). The same on every machine that etcd is built for."""

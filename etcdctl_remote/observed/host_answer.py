@@ -12,10 +12,10 @@ from dataclasses import replace
 from itertools import dropwhile
 from typing import TypeVar
 
-from .. import untrusted
 from ..desired.host import identity
 from ..desired.inventory import words
 from ..desired.layout import Layout
+from ..values import untrusted
 from . import etcdctl
 from .data_directory import log_ids, read_contents
 from .data_location import DataLocation, former, found, places

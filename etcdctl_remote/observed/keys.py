@@ -6,7 +6,7 @@ from base64 import b64decode, b64encode
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from .gateway import MemberApi
+from ..etcd_api.gateway import MemberApi
 
 FIRST_PAGE, PAGE = 16, 100
 """Keys in the first answer, and the most in later ones. Each may have the size of etcd's largest request."""

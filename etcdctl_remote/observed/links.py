@@ -5,7 +5,7 @@
 - It stays 0 for a link that works, if a message from before a short cut fails after both have reconnected.
   Such a link counts once the peer accepts a TLS connection with the member's certificate.
 - It stays 1 for a minute and longer after a firewall begins to drop packets. Such a link stops counting once
-  a plain connection is refused. Certificates are not tried here: `check_links` does that before a restart.
+  a plain connection is refused. Certificates are not tried here: `trials/peer_links` does that before a restart.
 
 Where sshd forbids forwarding, or a host gives no clear answer, the metrics are believed.
 """

@@ -8,8 +8,9 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from .. import scripts, untrusted
+from .. import scripts
 from ..remote.host import Command, Host
+from ..values import untrusted
 from .log_entry import LogEntry
 
 SECONDS = 5

@@ -75,12 +75,6 @@ class Endpoint:
         return tuple(error for error in self.errors if not _ALARM.search(error))
 
 
-DENIAL = re.compile(
-    r"etcdserver: (user name not found|user name is empty|permission denied|authentication failed)"
-)
-"""What etcd's auth answers when a certificate's common name is not a user, the user lacks the role, or a login fails."""
-
-
 @dataclass(frozen=True)
 class Served:
     """What one port of a member shows to a new TLS connection."""

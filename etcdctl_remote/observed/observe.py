@@ -9,10 +9,11 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass, replace
 
-from .. import scripts, untrusted
+from .. import scripts
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..errors import Failed
 from ..remote.host import Command, Host
+from ..values import untrusted
 from .diagnosis.overrides import find_overrides
 from .diagnosis.start_sources import read_sources
 from .host_answer import parse, sections

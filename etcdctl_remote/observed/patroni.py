@@ -7,9 +7,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from .. import untrusted
+from ..etcd_api.gateway import MemberApi
+from ..values import untrusted
 from . import keys
-from .gateway import MemberApi
 from .keys import KeyValue, Selection
 
 CONFIG, INITIALIZE, LEADER, FAILOVER, SYNC = b"config", b"initialize", b"leader", b"failover", b"sync"

@@ -6,8 +6,8 @@ import re
 from dataclasses import replace
 from urllib.parse import urlsplit
 
-from .. import untrusted
 from ..desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec, TlsSpec
+from ..values import untrusted
 from .state import ClusterState, Data, HostState
 from .unit_state import UnitState
 

@@ -6,8 +6,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal
 
-from ..codes import Coded
 from ..desired.inventory.model import ClusterSpec
+from ..values.codes import Coded
 from .diagnosis.advice import advise, version_key
 from .diagnosis.faults import Fault, diagnose, listed
 from .health import EndpointHealth, StatusRow

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ..codes import Coded
 from ..desired.inventory.model import ClusterSpec, NodeSpec
+from ..values.codes import Coded
 from .auth import denial
 from .health import Role, StatusRow
 from .matching import at, member_of, peer_url

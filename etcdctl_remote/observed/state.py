@@ -13,12 +13,13 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property
 
+from ..etcd_api.denial import DENIAL
 from .diagnosis.log_reader import Failure
 from .diagnosis.next_start import NextStart, Obstacle
 from .file_state import Disk, Marker, Mount, PathState
 from .foreign import Foreign
 from .health import Health
-from .member_state import DENIAL, Endpoint, Member, Wire
+from .member_state import Endpoint, Member, Wire
 from .unit_state import ClearedKey, UnitConfig, UnitState, WrongDataDir
 
 

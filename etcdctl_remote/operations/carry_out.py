@@ -15,7 +15,7 @@ from ..plan.starts import unsafe_start
 from ..plan.step import Plan, Step
 from .consent import Consent
 from .rollout.canary import with_canary
-from .rollout.check_links import refuse_unreachable_peers
+from .rollout.trials.peer_links import refuse_unreachable_peers
 from .session import Session
 
 Operation = Callable[[Session, Consent], Plan]

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from .. import durable
 from ..errors import UsageError
+from ..local import durable
 
 PREFIX = "etcdctl_remote"
 MODE = 0o644

@@ -1,6 +1,6 @@
 """What an operation works with: its cluster, the hosts, the certificates, the journal.
 
-An operation never learns how these were made: see `etcdctl_remote.open_session`.
+An operation never learns how these were made: see `etcdctl_remote.tasks.runner.open_session`.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ..background import started
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..errors import (
@@ -26,6 +25,7 @@ from ..errors import (
     bare,
     none_reached,
 )
+from ..local.background import started
 from ..observed.change_record import Author, Records
 from ..observed.diagnosis.copied_data import without_copies
 from ..observed.diagnosis.other_clusters import inventory_cluster_id
@@ -39,7 +39,7 @@ from ..plan.execute import AllLinks, Executor
 from ..plan.journal import Journal, beside, lines
 from ..plan.step import Plan, Stage
 from ..remote.host import Host
-from ..secret import Login
+from ..values.secret import Login
 from .user_interface import UserInterface
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from ..secret import Secret
+from ..values.secret import Secret
 
 if TYPE_CHECKING:
     from ..plan.events import Listener

@@ -15,9 +15,9 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from ..errors import UsageError
-from ..secret import Secret
-from . import disk, gitignore
-from .disk import PARTIAL
+from ..local import disk, gitignore
+from ..local.disk import PARTIAL
+from ..values.secret import Secret
 
 LARGEST = 256 << 20
 """Bytes; a store of 250 nodes has about twenty million."""

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from ..errors import Refused, UsageError
-from ..secret import Secret
+from ..values.secret import Secret
 from . import chain
 from .keyring import Sealed
 from .profiles import KeyType, Profile, Usage

@@ -15,10 +15,11 @@ from pathlib import Path
 
 from ..desired.inventory.model import ExternalSpec
 from ..errors import Failed, Refused, UsageError
-from ..secret import Secret
-from . import disk, formats, gitignore
+from ..local import disk, gitignore
+from ..local.disk import exclusive, writing
+from ..values.secret import Secret
+from . import formats
 from .authority import Credential
-from .disk import exclusive, writing
 from .outgoing_csr import KeyedCsr, Request, accepted
 
 PENDING = "pending"

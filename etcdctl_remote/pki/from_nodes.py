@@ -16,7 +16,7 @@ from cryptography import x509
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..errors import Failed
-from ..secret import Secret
+from ..values.secret import Secret
 from . import chain, crl, external_roots, shared_secrets
 from .authority import Authority, Credential, plain_name
 from .crl import Port, Revocations, Revoked

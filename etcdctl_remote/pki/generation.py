@@ -13,7 +13,7 @@ from datetime import datetime, timedelta
 
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused
-from ..secret import Login, Secret
+from ..values.secret import Login, Secret
 from . import external_roots, shared_secrets
 from .authority import Authority, Credential
 from .crl import Port, Revocations

@@ -12,7 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from . import disk, issued, passwords, reading
+from ..local import disk
+from . import reading
+from .clients import issued, passwords
 from .generation import Generation
 
 FILE = "history.json"

@@ -18,7 +18,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from ..desired.inventory.encoding import as_ascii, whole
 from ..errors import UsageError
-from ..secret import Secret
+from ..values.secret import Secret
 from . import chain, formats
 from .authority import Authority, PrivateKey, key_pem, plain_name
 from .constraints import forbidden

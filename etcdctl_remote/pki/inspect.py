@@ -11,7 +11,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-from ..secret import Secret
+from ..values.secret import Secret
 from . import chain
 from .authority import USAGES, Authority, load_key, plain_name
 from .profiles import Profile, Usage

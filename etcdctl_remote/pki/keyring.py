@@ -17,7 +17,7 @@ from pathlib import Path
 from ..desired.inventory.encoding import whole
 from ..desired.inventory.model import CaKeySpec
 from ..errors import UsageError
-from ..secret import Secret
+from ..values.secret import Secret
 
 Ask = Callable[[str], Secret]
 """Asks for a passphrase, by a prompt."""

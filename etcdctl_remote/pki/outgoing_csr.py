@@ -12,7 +12,7 @@ from datetime import datetime
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
-from ..secret import Secret
+from ..values.secret import Secret
 from . import chain
 from .authority import (
     BACKDATE,

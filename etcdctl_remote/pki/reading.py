@@ -17,7 +17,7 @@ from typing import Any
 
 from ..desired.layout import Layout
 from ..errors import UsageError
-from ..secret import Login, Secret
+from ..values.secret import Login, Secret
 from . import chain, crl, shared_secrets
 from .authority import RESTORE, Authority, Credential, plain_name
 from .generation import Authorities, Formed, Generation, Rotation, Slot, State, from_cas

@@ -10,8 +10,10 @@ from __future__ import annotations
 from pathlib import Path
 
 from ..errors import Failed
-from . import disk, passwords, reading
-from .disk import exclusive, writing
+from ..local import disk
+from ..local.disk import exclusive, writing
+from . import reading
+from .clients import passwords
 from .keyring import by_passphrase
 from .store import Store
 

@@ -6,10 +6,10 @@ import re
 import secrets
 from collections.abc import Mapping
 
-from .. import untrusted
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
-from ..secret import Login, Secret
+from ..values import untrusted
+from ..values.secret import Login, Secret
 from .authority import key_pem, new_key
 from .inspect import Leaf
 from .profiles import Kind, common_name

@@ -32,10 +32,12 @@ from pathlib import Path
 
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused, UsageError
-from ..secret import Secret
-from . import backup_key, disk, external, gitignore, issued, reading, shared_secrets
+from ..local import disk, gitignore
+from ..local.disk import PARTIAL, exclusive, writing
+from ..values.secret import Secret
+from . import backup_key, external, reading, shared_secrets
 from .authority import Authority, Credential
-from .disk import PARTIAL, exclusive, writing
+from .clients import issued
 from .generation import (
     EXPIRED,
     Authorities,

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field, replace
 
-from ..codes import Coded
 from ..errors import Refused
+from ..values.codes import Coded
 from .permit import ROUTINE, Permit, disturbance, risks
 from .step import Plan, Stage, Step
 from .steps.auth import ChangeAuth

@@ -12,13 +12,13 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from functools import partial
 
-from ..codes import Coded, quoting
 from ..errors import Overdue, Problem, Refused, TimedOut, TooSoon, Unreachable, in_full
 from ..observed.disk import full
 from ..observed.state import ClusterState, HostState, clock
 from ..remote.fence import Fenced, StartBy
 from ..remote.fleet import Fleet
 from ..remote.host import Host
+from ..values.codes import Coded, quoting
 from .events import Listener, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
 from .key_uploads import refuse_recorded
 from .permit import Permit, disturbance, refuse_unpermitted, stops

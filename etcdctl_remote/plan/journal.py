@@ -23,10 +23,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from .. import durable
 from ..errors import Failed, UsageError
+from ..local import durable
 from ..observed.state import clock
-from ..secret import redacted_all
+from ..values.secret import redacted_all
 from . import events
 from .entries import entries
 from .events import Event

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 
-from ..codes import Coded, quoting
 from ..errors import Refused
 from ..observed.health import MemberView
 from ..observed.state import ClusterState
+from ..values.codes import Coded, quoting
 from .quorum_gate import ABSENT, Act, Intent, Risk, judge, may
 from .quorum_view import QuorumView, quorum_view
 from .step import Gate, Plan, Step, Transient

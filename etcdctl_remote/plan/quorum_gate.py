@@ -13,10 +13,10 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from enum import Enum, StrEnum
 
-from ..codes import Coded
 from ..observed.health import LAG, MemberView
 from ..observed.member_state import CORRUPT
 from ..observed.state import ClusterState, quorum
+from ..values.codes import Coded
 from .quorum_view import JUST_BOOTED, QuorumView, quorum_view
 
 

@@ -6,12 +6,12 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Literal
 
-from ..codes import Coded
 from ..observed.auth import denials
 from ..observed.diagnosis.other_clusters import several_clusters
 from ..observed.health import MemberView
 from ..observed.member_state import CORRUPT, NO_ID, Member
 from ..observed.state import ClusterState, HostState
+from ..values.codes import Coded
 
 JUST_BOOTED = 15.0
 """Seconds after its boot in which a host is not reliable: what brought it down may do so again."""

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from ..codes import Coded
 from ..errors import Refused
 from ..observed.state import ClusterState
+from ..values.codes import Coded
 from .step import Step
 from .steps.adoption import TakeOver
 from .steps.node import InstallUnit, LoadUnit, RestartEtcd, StartEtcd

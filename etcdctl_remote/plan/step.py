@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import Protocol
 
-from ..codes import Coded, code_of
 from ..observed.state import ClusterState
 from ..remote.host import Host
+from ..values.codes import Coded, code_of
 
 Gate = Callable[[ClusterState], str | None]
 """A condition on a fresh observation: None if it holds, else the reason why it does not."""

@@ -6,9 +6,10 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
 
-from .. import scripts, untrusted
+from .. import scripts
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
+from ..values import untrusted
 from .connections import DIAL_SECONDS, Connection, Trial
 
 TTL = 30

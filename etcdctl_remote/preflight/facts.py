@@ -7,7 +7,6 @@ import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from .. import untrusted
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..desired.layout import Layout
 from ..observed.file_state import PathState
@@ -16,6 +15,7 @@ from ..observed.state import Data
 from ..observed.unit_state import UnitState
 from ..remote.host import Host
 from ..remote.sudo_log import Recording, recording
+from ..values import untrusted
 from .facts_command import FIREWALLS, command
 from .firewall import Rules
 from .packages import Package, read_packages

@@ -13,7 +13,7 @@ from ..observed.findings import Finding, Grade
 from ..observed.foreign import STAYS
 from ..pki.generation import Generation
 from ..pki.profiles import Kind
-from ..quantities import size
+from ..values.quantities import size
 from .checked_host import GIB, MIB, Check, CheckedHost
 from .facts import Facts
 from .facts_command import ports

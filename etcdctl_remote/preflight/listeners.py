@@ -11,11 +11,12 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from .. import scripts, untrusted
+from .. import scripts
 from ..errors import Problem
 from ..observed.certificates.tls import Contexts, answer
 from ..observed.ports import running_tls
 from ..remote.host import Command, Held, Host, Listener, Tunnel
+from ..values import untrusted
 from .facts import Facts
 
 TTL = 30

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
-from .. import acquire
 from ..desired.etcd.release import arch_of
 from ..desired.inventory.model import ClusterSpec
-from ..distribution import Offer, offer
 from ..errors import Problem
 from ..observed.findings import Finding, Grade
+from ..releases import acquire
+from ..releases.distribution import Offer, offer
 from ..remote.fleet import Fleet
 from .facts import Facts
 

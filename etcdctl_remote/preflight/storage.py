@@ -12,7 +12,7 @@ from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS
 from ..observed.findings import Finding, Grade
 from ..observed.foreign import STAYS
 from ..observed.state import Data
-from ..quantities import size
+from ..values.quantities import size
 from .checked_host import GIB, MIB, CheckedHost
 from .facts import DataDirOverride, Facts, FileSystem
 from .facts_command import sandbox_paths, written

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
 
-from .. import untrusted
 from ..desired.etcd.release import arch_of
 from ..desired.host import hostspec, service
 from ..desired.host.hostspec import Membership, host_spec
@@ -17,6 +16,7 @@ from ..pki.generation import Generation
 from ..remote import units
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
+from ..values import untrusted
 from .facts import Facts
 
 

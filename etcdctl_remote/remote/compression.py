@@ -14,8 +14,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from .. import scripts, untrusted
+from .. import scripts
 from ..errors import Failed
+from ..values import untrusted
 from .exchange import PIECE
 from .host import Command, Host, Result
 

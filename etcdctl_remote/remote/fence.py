@@ -20,8 +20,9 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import BinaryIO, Protocol
 
-from .. import scripts, untrusted
+from .. import scripts
 from ..errors import CommandFailed, ConnectionLost, Locked, Overdue, Problem, Refused
+from ..values import untrusted
 from .host import Command, Held, Host, Listener, Result, Tunnel
 
 TAKEN = 75

@@ -16,10 +16,11 @@ from dataclasses import replace
 from pathlib import Path
 from urllib.parse import quote
 
-from .. import scripts, untrusted
+from .. import scripts
 from ..desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ..errors import CommandFailed, Refused, UsageError, bare
-from ..secret import Login
+from ..values import untrusted
+from ..values.secret import Login
 from .host import Command, Host
 
 NO_SPACE, BAD_SUM = 28, 65

@@ -21,8 +21,8 @@ from typing import TYPE_CHECKING, TypeVar
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..errors import Failed, Problem, gather
-from ..quantities import counted
-from ..secret import Secret
+from ..values.quantities import counted
+from ..values.secret import Secret
 from .host import Host
 from .privilege import SudoPassword
 from .ssh_config import KnownKey, route

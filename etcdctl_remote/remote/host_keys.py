@@ -19,8 +19,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from .. import durable
 from ..errors import HostKeyRefused
+from ..local import durable
 from .ssh_config import KnownKey, Server
 
 _appending = threading.Lock()

@@ -29,7 +29,7 @@ from cryptography.hazmat.primitives.serialization import (
 
 from ..desired.inventory.encoding import whole
 from ..errors import LoginFailed, Problem
-from ..secret import Secret
+from ..values.secret import Secret
 from .host_keys import OfferedKey
 from .keys import is_public, may_exist, public_blob
 from .ssh_config import Server

@@ -18,7 +18,7 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
-from .. import untrusted
+from ..values import untrusted
 from .ssh_config import Server, literal
 from .wire import SocketWithCleanup, Timeouts
 

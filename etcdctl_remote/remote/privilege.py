@@ -17,7 +17,7 @@ from typing import Literal
 
 from .. import scripts
 from ..errors import SudoFailed
-from ..secret import Secret
+from ..values.secret import Secret
 from .host import Command
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

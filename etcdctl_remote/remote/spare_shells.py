@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 
-from ..background import started
+from ..local.background import started
 from .exchange import Channel, hang_up
 
 SPARES = 2

@@ -12,10 +12,10 @@ from invoke.context import Context
 from ..errors import Failed, UsageError
 from ..operations.duties import Duties
 from .certificate_store import passphrase_from
-from .flags import helps
-from .inventory_choice import DEFAULT
-from .printed_commands import naming
-from .running import ChangeFlags, change, changing, screen, user_interface
+from .runner.flags import helps
+from .runner.inventory_choice import DEFAULT
+from .runner.printed_commands import naming
+from .runner.running import ChangeFlags, change, changing, screen, user_interface
 
 if TYPE_CHECKING:
     from ..operations.adoption.look import LookRequest

@@ -10,8 +10,8 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..operations.duties import looking
-from .flags import command, helps, inventory_path
-from .running import changing_without_question, screen, user_interface
+from .runner.flags import command, helps, inventory_path
+from .runner.running import changing_without_question, screen, user_interface
 from .schedule import backup_schedule
 
 
@@ -44,11 +44,11 @@ def backup_save(
     from ..console.backup_results import saved, saved_document
     from ..console.progress import progress
     from ..desired.inventory.reader import load
-    from ..open_session import catch_up, session
     from ..operations.backups.save import backup as operation
     from ..operations.backups.save import refuse_locked_out, sealed_pki
     from ..operations.cache import spool_dir
     from ..operations.members import arguments
+    from .runner.open_session import catch_up, session
 
     out, path = screen(output), inventory_path(inventory)
     arguments.known(path, node)
@@ -91,9 +91,9 @@ def backup_verify(
     from ..backups.spool import spool
     from ..console.backup_results import verified, verified_document
     from ..console.progress import progress
-    from ..open_session import session
     from ..operations.backups.verify import verify as operation
     from ..operations.cache import spool_dir
+    from .runner.open_session import session
 
     out, path = screen(output), inventory_path(inventory)
     noted = {"name": name, "all": all_}
@@ -161,9 +161,9 @@ def backup_prune(
     from ..backups.open import opened
     from ..console.ask import TerminalAsker
     from ..console.backup_list import BackupsView, pruned, question
-    from ..open_session import recorded
     from ..operations.backups.list import listed
     from ..operations.backups.prune import Pruned, prune, staying
+    from .runner.open_session import recorded
 
     out = screen(output)
     ui, noted = user_interface(out), {"yes": yes, "dry_run": dry_run}

@@ -11,9 +11,9 @@ from invoke.context import Context
 
 from ..errors import UsageError
 from ..operations.duties import StoreUse, looking
-from ..quantities import counted
-from .flags import helps, inventory_path
-from .running import changing_without_question, screen, user_interface
+from ..values.quantities import counted
+from .runner.flags import helps, inventory_path
+from .runner.running import changing_without_question, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.output import Output
@@ -47,11 +47,11 @@ def certs_init(
 
     Example: `etcdctl-remote certs.init --import ca.crt,ca.key`
     """
-    from ..open_session import changing_store, session
     from ..operations.certificates.init import Imports, refuse_second
     from ..operations.certificates.init import certs_init as operation
     from ..operations.rollout.lost_certificates import deployed
     from ..pki.store import Store
+    from .runner.open_session import changing_store, session
 
     out = screen(output)
     ui = user_interface(out)
@@ -92,9 +92,9 @@ def certs_backup(
 
     Example: `etcdctl-remote certs.backup --out demo-certs.tar.age`
     """
-    from ..open_session import offline
     from ..operations.certificates.backup import backup as operation
     from ..pki.store import Store
+    from .runner.open_session import offline
 
     if recipient and passphrase:
         raise UsageError("--recipient cannot be used with --passphrase", "leave out one of the two")
@@ -144,9 +144,9 @@ def certs_restore(
     Example: `etcdctl-remote certs.restore --from demo-certs.tar.age`
     """
     from ..backups.manifest import PKI
-    from ..open_session import offline
     from ..operations.certificates.backup import restore as operation
     from ..pki.store import Store
+    from .runner.open_session import offline
 
     if bool(from_) + from_hosts + from_shared != 1:
         raise UsageError(
@@ -176,8 +176,8 @@ def certs_restore(
 
 
 def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
-    from ..open_session import session
     from ..operations.certificates.from_hosts import restore_from_hosts
+    from .runner.open_session import session
 
     path, noted = inventory_path(inventory), {"from_hosts": True}
     with session(path, RESTORE, ui=ui, arguments=noted) as opened:
@@ -189,8 +189,8 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
 
 
 def _restore_from_shared(inventory: str, out: Output, ui: UserInterface) -> None:
-    from ..open_session import session
     from ..operations.records.shared_store import restore_from_shared
+    from .runner.open_session import session
 
     with session(inventory_path(inventory), RESTORE, ui=ui, arguments={"from_shared": True}) as opened:
         done = restore_from_shared(opened, RESTORE)

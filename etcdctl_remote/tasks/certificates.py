@@ -14,8 +14,8 @@ from invoke.exceptions import Exit
 from ..errors import UsageError, collecting, refuse_mistakes
 from ..operations.duties import Duties, StoreUse, looking
 from .certificate_store import certs_backup, certs_init, certs_restore
-from .flags import command, helps, inventory_path
-from .running import (
+from .runner.flags import command, helps, inventory_path
+from .runner.running import (
     ChangeFlags,
     change,
     changing,
@@ -130,9 +130,9 @@ def certs_issue(
     Example: `etcdctl-remote certs.issue --name billing --out billing-certs`
     """
     from ..console import applications
-    from ..open_session import changing_store
     from ..operations.certificates.issue import issue as operation
-    from ..pki.applications import IssueOptions
+    from ..pki.clients.applications import IssueOptions
+    from .runner.open_session import changing_store
 
     screened, wanted = screen(output), IssueOptions(name, kind, usage, names, days, out, csr)
     noted = {"name": name, "kind": kind, "usage": usage, "out": bool(out), "csr": bool(csr)}
@@ -165,9 +165,9 @@ def certs_export(
     Example: `etcdctl-remote certs.export --out client`
     """
     from ..console import applications
-    from ..open_session import addressed, changing_store
     from ..operations.certificates.export import export as operation
-    from ..pki.applications import IssueOptions
+    from ..pki.clients.applications import IssueOptions
+    from .runner.open_session import addressed, changing_store
 
     screened, path = screen(output), inventory_path(inventory)
     ui = user_interface(screened)
@@ -180,8 +180,8 @@ def certs_export(
 
 
 def _with_auth_state(cluster: ClusterSpec, handed: Issuance, path: Path, ui: UserInterface) -> Issuance:
-    from ..open_session import session
     from ..operations.certificates.auth_state import with_auth_state
+    from .runner.open_session import session
 
     return with_auth_state(cluster, handed, lambda: session(path, looking("read auth state"), ui=ui))
 
@@ -206,9 +206,9 @@ def certs_revoke(
 
     Example: `etcdctl-remote certs.revoke --name billing`
     """
-    from ..open_session import catch_up
     from ..operations.certificates.revocation import RevokeOptions, refuse_bad_input
     from ..operations.certificates.revoke import revoke as operation
+    from .runner.open_session import catch_up
 
     wanted = RevokeOptions(name, serial, crl)
     catch_up(inventory_path(asked.inventory), user_interface(screen(asked.output)))

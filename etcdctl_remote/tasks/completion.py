@@ -10,8 +10,8 @@ from pathlib import Path
 from invoke.context import Context
 
 from ..errors import Problem, UsageError
-from .flags import command, helps, inventory_path
 from .help import topics
+from .runner.flags import command, helps, inventory_path
 
 FILES = "<files>"
 """Tells the script to offer file names."""

@@ -11,9 +11,9 @@ from invoke.exceptions import Exit
 
 from ..errors import UsageError
 from ..operations.duties import Duties, Job, StoreUse, looking, rebuilding, upkeep
-from .flags import command, helps, inventory_path
-from .printed_commands import naming
-from .running import (
+from .runner.flags import command, helps, inventory_path
+from .runner.printed_commands import naming
+from .runner.running import (
     ChangeFlags,
     Deferred,
     change,
@@ -25,7 +25,7 @@ from .running import (
 )
 
 if TYPE_CHECKING:
-    from .running import Operation
+    from .runner.running import Operation
 
 DEPLOY = Duties("deploy", clients=Job(sets_auth=True), sets_recipients=True)
 START = replace(upkeep("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True)
@@ -90,8 +90,8 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
     """
     from ..console.progress import progress
     from ..observed.findings import Grade, document
-    from ..open_session import session
     from ..operations.deploy.check import check as operation
+    from .runner.open_session import session
 
     out = screen(output)
     with progress(out) as listen:
@@ -118,9 +118,9 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
     Example: `etcdctl-remote plan`
     """
-    from ..open_session import session
     from ..operations.connect.perform import perform
     from ..operations.deploy.deploy import deploy as operation
+    from .runner.open_session import session
 
     out = screen(output)
     duties = replace(DEPLOY, task="plan", mode="read", needs_users=False)

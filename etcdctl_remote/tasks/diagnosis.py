@@ -10,9 +10,9 @@ from invoke.exceptions import Exit
 
 from ..errors import Problem, UsageError
 from ..operations.duties import looking
-from .flags import command, helps, inventory_path
 from .recovery import fetched
-from .running import look, screen, user_interface
+from .runner.flags import command, helps, inventory_path
+from .runner.running import look, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.output import Output
@@ -72,8 +72,8 @@ def usage(
     from ..backups.spool import spool
     from ..console.usage import UsageView, document
     from ..operations.cache import spool_dir
-    from ..operations.keys.usage import usage as operation
-    from ..untrusted import typed_key
+    from ..operations.diagnose.usage import usage as operation
+    from ..values.untrusted import typed_key
 
     if from_ and node:
         raise UsageError("--node cannot be used with --from", "leave out one of the two")
@@ -91,9 +91,9 @@ def usage(
 def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path, WalSize | None]:
     from ..console.progress import progress
     from ..observed.wal_size import measure
-    from ..open_session import session
     from ..operations.backups.save import fresh_snapshot
     from ..operations.members.arguments import known
+    from .runner.open_session import session
 
     known(inventory, node)
     with (
@@ -121,9 +121,9 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
     Example: `etcdctl-remote compare`
     """
     from ..console.comparison import document, table
-    from ..open_session import session
     from ..operations.compare.compare import compare as operation
     from ..operations.rollout.stability import settled
+    from .runner.open_session import session
 
     out = screen(output)
     with session(inventory_path(inventory), looking("compare", "command"), ui=user_interface(out)) as opened:

@@ -14,8 +14,8 @@ from invoke.context import Context
 from invoke.parser.argument import Argument
 
 from ..errors import UsageError
-from ..installed import manual
-from .flags import command, helps
+from ..local.installed import manual
+from .runner.flags import command, helps
 
 GROUPS = {
     "Start": ("init", "adopt", "check", "plan", "deploy", "destroy"),

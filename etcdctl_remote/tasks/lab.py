@@ -12,9 +12,9 @@ from invoke.collection import Collection
 from invoke.context import Context
 
 from ..errors import UsageError
-from ..installed import adding
-from .flags import command, helps
-from .running import changing_without_question, screen
+from ..local.installed import adding
+from .runner.flags import command, helps
+from .runner.running import changing_without_question, screen
 
 if TYPE_CHECKING:
     from ..lab.nodes import Lab

@@ -11,9 +11,9 @@ from invoke.exceptions import Exit
 
 from ..errors import Problem, UsageError
 from ..operations.duties import looking
-from .flags import command, helps, inventory_path
-from .printed_commands import commands, naming
-from .running import screen, user_interface
+from .runner.flags import command, helps, inventory_path
+from .runner.printed_commands import commands, naming
+from .runner.running import screen, user_interface
 
 
 @command
@@ -28,9 +28,9 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
     Example: `etcdctl-remote overview prod.yaml test.yaml`
     """
     from ..console.overview import OverviewRow, document
-    from ..open_session import session
     from ..operations.status.overview import Summary, inventories, summary
     from ..remote.fleet import HOSTS, Fleet
+    from .runner.open_session import session
 
     paths = list(dict.fromkeys(map(Path, file))) or list(inventories(Path()))
     if not paths:
@@ -70,8 +70,8 @@ def monitoring(context: Context, out: str = "", inventory: str = "", output: str
     Example: `etcdctl-remote monitoring --out monitoring`
     """
     from ..desired.inventory.reader import load
-    from ..open_session import addressed
     from ..operations.status.monitoring import write
+    from .runner.open_session import addressed
 
     if not out:
         raise UsageError("--out is required", "name a folder, for example `monitoring --out monitoring`")

@@ -11,8 +11,8 @@ from invoke.context import Context
 
 from ..errors import UsageError
 from ..operations.duties import rebuilding, upkeep
-from .flags import helps, inventory_path
-from .running import ChangeFlags, change, changing, consent_on, screen, user_interface
+from .runner.flags import helps, inventory_path
+from .runner.running import ChangeFlags, change, changing, consent_on, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.output import Output
@@ -110,8 +110,8 @@ def _restore_keys(
     from ..backups.spool import spool
     from ..observed.keys import Selection
     from ..operations.cache import spool_dir
-    from ..operations.keys.restore import KeyRequest, restore_keys
-    from ..untrusted import typed_key
+    from ..operations.recovery.restore_keys import KeyRequest, restore_keys
+    from ..values.untrusted import typed_key
 
     selection = Selection(tuple(map(typed_key, prefixes)), tuple(map(typed_key, keys)))
     with spool(spool_dir()) as folder:
@@ -141,9 +141,9 @@ def fetched(
 def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
     """Fetch the backup into `folder` and check it, before any host is locked."""
     from ..desired.inventory.reader import load
-    from ..open_session import catch_up
     from ..operations.recovery.restore import accept
     from ..pki.store import Store
+    from .runner.open_session import catch_up
 
     cluster, out = load(inventory_path(asked.inventory)), screen(asked.output)
     catch_up(cluster.source, user_interface(out))

@@ -9,8 +9,8 @@ from invoke.context import Context
 
 from ..errors import UsageError
 from ..operations.duties import Duties
-from .flags import command, helps, inventory_path
-from .running import ChangeFlags, change, changing, look, screen
+from .runner.flags import command, helps, inventory_path
+from .runner.running import ChangeFlags, change, changing, look, screen
 
 if TYPE_CHECKING:
     from ..operations.consent import Consent
@@ -29,9 +29,9 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
 
     Example: `etcdctl-remote versions`
     """
-    from .. import newer_patches
     from ..console.versions import versions_document, versions_table
     from ..operations.status.versions import looked_up
+    from ..releases import newer_patches
 
     found, release = look(
         "versions", lambda opened: (looked_up(opened), opened.cluster.release), inventory, output

@@ -11,13 +11,13 @@ from invoke.context import Context
 
 from ..errors import UsageError, collecting, refuse_mistakes
 from ..operations.duties import Duties, Job
-from .flags import helps, inventory_path
-from .running import ChangeFlags, Deferred, change, changing
+from .runner.flags import helps, inventory_path
+from .runner.running import ChangeFlags, Deferred, change, changing
 
 if TYPE_CHECKING:
     from ..operations.certificates.replace_ca import CaRequest
     from ..pki.generation import Due
-    from .running import Operation
+    from .runner.running import Operation
 
 RENEWAL = Duties("rotate-certs", needs_all_hosts=False, writes_units=False, keeps_schedule=False)
 ONE_CA = ("client", "peer")

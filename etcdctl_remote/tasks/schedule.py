@@ -10,8 +10,8 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..operations.duties import upkeep
-from .flags import command, helps, inventory_path
-from .running import ChangeFlags, change, look, screen
+from .runner.flags import command, helps, inventory_path
+from .runner.running import ChangeFlags, change, look, screen
 
 if TYPE_CHECKING:
     from ..operations.consent import Consent

@@ -12,8 +12,8 @@ from invoke.exceptions import Exit
 
 from ..errors import UsageError
 from ..operations.duties import StoreUse, looking
-from .flags import command, helps, inventory_path
-from .running import Deferred, look, screen, user_interface
+from .runner.flags import command, helps, inventory_path
+from .runner.running import Deferred, look, screen, user_interface
 
 if TYPE_CHECKING:
     from ..observed.report import HealthReport, Status
@@ -73,8 +73,8 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
 
 def _watch(inventory: str, output: str) -> None:
     from ..console.watch import show
-    from ..open_session import session
     from ..operations.watch.watch import Passwords, watching
+    from .runner.open_session import session
 
     if output == "json":
         raise UsageError("--watch cannot be used with --output json", "leave out one of the two")
@@ -136,9 +136,9 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     Example: `etcdctl-remote etcdctl -c 'member list -w table'`
     """
     from ..console.passthrough import passthrough
-    from ..open_session import session
     from ..operations.status.etcdctl import run_etcdctl as operation
     from ..operations.status.etcdctl import split, verb
+    from .runner.open_session import session
 
     words = split(command)
     out, path = screen("text"), inventory_path(inventory)
@@ -184,8 +184,8 @@ def logs(
     """
     from ..desired.inventory.durations import parse_duration
     from ..observed.log_entry import LEVELS
-    from ..open_session import session
     from ..operations.status.logs import SEARCHED, LogFilter, elsewhere, streams
+    from .runner.open_session import session
 
     if follow and output == "json":
         raise UsageError("--follow cannot be used with --output json", "leave out one of the two")

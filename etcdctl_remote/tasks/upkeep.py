@@ -10,8 +10,8 @@ from invoke.exceptions import Exit
 
 from ..errors import UsageError
 from ..operations.duties import upkeep
-from .flags import command, helps, inventory_path
-from .running import ChangeFlags, change, changing, look, screen
+from .runner.flags import command, helps, inventory_path
+from .runner.running import ChangeFlags, change, changing, look, screen
 
 
 @changing

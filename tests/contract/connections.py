@@ -8,7 +8,7 @@ from collections.abc import Callable
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.ssh_host import SshHost
 from etcdctl_remote.remote.wire import Timeouts
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.contract.sshd import Sshd, signal_all
 from tests.waiting import PATIENCE
 

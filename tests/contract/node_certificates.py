@@ -8,7 +8,7 @@ from datetime import datetime
 from pathlib import Path
 
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.simulation.fake_hosts import cluster_spec
 
 

@@ -6,16 +6,16 @@ from contextlib import closing
 
 import pytest
 
+from etcdctl_remote.etcd_api.gateway import Denied, Token, encoded
+from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import accounts
 from etcdctl_remote.observed.accounts import MARK, READ, READWRITE, Permission
 from etcdctl_remote.observed.certificates.tls import HTTP2
-from etcdctl_remote.observed.gateway import Denied, Token, encoded
-from etcdctl_remote.observed.grpc import Grpc
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.operations.auth.changes import DISABLE, ENABLE, Account, granting, removing
 from etcdctl_remote.pki.profiles import Kind
-from etcdctl_remote.secret import Login, Secret
+from etcdctl_remote.values.secret import Login, Secret
 from tests.contract.tls_member import LoopbackHost, running_member
 from tests.waiting import PATIENCE
 

@@ -21,7 +21,7 @@ from etcdctl_remote.desired.host.spec import DirSpec, FileSpec, LinkSpec
 from etcdctl_remote.errors import CommandFailed, ConnectionLost, UsageError
 from etcdctl_remote.remote import files
 from etcdctl_remote.remote.ssh_host import SshHost
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.waiting import PATIENCE, until
 
 from .sshd import Sshd

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Failed
+from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.answers import SECONDS, Answers, MemberConnections
-from etcdctl_remote.observed.grpc import Grpc
 from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.contract.tls_member import LoopbackHost, TlsMember, running_member

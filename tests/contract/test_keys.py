@@ -11,17 +11,17 @@ from functools import partial
 
 import pytest
 
-from etcdctl_remote.backups.revisions import Revisions
+from etcdctl_remote.errors import Damaged
+from etcdctl_remote.etcd_files.revisions import Revisions
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import keys
 from etcdctl_remote.observed.keys import KeyValue, Selection, text
 from etcdctl_remote.observed.quota import LARGEST
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.keys.restore import keys_in_backup
-from etcdctl_remote.operations.keys.usage import usage
+from etcdctl_remote.operations.diagnose.usage import usage
+from etcdctl_remote.operations.recovery.restore_keys import keys_in_backup
 from etcdctl_remote.plan.steps.keys import WriteKeys
-from etcdctl_remote.plan.steps.snapshot import Damaged
 from tests.contract.tls_member import LoopbackHost, running_member
 
 pytestmark = pytest.mark.contract

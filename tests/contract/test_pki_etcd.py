@@ -21,13 +21,13 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Versio
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Credential
+from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.steps.release import SaveSnapshot
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.contract.tls_member import ETCDCTL_TIMEOUTS, tls_flags
 from tests.lab.fixture_types import Release
 from tests.ports import free_port

@@ -11,9 +11,8 @@ import pytest
 
 from etcdctl_remote.backups.drill import Unrestorable, drill_locally
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.errors import UsageError
+from etcdctl_remote.errors import Damaged, UsageError
 from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, located
-from etcdctl_remote.plan.steps.snapshot import Damaged
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST, Release
 from tests.simulation.fake_hosts import cluster_spec

@@ -21,13 +21,13 @@ from etcdctl_remote.observed.certificates.acceptance import Acceptance, probe
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation_check import PROTOCOLS
 from etcdctl_remote.pki import crl
-from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Credential
+from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.crl import Port, Revoked
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind, Profile, node_profiles
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.waiting import PATIENCE

@@ -21,7 +21,7 @@ from etcdctl_remote.remote.files import written
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Host
 from etcdctl_remote.remote.ssh_host import SshHost
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 
 from .connections import Connect, RecordingPrompt
 from .sshd import USER, Sshd

@@ -20,7 +20,7 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.events import Event
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.tunnels import SshTunnel
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 

@@ -8,9 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.acquire import Archive as Release
+from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.state import ClusterState, Data
-from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.members import readdress_rebuild, readdress_rolling
 from etcdctl_remote.operations.recovery import other_members, recover, resume
@@ -18,6 +17,7 @@ from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout import stability as settle
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.releases.acquire import Archive as Release
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.machine import Machine

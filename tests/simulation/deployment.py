@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 from etcdctl_remote import errors, scripts
-from etcdctl_remote.acquire import Archive
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import CommandFailed, Problem, Unreachable
@@ -29,6 +28,7 @@ from etcdctl_remote.pki.generation import Due, Generation, State
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.journal import Journal, beside
 from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.releases.acquire import Archive
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
 from tests.simulation.builders import blank_world

@@ -9,7 +9,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from etcdctl_remote.acquire import Archive
 from etcdctl_remote.desired.etcd import settings
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import Version
@@ -30,6 +29,7 @@ from etcdctl_remote.plan.steps.release import (
     SaveSnapshot,
 )
 from etcdctl_remote.plan.steps.trial_start import TrialStart
+from etcdctl_remote.releases.acquire import Archive
 from tests.simulation.builders import blank_world
 from tests.simulation.cluster import ClusterWorld, run
 from tests.simulation.deployment import INVENTORY, Deployment

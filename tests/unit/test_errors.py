@@ -26,7 +26,7 @@ from etcdctl_remote.errors import (
     on,
     unchanged,
 )
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 
 RANKS: tuple[tuple[type[Problem], ...], ...] = (
     (Unreachable, HostKeyRefused, LoginFailed, ConnectionLost),

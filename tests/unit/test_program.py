@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.tasks.flags import ENVIRONMENT
+from etcdctl_remote.tasks.runner.flags import ENVIRONMENT
 from tests.unit.program import CHECKOUT, PROGRAM, ROOT, environment, finish, run, start
 from tests.waiting import blocked, until
 

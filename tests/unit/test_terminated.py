@@ -15,10 +15,10 @@ from pathlib import Path
 import pytest
 from invoke.exceptions import Exit
 
-from etcdctl_remote.open_session import recorded
 from etcdctl_remote.operations.user_interface import UserInterface
-from etcdctl_remote.tasks.flags import reported
-from etcdctl_remote.tasks.signals import AGAIN, SAME_SIGNAL, terminable
+from etcdctl_remote.tasks.runner.flags import reported
+from etcdctl_remote.tasks.runner.open_session import recorded
+from etcdctl_remote.tasks.runner.signals import AGAIN, SAME_SIGNAL, terminable
 from tests.unit.program import finish, start
 from tests.waiting import PATIENCE
 

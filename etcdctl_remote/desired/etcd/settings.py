@@ -15,7 +15,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cache
 
-from ...quantities import read_duration, read_size
+from ...values.quantities import read_duration, read_size
 from ..inventory.model import ClusterSpec, Version
 from ..inventory.suggest import meant
 from . import versions

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Literal
 
-from ...secret import Secret
+from ...values.secret import Secret
 from ..etcd import logs, settings
 from ..inventory.model import ClusterSpec, NodeSpec, Version
 from ..layout import Layout

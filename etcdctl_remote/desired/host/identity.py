@@ -13,7 +13,7 @@ import json
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass
 
-from ...untrusted import HEX, matching
+from ...values.untrusted import HEX, matching
 from ..inventory.words import NAME
 
 

@@ -11,7 +11,7 @@ from functools import cache, lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ...untrusted import CONTROL
+from ...values.untrusted import CONTROL
 from ..etcd import logs
 from ..inventory.model import ClusterSpec, NodeSpec, Version
 from ..layout import Layout

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from datetime import timedelta
 
 from ...errors import UsageError
-from ...quantities import read_size
-from ...untrusted import MEMBER, matching
+from ...values.quantities import read_size
+from ...values.untrusted import MEMBER, matching
 from ..inventory.model import ClusterSpec
 from ..layout import Layout
 from . import render, service

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
-from ...quantities import read_size
+from ...values.quantities import read_size
 from ..etcd.settings import Complaint, Value, as_text
 from . import sandbox
 

@@ -6,7 +6,7 @@ import hashlib
 from dataclasses import dataclass
 from functools import cached_property
 
-from ...secret import Secret
+from ...values.secret import Secret
 
 
 @dataclass(frozen=True)

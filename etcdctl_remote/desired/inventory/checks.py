@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ...secret import redacted, split_login
+from ...values.secret import redacted, split_login
 from ..etcd import logs, versions
 from ..etcd.settings import Complaint, check, resolve
 from ..host import service

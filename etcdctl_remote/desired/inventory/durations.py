@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 
 from ...errors import UsageError
-from ...quantities import read_duration
+from ...values.quantities import read_duration
 
 _UNITS = {"w": timedelta(weeks=1), "d": timedelta(days=1), "h": timedelta(hours=1), "m": timedelta(minutes=1)}
 _LONGEST = 99_999 * _UNITS["w"]

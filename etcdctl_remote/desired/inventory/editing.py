@@ -15,7 +15,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from ... import durable, errors
+from ... import errors
+from ...local import durable
 from . import reader, words, yamltext
 from .encoding import Encoding, decoded
 from .init import quoted

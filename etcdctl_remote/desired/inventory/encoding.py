@@ -7,7 +7,7 @@ import errno
 from dataclasses import dataclass
 from pathlib import Path
 
-from ...quantities import size
+from ...values.quantities import size
 
 _MARKS = (
     (codecs.BOM_UTF16_LE, "utf-16-le"),

@@ -12,7 +12,7 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Literal
 
-from ...secret import Login, split_login
+from ...values.secret import Login, split_login
 from ..layout import Layout
 
 

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ... import errors
-from ...installed import page
-from ...secret import redacted_quotes
+from ...local.installed import page
+from ...values.secret import redacted_quotes
 from ..etcd import settings
 from ..etcd.owned import OWNED
 from . import ansible, checks, node_forms, paste_errors, yamltree

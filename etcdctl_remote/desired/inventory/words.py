@@ -10,7 +10,7 @@ import ipaddress
 import posixpath
 import re
 
-from ...quantities import read_duration
+from ...values.quantities import read_duration
 from ..layout import Layout
 
 NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")

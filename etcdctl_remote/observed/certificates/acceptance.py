@@ -12,10 +12,12 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Literal
 
+from ...etcd_api.responses import DIAL_SECONDS
+from ...etcd_api.stream import Stream
 from ...pki.authority import Credential
 from ...remote.host import Host
-from .tls import Stream, offering
-from .wire import DIAL_SECONDS, reached
+from .tls import offering
+from .wire import reached
 
 Protocol = Literal["h2", "http/1.1"]
 """gRPC uses HTTP/2, everything else HTTP/1.1; etcd separates them after the handshake."""

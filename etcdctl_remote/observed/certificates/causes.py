@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...codes import Coded
 from ...pki import chain, rotation
 from ...pki.profiles import Kind
+from ...values.codes import Coded
 from . import fitness
 from .fitness import BUNDLES, bundle
 from .on_node import NodeCertificates

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from datetime import timedelta
 
+from ...pki.clients.issued import Issued
 from ...pki.inspect import Leaf, is_ca
-from ...pki.issued import Issued
 from ...pki.profiles import Kind
 from ..member_state import Served
 from . import fitness

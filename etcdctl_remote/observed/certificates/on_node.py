@@ -11,13 +11,14 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 
-from ... import scripts, untrusted
+from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import Failed
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...remote.host import Command, Host
+from ...values import untrusted
 from ..host_answer import sections
 from ..member_state import Served, Wire
 from ..observe import END

@@ -2,33 +2,25 @@
 
 from __future__ import annotations
 
-import errno
 import functools
 import os
 import ssl
 import tempfile
-import time
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
+from ...etcd_api.stream import Stream, stream_over
 from ...pki.authority import Credential
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...remote.host import Tunnel
 
-T = TypeVar("T")
-
-DEADLINE_FACTOR = 5
-"""A whole handshake or response may take this many read timeouts, so that a slow trickle times out too."""
-
 REQUEST = b"GET /version HTTP/1.1\r\nHost: probe\r\n\r\n"
 """A request that both of etcd's ports answer without a quorum."""
 CURVE = "prime256v1"
 """A key exchange group that etcd supports too. If OpenSSL 3.0 may choose, a handshake takes 7 ms longer."""
-_CHAIN, _DER = "get_unverified_chain", 2
 ANSWER = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 """The response of our stand-in for etcd. An application that writes to a node that is not a member yet must
 not mistake it for success."""
@@ -140,121 +132,6 @@ def _file(content: bytes) -> Iterator[Path]:
         pair.touch(0o600)
         pair.write_bytes(content)
         yield pair
-
-
-class Stream:
-    """One TLS connection over a tunnel. Raises ssl.SSLError, TimeoutError and OSError."""
-
-    def __init__(self, tunnel: Tunnel, context: ssl.SSLContext, host: str | None, timeout: float) -> None:
-        """With `host` we are the client and want the server's certificate to name it."""
-        self.tunnel, self._timeout = tunnel, timeout
-        self.tunnel.settimeout(timeout)
-        self.begin()
-        self._in, self._out = ssl.MemoryBIO(), ssl.MemoryBIO()
-        self._tls = context.wrap_bio(self._in, self._out, server_side=host is None, server_hostname=host)
-
-    def begin(self) -> None:
-        """Restart the deadline."""
-        self._end = time.monotonic() + DEADLINE_FACTOR * self._timeout
-
-    def handshake(self) -> None:
-        """Make the handshake, our own checks of the other side's certificate included."""
-        self._pump(self._tls.do_handshake)
-
-    @property
-    def certificate(self) -> bytes | None:
-        """The other side's certificate (DER), once the handshake is made."""
-        return self._tls.getpeercert(binary_form=True)
-
-    @property
-    def chain(self) -> tuple[bytes, ...] | None:
-        """The chain that the other side sent (DER), its own certificate first; None if this Python cannot tell.
-
-        Before Python 3.13 only the inner object has it, and returns objects instead of bytes.
-        """
-        inner = getattr(self._tls, "_sslobj", None)
-        get_chain = getattr(self._tls, _CHAIN, None) or getattr(inner, _CHAIN, None)
-        shown = get_chain() if get_chain else None
-        if shown is None:
-            return None
-        return tuple(one if isinstance(one, bytes) else one.public_bytes(_DER) for one in shown)
-
-    def send(self, data: bytes) -> None:
-        """Send all of a short message."""
-        self._pump(lambda: self._tls.write(data))
-
-    def receive(self) -> bytes:
-        """Receive what comes next; empty if the other side has closed.
-
-        In TLS 1.3 a client learns only here whether the server accepted its certificate.
-        """
-        try:
-            return self._pump(lambda: self._tls.read(1 << 14))
-        except (ssl.SSLZeroReturnError, ssl.SSLEOFError):
-            return b""
-
-    def _pump(self, call: Callable[[], T]) -> T:
-        while True:
-            try:
-                done = call()
-            except ssl.SSLWantReadError:
-                self._flush()
-                self._fill()
-            except ssl.SSLError:
-                with suppress(OSError, EOFError):
-                    self._flush()  # the alert that tells the other side why
-                raise
-            else:
-                self._flush()
-                return done
-
-    def _flush(self) -> None:
-        if self._out.pending:
-            self.tunnel.send(self._out.read())
-
-    def _fill(self) -> None:
-        if time.monotonic() > self._end:
-            raise TimeoutError(errno.ETIMEDOUT, f"not finished after {DEADLINE_FACTOR * self._timeout:g} s")
-        if data := self.tunnel.recv(1 << 16):
-            self._in.write(data)
-        else:
-            self._in.write_eof()
-
-
-class PlainStream:
-    """One connection without TLS, for the http ports of an adopted cluster. It is used like a `Stream`."""
-
-    certificate = chain = None
-
-    def __init__(self, tunnel: Tunnel, timeout: float) -> None:
-        self.tunnel, self._timeout = tunnel, timeout
-        self.tunnel.settimeout(timeout)
-        self.begin()
-
-    def begin(self) -> None:
-        """Restart the deadline."""
-        self._end = time.monotonic() + DEADLINE_FACTOR * self._timeout
-
-    def handshake(self) -> None:
-        """There is none."""
-
-    def send(self, data: bytes) -> None:
-        """Send all of a short message."""
-        self.tunnel.send(data)
-
-    def receive(self) -> bytes:
-        """Receive what comes next; empty if the other side has closed."""
-        if time.monotonic() > self._end:
-            raise TimeoutError(errno.ETIMEDOUT, f"not finished after {DEADLINE_FACTOR * self._timeout:g} s")
-        return self.tunnel.recv(1 << 16)
-
-
-AnyStream = Stream | PlainStream
-
-
-def stream_over(tunnel: Tunnel, context: ssl.SSLContext | None, host: str, timeout: float) -> AnyStream:
-    """Be the client on a tunnel: by TLS, or by plain http if there is no context."""
-    return Stream(tunnel, context, host, timeout) if context else PlainStream(tunnel, timeout)
 
 
 def answer(tunnel: Tunnel, context: ssl.SSLContext, timeout: float) -> None:

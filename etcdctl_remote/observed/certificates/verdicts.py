@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from ...desired.inventory.model import ClusterSpec
+    from ...pki.clients.issued import Issued
     from ...pki.generation import Generation
     from ...pki.inspect import Leaf
-    from ...pki.issued import Issued
     from .on_node import File, NodeCertificates
 
 LAPTOP, DISK, WIRE = "laptop", "disk", "wire"

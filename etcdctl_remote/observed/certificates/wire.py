@@ -7,34 +7,28 @@ at first and judged afterwards, so that an expired or wrong one can be named.
 from __future__ import annotations
 
 import http.client
-import io
 import re
 import ssl
 import zlib
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Any
 from urllib.parse import urlsplit
 
-from ...background import started
 from ...desired.inventory.model import ClusterSpec
+from ...etcd_api.responses import CLOSED, DIAL_SECONDS, body_of
+from ...etcd_api.stream import AnyStream, stream_over
+from ...local.background import started
 from ...pki.authority import Credential
 from ...pki.generation import Generation, Slot
 from ...pki.profiles import Kind
 from ...remote.host import Host, Tunnel
 from ..member_state import Served, Wire
-from .tls import AnyStream, offering, stream_over
+from .tls import offering
 
 LINK_SECONDS = 1.2
 """Like DIAL_SECONDS, when only the links are needed: a gate uses no observation older than two seconds."""
-DIAL_SECONDS = 3.0
-"""Seconds for the connection, and again for the handshake; both stay within one host."""
 
-LIMIT = 8 << 20
-"""Bytes of an answer that are read: the metrics of a large member are below one million."""
 _ACTIVE = re.compile(r'^etcd_network_active_peers\{Local="\w+",Remote="(\w+)"\} (\d+)', re.M)
-CLOSED = "it closed the connection"
-"""The error when the other side closes without a response."""
 _REQUEST = "GET {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\nConnection: close\r\n\r\n"
 """Uncompressed, the metrics of three members would fill a slow line for longer than a gate may take."""
 
@@ -164,42 +158,6 @@ def _ask(stream: AnyStream, path: str) -> None:
         raise
     except OSError:
         return
-
-
-class Incoming(io.RawIOBase):
-    """A stream as a file, so that the standard library can read HTTP from it."""
-
-    def __init__(self, stream: AnyStream) -> None:
-        self._stream, self._rest = stream, b""
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer: Any) -> int:
-        view = memoryview(buffer).cast("B")
-        data = self._rest or self._stream.receive()
-        given, self._rest = data[: len(view)], data[len(view) :]
-        view[: len(given)] = given
-        return len(given)
-
-    def makefile(self, mode: str) -> io.BufferedReader:
-        return io.BufferedReader(self)
-
-
-def body_of(stream: AnyStream) -> str:
-    """Read the body of an HTTP response; ConnectionError if the other side closed instead."""
-    response = begun(Incoming(stream))
-    body = response.read(LIMIT)
-    if response.getheader("Content-Encoding") == "gzip":
-        body = zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(body, LIMIT)
-    return body.decode("utf-8", "replace")
-
-
-def begun(incoming: Incoming) -> http.client.HTTPResponse:
-    """Read the head of a response; read the body from the returned object."""
-    response = http.client.HTTPResponse(incoming)  # type: ignore[arg-type]
-    response.begin()
-    return response
 
 
 def agreed(answer: str) -> str:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from ...codes import Coded, coded
 from ...desired.inventory.model import ClusterSpec, Version
+from ...values.codes import Coded, coded
 from .. import auth
 from ..alarms import NOSPACE, standing
 from ..health import StatusRow

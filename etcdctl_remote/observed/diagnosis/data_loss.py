@@ -6,7 +6,7 @@ from urllib.parse import urlsplit
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...installed import page
+from ...local.installed import page
 from ..disk import unmounted
 from ..health import StatusRow
 from ..state import ClusterState, Data, HostState, quorum

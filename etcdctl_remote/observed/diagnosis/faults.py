@@ -6,9 +6,9 @@ import enum
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from ...codes import Coded
 from ...desired.host.identity import member_id
 from ...desired.inventory.model import ClusterSpec
+from ...values.codes import Coded
 from .. import matching
 from ..disk import few_inodes, unmounted
 from ..health import StatusRow

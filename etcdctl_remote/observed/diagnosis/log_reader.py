@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ... import untrusted
+from ...values import untrusted
 from .log_patterns import KNOWN, Cause, Topic
 
 SHOWN = 2

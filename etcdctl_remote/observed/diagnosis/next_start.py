@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ... import untrusted
+from ...values import untrusted
 
 _OWNER = re.compile(r"([0-9]{1,10}) ([0-9]{1,10}) (\S+) (\S+)")
 _LIMIT = re.compile(r"(/.+)\|(MemoryMax|MemoryLimit|LimitNOFILE|TasksMax)\s*=\s*(.*)")

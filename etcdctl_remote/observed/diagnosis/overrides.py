@@ -10,10 +10,10 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from ... import untrusted
 from ...desired.host.hostspec import Membership, flags
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
+from ...values import untrusted
 from ..state import Data, HostState
 from .next_start import Obstacle
 from .start_sources import Given, Launch, SourceKind, StartSource, in_order, launch, option

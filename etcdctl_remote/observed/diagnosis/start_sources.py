@@ -14,7 +14,7 @@ from functools import cached_property
 from itertools import zip_longest
 from posixpath import basename
 
-from ... import untrusted
+from ...values import untrusted
 
 _ASSIGNMENT = re.compile(r"""^[ \t]*(\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|(.*))""", re.M)
 _VARIABLE = re.compile(r"\$+\{?(\w+)\}?")

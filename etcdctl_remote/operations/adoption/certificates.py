@@ -19,7 +19,7 @@ from ...pki.generation import Authorities, Generation, from_cas, renewed
 from ...pki.inspect import read_leaf
 from ...pki.profiles import Kind
 from ...remote.host import Host
-from ...secret import Secret
+from ...values.secret import Secret
 from ..certificates import from_hosts
 from ..certificates.backup import signing_key_file, staged, swap_in
 from ..certificates.init import Imports, imported

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import yaml
 
-from ... import untrusted
 from ...desired.etcd import settings
+from ...values import untrusted
 
 Flags = Mapping[str, str]
 

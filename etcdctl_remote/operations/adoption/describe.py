@@ -11,7 +11,6 @@ from contextlib import suppress
 from typing import Any
 from urllib.parse import SplitResult, urlsplit
 
-from ... import untrusted
 from ...desired.etcd import settings
 from ...desired.etcd.owned import OWNED
 from ...desired.host import service
@@ -19,6 +18,7 @@ from ...desired.inventory import words
 from ...desired.layout import Layout
 from ...observed.member_state import Member
 from ...pki.profiles import Kind
+from ...values import untrusted
 from .installation import Installation
 
 Data = dict[str, Any]

@@ -5,16 +5,16 @@ Certificate folders stay, because others may read them. So do etcdctl, which old
 
 from __future__ import annotations
 
-from ...codes import Coded
 from ...desired.layout import Layout
 from ...errors import Refused
 from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import Remove
 from ...preflight.packages import with_package_warnings
+from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..consent import Consent
-from ..rollout.safety_checks import refuse_unreachable
+from ..rollout.checks.safety import refuse_unreachable
 from ..session import Session
 from . import state
 

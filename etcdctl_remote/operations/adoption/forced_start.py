@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from ... import scripts, untrusted
-from ...codes import Coded
+from ... import scripts
 from ...desired.layout import Layout
 from ...errors import Refused, unchanged
 from ...observed.diagnosis.overrides import NEVER
 from ...observed.state import ClusterState
 from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
+from ...values import untrusted
+from ...values.codes import Coded
 from . import state
 from .survey import Found
 

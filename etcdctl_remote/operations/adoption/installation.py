@@ -11,19 +11,20 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ... import scripts, untrusted
-from ...codes import Coded
+from ... import scripts
 from ...desired.host.hostspec import programs
 from ...desired.inventory import words
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Refused
+from ...etcd_api.denial import DENIAL
 from ...observed.host_answer import BUILD, sections, with_answers
-from ...observed.member_state import DENIAL
 from ...observed.state import HostState
 from ...observed.unit_state import UnitState
 from ...remote.host import Command, Host
-from ...secret import Login
+from ...values import untrusted
+from ...values.codes import Coded
+from ...values.secret import Login
 from . import config
 from .certificate_files import CertificateFiles, certificate_files
 

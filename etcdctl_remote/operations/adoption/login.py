@@ -10,7 +10,7 @@ from ...observed.accounts import MARK
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.auth import ChangeAuth
-from ...secret import Login
+from ...values.secret import Login
 from ..auth import admin
 from ..auth.changes import Account, Change, granting
 from ..carry_out import announced

@@ -10,7 +10,6 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from ...codes import Coded
 from ...desired.inventory import reader, words
 from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
@@ -18,6 +17,7 @@ from ...errors import BadInventory, Refused, UsageError
 from ...observed.state import ClusterState
 from ...pki.keyring import Passphrase
 from ...remote.fleet import Fleet
+from ...values.codes import Coded
 from ..deploy.init import anchored, refuse_existing, write_new
 from ..user_interface import UserInterface
 from .describe import Data, merged, own_entry

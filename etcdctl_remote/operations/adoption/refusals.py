@@ -6,16 +6,16 @@ from collections.abc import Iterator
 from dataclasses import replace
 from urllib.parse import urlsplit
 
-from ...codes import Coded
 from ...desired.host.hostspec import BOOTSTRAP_ONLY, Membership, flags
 from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import Refused
 from ...observed.state import ClusterState
-from ..rollout import host_checks
+from ...values.codes import Coded
+from ..rollout.checks import host_setup
+from ..rollout.checks.identity import look_command
 from ..rollout.desired_state import DesiredState
-from ..rollout.identity_checks import look_command
 from . import state
 from .describe import describe
 from .installation import Installation
@@ -54,9 +54,9 @@ def refuse_shared_directories(want: DesiredState, now: ClusterState) -> None:
     """Refuse directories that we would give to etcd's user, or later move or remove, if others use them too."""
     checks = (
         _shared,
-        host_checks.unfit_link,
-        host_checks.shared_directory_unfit,
-        host_checks.log_directory_unwritable,
+        host_setup.unfit_link,
+        host_setup.shared_directory_unfit,
+        host_setup.log_directory_unwritable,
     )
     new = replace(now, hosts={name: host for name, host in now.hosts.items() if not host.token})
     if seen := {name: what for check in checks for name, what in check(want, new).items() if what}:

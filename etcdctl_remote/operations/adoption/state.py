@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from ... import scripts, untrusted
+from ... import scripts
 from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.words import REMOTE_PATH
@@ -14,10 +14,11 @@ from ...desired.layout import Layout
 from ...observed.state import ClusterState, HostState
 from ...plan.execute import AllLinks
 from ...remote.host import Command, Host
+from ...values import untrusted
 from ..rollout import verify
+from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import DesiredState
 from ..rollout.restart_member import order
-from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.stability import settled
 from ..session import Session
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 
-from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError, gather, unchanged
 from ...observed.state import ClusterState
@@ -14,7 +13,8 @@ from ...pki.keyring import Passphrase
 from ...pki.profiles import node_profiles
 from ...remote.fleet import Fleet
 from ...remote.host import Host
-from ...secret import Login
+from ...values.codes import Coded
+from ...values.secret import Login
 from ..rollout.stability import look_again
 from .installation import Installation, look
 

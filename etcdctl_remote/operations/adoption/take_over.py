@@ -27,15 +27,15 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import BeginRecord, CopyRelease
 from ...plan.steps.node import CreateUser
 from ...preflight.packages import with_package_warnings
-from ...quantities import counted
+from ...values.quantities import counted
 from ..carry_out import carry_out, confirmed, take_back
 from ..certificates.init import Imports
 from ..consent import Consent
 from ..rollout import apply
-from ..rollout.check_settings import refuse_unstartable
+from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import DesiredState, stale
 from ..rollout.restart_member import order
-from ..rollout.safety_checks import refuse_unreachable
+from ..rollout.trials.new_settings import refuse_unstartable
 from ..session import Session, resolved
 from . import certificates, login, notes, refusals, state
 from .forced_start import refuse_forced_start

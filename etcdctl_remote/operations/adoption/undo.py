@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from posixpath import dirname
 
-from ...codes import Coded
 from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
@@ -18,10 +17,11 @@ from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import RestorePrograms
 from ...plan.steps.node import Remove
+from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..consent import Consent
+from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.restart_member import order
-from ..rollout.safety_checks import refuse_unreachable
 from ..session import Session
 from . import login, state
 from .forced_start import refuse_forced_start

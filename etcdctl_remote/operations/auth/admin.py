@@ -8,22 +8,23 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 
-from ...codes import Coded
 from ...errors import Failed, Refused, in_full
+from ...etcd_api.gateway import ERRORS, Denied, Gateway, MemberApi, Token, opening
+from ...etcd_api.responses import LIMIT
 from ...observed import accounts, auth
 from ...observed.accounts import Accounts
 from ...observed.certificates import tls
-from ...observed.certificates.wire import LIMIT, reached
-from ...observed.gateway import ERRORS, Denied, Gateway, MemberApi, Token, opening
+from ...observed.certificates.wire import reached
 from ...observed.state import ClusterState
 from ...pki.authority import Credential
+from ...pki.clients.issued import issued, named
 from ...pki.generation import Generation
-from ...pki.issued import issued, named
 from ...pki.profiles import Kind, Profile
 from ...pki.reading import former_logins
 from ...plan.step import Stage
 from ...plan.steps.auth import ChangeAuth
-from ...secret import Login
+from ...values.codes import Coded
+from ...values.secret import Login
 from ..rollout.lost_certificates import require_certificates
 from ..session import Session
 from .changes import Change
@@ -71,7 +72,7 @@ def connect(
     session: Session, node: str, caller: Caller, *, gateway: bool = False, limit: int = LIMIT
 ) -> MemberApi:
     """Connect to a node's member from its own host: by gRPC, or to its JSON gateway. Raises `gateway.ERRORS`."""
-    from ...observed.grpc import Grpc
+    from ...etcd_api.grpc import Grpc
 
     cluster, held, own = session.running(node), require_certificates(session), caller.certificate
     speaks = tls.HTTP1 if gateway else tls.HTTP2

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
-from ... import untrusted
 from ...observed.accounts import MARK, ROLE_PREFIX, Accounts, Permission
 from ...pki.shared_secrets import password
 from ...plan.steps.auth import Request
-from ...secret import Login, Secret
+from ...values import untrusted
+from ...values.secret import Login, Secret
 
 ROOT = "root"
 

@@ -21,7 +21,7 @@ from ...backups.provenance import Provenance
 from ...backups.store import BackupStore
 from ...desired.inventory.places import copying, is_address
 from ...errors import Failed, Problem, Refused, UsageError, bare, unchanged
-from ...installed import page
+from ...local.installed import page
 
 CHANGED = "nothing was changed"
 MARKED = "was deleted, but is still stored behind a delete marker"

@@ -17,7 +17,7 @@ from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Failed, Refused, Unreachable
 from ...observed.state import ClusterState, HostState
-from ...quantities import counted
+from ...values.quantities import counted
 from ..cache import cache_dir, spool_dir
 from ..compare.hashes import may_hash
 from ..session import Session

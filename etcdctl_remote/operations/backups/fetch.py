@@ -28,7 +28,7 @@ from ...errors import Problem, Refused, UsageError, bare, unchanged
 from ...pki.archive import LARGEST
 from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
-from ...untrusted import URL, line
+from ...values.untrusted import URL, line
 from ..duties import BackupRecord
 from .copies import CHANGED, Copy, latest, named
 

@@ -29,17 +29,17 @@ from ...backups.manifest import APART, SUFFIX, Drill, Manifest, name_of, pki_of
 from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import seal
 from ...backups.spool import write
-from ...codes import Coded, coded
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.inventory.summary import recipient_key
 from ...errors import Problem, Refused, UsageError
+from ...local.disk import exclusive
 from ...observed.state import ClusterState
 from ...pki.archive import StoreArchive, pack, tree
-from ...pki.disk import exclusive
 from ...pki.keyring import decrypt, encrypt, identities
 from ...pki.store import Store
-from ...quantities import age
-from ...secret import Secret
+from ...values.codes import Coded, coded
+from ...values.quantities import age
+from ...values.secret import Secret
 from ..progress import LAPTOP, StageReporter
 from ..rollout.stability import settled
 from ..session import Session

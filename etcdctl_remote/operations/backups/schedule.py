@@ -25,8 +25,8 @@ from ...pki.store import Store
 from ...plan.reconcile import differing, timer_step, writing
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.timer import TakeBackup
-from ...quantities import size
 from ...remote.host import Host
+from ...values.quantities import size
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..ownership import may_change, refuse_other_store

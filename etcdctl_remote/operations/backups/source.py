@@ -11,9 +11,9 @@ from ...backups.spool import refuse_full
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Refused
+from ...etcd_api.denial import DENIAL
 from ...observed import auth
 from ...observed.health import LAG
-from ...observed.member_state import DENIAL
 from ...observed.state import ClusterState
 from ...plan.quorum_view import quorum_view
 from ...plan.steps import snapshot

@@ -12,15 +12,15 @@ from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import Failed, Problem, Refused
+from ...etcd_files.wal import NAMED, Reading, Tail
 from ...observed.state import ClusterState, Data, HostState
-from ...observed.wal import NAMED, Reading, Tail
 from ...plan.steps.recover import SnapshotFromData
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
-from ...untrusted import digits, line
+from ...values.untrusted import digits, line
 from ..compare.compare import compare_files
 from ..compare.refusals import refusal
-from ..rollout.release_checks import version_of
+from ..rollout.checks.release import version_of
 from ..session import Session
 
 HEAD = 1 << 10

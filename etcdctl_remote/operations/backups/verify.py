@@ -18,11 +18,10 @@ from ...backups.manifest import Drill, Manifest
 from ...backups.order import newest_first
 from ...backups.provenance import Provenance, read_provenance
 from ...backups.store import BackupStore, Sent
-from ...codes import Coded
 from ...desired.inventory.model import Version
-from ...errors import Problem, Refused, UsageError
+from ...errors import Damaged, Problem, Refused, UsageError
 from ...observed.state import ClusterState
-from ...plan.steps.snapshot import Damaged
+from ...values.codes import Coded
 from ..progress import LAPTOP, StageReporter
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session

@@ -11,15 +11,15 @@ from dataclasses import replace
 from pathlib import Path
 
 from ...backups.agreement import Confirmation
-from ...backups.bbolt import Malformed
 from ...backups.differences import History
 from ...errors import Failed, Refused, Unreachable, bare
+from ...etcd_files.bbolt import Malformed
 from ...observed.state import ClusterState, Data
 from ...plan.step import silently
 from ...plan.steps import snapshot
 from ..compare.compare import compare_files
 from ..compare.comparison import Comparison
-from ..rollout.release_checks import version_of
+from ..rollout.checks.release import version_of
 from ..session import Session
 from .source import Taken, agreement
 from .surviving_logs import Survivor, read_logs, snapshot_step

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ...pki.applications import KINDS, stem
-from ...pki.bundle import CA, Bundle
-from ...pki.delivery import record
-from ...pki.issued import Issued
-from ...pki.safe_write import ExistingFile
+from ...local.safe_write import ExistingFile
+from ...pki.clients.applications import KINDS, stem
+from ...pki.clients.bundle import CA, Bundle
+from ...pki.clients.delivery import record
+from ...pki.clients.issued import Issued
 from ...pki.store import Store
 from ...plan.step import Fact
 

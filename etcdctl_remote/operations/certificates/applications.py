@@ -13,13 +13,13 @@ from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
-from ...codes import Coded
 from ...errors import Refused
 from ...pki import rotation
-from ...pki.bundle import CA
-from ...pki.delivery import Holder, holders
+from ...pki.clients.bundle import CA
+from ...pki.clients.delivery import Holder, holders
+from ...pki.clients.issued import issued
 from ...pki.generation import Generation, State
-from ...pki.issued import issued
+from ...values.codes import Coded
 
 READS = {
     "apiserver": "kube-apiserver reads ca.crt only at startup, so restart one instance at a time",

@@ -11,8 +11,8 @@ from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
+from ...etcd_api.gateway import NO_USER, STATUS
 from ...observed.certificates.wire import own, shown
-from ...observed.gateway import NO_USER, STATUS
 from ...pki.profiles import Kind
 from ...pki.store import Store
 from ..session import Session

@@ -13,10 +13,10 @@ from pathlib import Path
 from ...desired.inventory.encoding import whole
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
-from ...pki import disk, gitignore
+from ...local import disk, gitignore
+from ...local.disk import PARTIAL, exclusive, writing
 from ...pki.archive import LARGEST, StoreArchive, Tree, pack, tree, unpack, write
 from ...pki.backup_key import FILE
-from ...pki.disk import PARTIAL, exclusive, writing
 from ...pki.keyring import Keyring, Passphrase, encrypt
 from ...pki.other_nodes import refuse_other_nodes
 from ...pki.store import Store

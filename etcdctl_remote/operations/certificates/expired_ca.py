@@ -23,13 +23,13 @@ from ..carry_out import carry_out
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply
-from ..rollout.check_certificates import refuse_invalid_leaves
-from ..rollout.data_stayed import data_stayed
+from ..rollout.checks.data_stayed import data_stayed
+from ..rollout.checks.safety import refuse_non_members
 from ..rollout.desired_state import DesiredState, stale
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restart_member import RESTART_DEADLINE
-from ..rollout.safety_checks import refuse_non_members
 from ..rollout.switch_certificates import running_with_other_cas
+from ..rollout.trials.new_certificates import refuse_invalid_leaves
 from ..session import Session
 
 COST = "all members restart together: clients that are still connected lose service for some seconds"

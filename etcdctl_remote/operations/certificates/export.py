@@ -6,9 +6,9 @@ from datetime import datetime
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
-from ...pki import issued
-from ...pki.applications import KINDS, IssueOptions
-from ...pki.bundle import bundle
+from ...pki.clients import issued
+from ...pki.clients.applications import KINDS, IssueOptions
+from ...pki.clients.bundle import bundle
 from ...pki.keyring import Keyring
 from ...pki.store import Store
 from .application_files import OPERATOR, deliver

@@ -22,8 +22,9 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import Failed, Problem, Refused, bare, gather
 from ...observed.state import ClusterState, HostState
-from ...pki import client_certificates, from_nodes, history, passwords, shared_secrets
+from ...pki import from_nodes, history, shared_secrets
 from ...pki.archive import StoreArchive, tree, write
+from ...pki.clients import client_certificates, passwords
 from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
 from ...pki.store import Store

@@ -18,13 +18,14 @@ from pathlib import Path
 from ...desired.inventory.encoding import whole
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
-from ...pki import incoming_csr, issued, rotation
-from ...pki.applications import Application, IssueOptions, application
+from ...pki import rotation
 from ...pki.authority import Authority, Credential
-from ...pki.bundle import Bundle, bundle
+from ...pki.clients import incoming_csr, issued
+from ...pki.clients.applications import Application, IssueOptions, application
+from ...pki.clients.bundle import Bundle, bundle
+from ...pki.clients.issued import Issued
 from ...pki.generation import Generation, State, refuse_other_signer
 from ...pki.inspect import read_leaf
-from ...pki.issued import Issued
 from ...pki.keyring import Keyring
 from ...pki.other_nodes import refuse_other_nodes
 from ...pki.outgoing_csr import Request, describe_subject

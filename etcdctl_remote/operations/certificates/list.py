@@ -9,8 +9,8 @@ from ...errors import Problem, bare, gather
 from ...observed.certificates.judging import judge
 from ...observed.certificates.on_node import NodeCertificates, look
 from ...observed.certificates.verdicts import CertReport, Survey
+from ...pki.clients.issued import Issued, for_listing
 from ...pki.generation import Generation
-from ...pki.issued import Issued, for_listing
 from ...pki.resealing import protection_warnings
 from ...pki.rotation import waits
 from ..clients import report

@@ -9,10 +9,11 @@ from pathlib import Path
 
 from ...desired.inventory import reader
 from ...errors import Refused, UsageError
-from ...pki import crl, issued
+from ...pki import crl
+from ...pki.clients import issued
+from ...pki.clients.issued import Issued
 from ...pki.crl import Port, Revocations, Revoked, ToRevoke
 from ...pki.generation import Generation
-from ...pki.issued import Issued
 from ...pki.profiles import Kind
 from ...pki.reading import former_leaf
 from ...pki.store import Store

@@ -16,7 +16,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...codes import Coded
 from ...errors import Refused
 from ...observed.state import ClusterState
 from ...pki import crl
@@ -24,13 +23,14 @@ from ...pki.crl import Revocations, ToRevoke
 from ...pki.generation import Generation
 from ...pki.keyring import Sealed
 from ...plan.step import Plan
+from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..clients import moving
 from ..consent import Consent
 from ..rollout import apply, planner, switch_certificates
+from ..rollout.checks.quorum_refusals import lost_quorum
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import SEALED, with_unsigned
-from ..rollout.quorum_refusals import lost_quorum
 from ..session import Session, resolved
 from .revocation import RevokeOptions, found, listed, where_listed
 from .revocation_check import prove

@@ -18,9 +18,9 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...background import started
 from ...desired.inventory.reader import refuse_unknown
 from ...errors import Failed, Refused
+from ...local.background import started
 from ...observed.state import ClusterState, Data, HostState
 from ...pki import rotation
 from ...pki.generation import Due, Generation
@@ -33,14 +33,14 @@ from ..carry_out import carry_out
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, switch_certificates
-from ..rollout.check_certificates import refuse_rejected_leaves
-from ..rollout.data_stayed import data_stayed
+from ..rollout.checks.data_stayed import data_stayed
+from ..rollout.checks.safety import refuse_non_members
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restart_member import RESTART_DEADLINE, start_steps
-from ..rollout.safety_checks import refuse_non_members
 from ..rollout.stability import look_again, settled
+from ..rollout.trials.new_certificates import refuse_rejected_leaves
 from ..rollout.verify import paths
 from ..session import Session, resolved
 from . import expired_ca

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed
 from ...pki import rotation
 from ...pki.generation import Generation, State
 from ...plan.step import Plan
+from ...values.codes import Coded
 from ..carry_out import announced
 from ..duties import Job
 from ..session import Session

@@ -16,8 +16,8 @@ from datetime import UTC, datetime
 from typing import NoReturn, cast
 
 from ...errors import Failed, Problem, UsageError
-from ...pki import client_certificates
-from ...pki.issued import issued
+from ...pki.clients import client_certificates
+from ...pki.clients.issued import issued
 from ...plan.step import Plan
 from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder

@@ -8,14 +8,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
-from ... import untrusted
 from ...desired.client_files import ClientFiles, ClientSecrets, client_files
 from ...desired.inventory.model import ClientSpec, ClusterSpec
 from ...observed.accounts import READ, READWRITE, ROLE_PREFIX, Accounts, Permission
-from ...pki import client_certificates, passwords, shared_secrets
+from ...pki import shared_secrets
+from ...pki.clients import client_certificates, passwords
+from ...pki.clients.issued import Issued
 from ...pki.generation import EXPIRED, Generation
-from ...pki.issued import Issued
-from ...secret import Login, Secret
+from ...values import untrusted
+from ...values.secret import Login, Secret
 from ..auth import node_users
 from ..auth.changes import ROOT, Account
 from ..duties import Job

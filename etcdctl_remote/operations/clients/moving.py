@@ -15,7 +15,6 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from urllib.parse import urlsplit
 
-from ...codes import Coded
 from ...desired.client_files import ENDPOINTS
 from ...errors import Failed, Refused, unchanged
 from ...observed.connections import connected
@@ -26,6 +25,7 @@ from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.membership import MoveMember, RemoveMember
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...plan.steps.restore import SwapData
+from ...values.codes import Coded
 from ..carry_out import announced, confirmed
 from ..duties import Job
 from ..progress import StageReporter

@@ -5,8 +5,6 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator
 
-from ... import untrusted
-from ...codes import Coded
 from ...desired.client_files import CURRENT, ENDPOINTS, PASSWORD
 from ...desired.inventory.model import ClientSpec
 from ...observed import auth
@@ -14,6 +12,8 @@ from ...observed.accounts import MARK, ROLE_PREFIX, Accounts
 from ...observed.connections import connected, is_this_computer
 from ...observed.ports import ports_of
 from ...plan.step import Fact, Plan
+from ...values import untrusted
+from ...values.codes import Coded
 from ..auth.changes import ROOT
 from ..session import Session
 from .desired import DesiredClients, client_of

@@ -7,17 +7,17 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ... import untrusted
-from ...backups.revisions import Revisions
 from ...backups.spool import spool
-from ...backups.stored_cluster import StoredCluster, stored_cluster
-from ...errors import Failed
+from ...errors import Damaged, Failed
+from ...etcd_files.revisions import Revisions
+from ...etcd_files.stored_cluster import StoredCluster, stored_cluster
 from ...observed import patroni
 from ...observed.keys import KeyValue
 from ...observed.patroni import Scopes
 from ...plan.step import Fact
-from ...plan.steps.snapshot import Damaged, fetch_file
-from ...quantities import counted
+from ...plan.steps.snapshot import fetch_file
+from ...values import untrusted
+from ...values.quantities import counted
 from ..cache import spool_dir
 from ..session import Session
 

@@ -8,15 +8,15 @@ from contextlib import closing
 from typing import TypeVar
 
 from ... import scripts
-from ...codes import Coded
 from ...desired.inventory.model import Version
 from ...errors import Failed, Problem, in_full
+from ...etcd_api.gateway import ERRORS, MemberApi
 from ...observed import keys
 from ...observed import patroni as scopes
-from ...observed.gateway import ERRORS, MemberApi
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...remote.host import Command, Host
+from ...values.codes import Coded
 from ..auth import admin
 from ..rollout.stability import SHORT_SETTLE, look_again
 from ..session import Session

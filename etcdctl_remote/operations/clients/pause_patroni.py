@@ -12,10 +12,10 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from ... import untrusted
 from ...backups.spool import refuse_full
 from ...observed.patroni import CONFIG, LASTING, LEADER, SYNC, PatroniScope, Scopes, selection
 from ...plan.steps.edit_snapshot import request
+from ...values import untrusted
 from ..session import Session
 from . import old_keys, patroni
 from .old_keys import OldKeys

@@ -13,7 +13,7 @@ from ...observed import auth
 from ...observed.accounts import MARK
 from ...observed.delivered import Delivered
 from ...pki import shared_secrets
-from ...pki.client_certificates import signers
+from ...pki.clients.client_certificates import signers
 from ...pki.generation import State
 from ...plan.step import Stage, Step
 from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder

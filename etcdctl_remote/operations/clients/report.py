@@ -11,8 +11,8 @@ from ...desired.inventory.model import ClientSpec
 from ...observed.certificates import fitness
 from ...observed.certificates.verdicts import APPLICATION, DISK, Flaw, Row, Survey, Validity, worst_first
 from ...observed.delivered import Delivered
+from ...pki.clients.issued import Issued
 from ...pki.inspect import Leaf
-from ...pki.issued import Issued
 from ..session import Session
 from .state import directories, places_of
 

@@ -15,17 +15,17 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
-from ... import untrusted
-from ...codes import Coded
 from ...errors import Failed
+from ...etcd_api.gateway import MemberApi
 from ...observed import keys, patroni
-from ...observed.gateway import MemberApi
 from ...observed.keys import KeyValue, Selection
 from ...observed.patroni import CONFIG, FAILOVER, LEADER, STATUS, SYNC, PatroniScope
 from ...plan.events import Waiting
 from ...plan.step import Plan
 from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.keys import write_unchanged
+from ...values import untrusted
+from ...values.codes import Coded
 from ..progress import StageReporter
 from ..session import Session
 from .patroni import ask

@@ -13,7 +13,7 @@ from ...observed import delivered
 from ...observed.accounts import Accounts
 from ...observed.delivered import Delivered
 from ...observed.state import ClusterState
-from ...secret import Login
+from ...values.secret import Login
 from ..auth import admin, tokens
 from ..auth.admin import Admin, NoRootAccess
 from ..progress import LAPTOP

@@ -7,9 +7,9 @@ from contextlib import closing
 
 from ...desired.inventory.model import ClientSpec
 from ...errors import in_full
+from ...etcd_api.gateway import AUTHENTICATE, ERRORS, STATUS, Denied, MemberApi
 from ...observed.accounts import Permission
-from ...observed.gateway import AUTHENTICATE, ERRORS, STATUS, Denied, MemberApi
-from ...secret import Login
+from ...values.secret import Login
 from ..auth import admin
 from ..session import Session
 from .desired import DesiredClients

@@ -11,10 +11,10 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
 
-from ...backups.bbolt import Malformed
 from ...backups.differences import Difference, History, differences
 from ...backups.spool import refuse_full
 from ...errors import Failed, Unreachable, bare
+from ...etcd_files.bbolt import Malformed
 from ...observed.state import ClusterState
 from ...plan.steps import snapshot
 from ..session import Session

@@ -10,15 +10,16 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from ... import untrusted
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import UsageError
-from ...pki import delivery, gitignore
-from ...pki.applications import stem
-from ...pki.issued import issued
+from ...local import gitignore
+from ...pki.clients import delivery
+from ...pki.clients.applications import stem
+from ...pki.clients.issued import issued
 from ...pki.store import Store
-from ...quantities import counted
+from ...values import untrusted
+from ...values.quantities import counted
 from ..user_interface import UserInterface
 
 SECONDS = 5.0

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from ...desired.layout import Layout
 from ...errors import NotOurs, answered
-from ...installed import page
+from ...local.installed import page
 from ...observed.host_answer import parse
 from ...observed.observe import Question, command
 from ...observed.state import HostState
@@ -19,7 +19,7 @@ from ...remote.host import Host
 from .. import ownership
 from ..duties import Duties, StoreUse
 from ..rollout import lost_certificates
-from ..rollout.identity_checks import look_command, refuse_adoption
+from ..rollout.checks.identity import look_command, refuse_adoption
 from ..session import Session
 
 SECONDS = 10.0

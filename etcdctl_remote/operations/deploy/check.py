@@ -19,8 +19,8 @@ from ...remote.lock import beside
 from ..cache import cache_dir
 from ..clients.findings import findings as client_findings
 from ..progress import StageReporter
-from ..rollout.connection_faults import wrong_certificates
 from ..rollout.stability import SHORT_SETTLE, settled
+from ..rollout.trials.connection_faults import wrong_certificates
 from ..session import Session
 
 PARTS = 4

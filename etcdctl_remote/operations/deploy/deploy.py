@@ -3,7 +3,7 @@
 Dangers, and what is done about them:
 
 - A host may hold another cluster's data, or a member may have lost its own. Both are refused before
-  anything is planned (`rollout/safety_checks`).
+  anything is planned (`rollout/checks/`).
 - A restart makes a member unavailable. Each one waits behind the quorum gate, and new certificates, links and
   settings are tried before the first.
 - The run may be killed anywhere. Certificates are saved before a host gets them, and the next run
@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from ...background import started
+from ...local.background import started
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...preflight.packages import package_warnings

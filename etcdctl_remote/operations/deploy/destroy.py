@@ -11,7 +11,6 @@ from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.data_location import is_link
@@ -20,13 +19,14 @@ from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.step import Plan, Stage
+from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..ownership import may_change, refuse_other_store
+from ..rollout.checks.misplaced_data import moved
+from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.lost_certificates import require_certificates
-from ..rollout.misplaced_data import moved
 from ..rollout.restart_member import stop_all_stages
-from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.uninstall import OURS, installed, kept_log_files, uninstall_steps
 from ..session import Session
 from .destroyed import half_moved

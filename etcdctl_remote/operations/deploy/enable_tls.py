@@ -13,7 +13,6 @@ from dataclasses import replace
 from typing import get_args
 from urllib.parse import urlsplit
 
-from ...codes import Coded
 from ...desired.host.listeners import client_urls
 from ...desired.inventory.model import ClientTls
 from ...errors import Refused
@@ -22,6 +21,7 @@ from ...observed.ports import ports_of, running_tls
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...remote.host import Host
+from ...values.codes import Coded
 from ..rollout import apply, planner
 from ..rollout.desired_state import DesiredState, as_deployed
 from ..session import Session

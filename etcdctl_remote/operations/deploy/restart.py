@@ -13,8 +13,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 
-from ...background import started
 from ...errors import Failed, Refused
+from ...local.background import started
 from ...observed.diagnosis.data_loss import describe_missing
 from ...observed.diagnosis.obstacles import missing_files
 from ...observed.state import ClusterState, Data, HostState, quorum
@@ -24,11 +24,11 @@ from ..auth import tokens
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply
-from ..rollout.data_stayed import data_stayed
+from ..rollout.checks.data_stayed import data_stayed
+from ..rollout.checks.safety import refuse_non_members
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.restart_member import order, refuse_obstacles, restart_stages
-from ..rollout.safety_checks import refuse_non_members
 from ..rollout.stability import settled
 from ..session import Session, resolved
 

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from ...codes import code_of
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...installed import page
+from ...local.installed import page
 from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.member import describe_cause, find_cause, unhealthy_notes
 from ...observed.diagnosis.obstacles import MASKED, damaged_database, missing_files, obstacles_to_stop
@@ -15,12 +14,13 @@ from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.step import Plan, Stage
+from ...values.codes import code_of
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..ownership import may_change, refuse_other_store
+from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.restart_member import refuse_obstacles, start_steps, stop_all_stages
 from ..rollout.restore_state import ended_by, refuse_half_swapped
-from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.stability import settled
 from ..session import Session
 

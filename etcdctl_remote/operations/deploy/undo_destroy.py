@@ -14,7 +14,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ...codes import Coded
 from ...desired.host.identity import Identity
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ...desired.inventory.model import ClusterSpec
@@ -25,14 +24,15 @@ from ...plan import conditions
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.data import ASIDE, MoveBack
 from ...plan.steps.node import WriteFiles
+from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..clients import old_keys
 from ..clients.pause_patroni import changed_leaders, stale_leaders
 from ..consent import Consent
 from ..rollout import apply, planner
+from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
-from ..rollout.safety_checks import refuse_unreachable
 from ..session import Session, resolved
 from .destroyed import Destroyed, destroys, moved_data
 

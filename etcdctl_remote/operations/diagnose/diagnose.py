@@ -10,17 +10,18 @@ from contextlib import closing
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-from ... import scripts, untrusted
+from ... import scripts
 from ...desired.etcd.logs import only_files
 from ...errors import bare, in_full
+from ...etcd_api.gateway import Gateway
 from ...observed import answers, log_events, metrics
 from ...observed.certificates.tls import HTTP1
 from ...observed.certificates.wire import reached
-from ...observed.gateway import Gateway
 from ...observed.log_events import Log
 from ...observed.state import ClusterState, HostState
 from ...observed.wal_size import WalSize, measure
 from ...remote.host import Command, Host
+from ...values import untrusted
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
 from .evidence import Evidence, MemberEvidence, Samples

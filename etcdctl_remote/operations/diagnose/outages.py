@@ -14,7 +14,7 @@ from ...observed.health import StatusRow
 from ...observed.rows import rows
 from ...observed.state import ClusterState
 from ...observed.unit_state import YOUNG, UnitState
-from ...quantities import counted
+from ...values.quantities import counted
 from .rules import CauseKind, FoundCause, Sign
 
 STOPPED = CauseKind("stopped", "a stopped member")

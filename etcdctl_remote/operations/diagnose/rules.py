@@ -11,11 +11,11 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from ... import untrusted
 from ...observed import wal_size
 from ...observed.log_events import SLOW, EventKind, LogEvent
 from ...preflight import latency
-from ...quantities import counted, seconds, size
+from ...values import untrusted
+from ...values.quantities import counted, seconds, size
 from .evidence import Evidence, MemberEvidence, far_end
 from .links import MeasuredLink, absences, blamed, logged
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ...observed.log_events import SLOW, EventKind, LogEvent
-from ...quantities import counted, seconds
+from ...values.quantities import counted, seconds
 from .evidence import Evidence, MemberEvidence
 
 GAP = 30.0

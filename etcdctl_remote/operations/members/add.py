@@ -27,8 +27,8 @@ from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
 from ..consent import Consent
 from ..rollout import apply, membership, pending_change
+from ..rollout.checks.member_list import refuse_misplaced
 from ..rollout.desired_state import DesiredState
-from ..rollout.membership_checks import refuse_misplaced
 from ..rollout.plan_notes import with_unsigned
 from ..session import Session
 from . import initial_cluster, new_hosts

@@ -20,12 +20,12 @@ from ...plan import conditions
 from ...plan.step import Gate, Stage
 from ...plan.steps.membership import JoinAsLearner
 from ...plan.steps.node import StartEtcd, WriteFiles
-from ...quantities import size
+from ...values.quantities import size
 from ..rollout import membership
-from ..rollout.check_settings import installed
 from ..rollout.desired_state import DesiredState, as_paths
 from ..rollout.first_start import failing, set_aside_stages, started_without_log
 from ..rollout.install import installing
+from ..rollout.trials.new_settings import installed
 from . import initial_cluster
 from .promote import promoting
 

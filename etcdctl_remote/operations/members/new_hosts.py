@@ -14,11 +14,11 @@ from ...pki.generation import Due
 from ...plan.step import Plan
 from ...plan.steps.membership import JoinAsLearner
 from ..rollout import membership
-from ..rollout.check_settings import refuse_unstartable
+from ..rollout.checks.misplaced_data import in_place
+from ..rollout.checks.safety import refuse_unfit_hosts
 from ..rollout.desired_state import DesiredState
-from ..rollout.misplaced_data import in_place
-from ..rollout.safety_checks import refuse_unfit_hosts
 from ..rollout.switch_certificates import refuse_other_secrets
+from ..rollout.trials.new_settings import refuse_unstartable
 from ..session import Session
 
 

@@ -20,8 +20,8 @@ from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ..consent import Consent
 from ..rollout import apply, membership
+from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import DesiredState
-from ..rollout.safety_checks import refuse_unreachable
 from ..session import Session, resolved
 from . import readdress_rolling, ssh_address
 

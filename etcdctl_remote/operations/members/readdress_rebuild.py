@@ -10,11 +10,11 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.state import ClusterState, Data, quorum
 from ...plan.step import Plan
+from ...values.codes import Coded
 from ..backups.surviving_logs import Survivor, choose, furthest, read_logs, without_odd
 from ..carry_out import carry_out
 from ..consent import Consent
@@ -22,10 +22,10 @@ from ..recovery import other_members, resume, revisions
 from ..recovery.rebuild import Rebuild
 from ..recovery.recover import SNAPSHOT, execute_and_verify, hint_next_best, plan, refuse_quorum
 from ..rollout import apply
+from ..rollout.checks.quota import refuse_beyond_quota
+from ..rollout.checks.safety import refuse_unrestorable
 from ..rollout.desired_state import DesiredState
-from ..rollout.quota_checks import refuse_beyond_quota
 from ..rollout.restore_state import unfinished
-from ..rollout.safety_checks import refuse_unrestorable
 from ..session import Session, resolved
 
 MOVE = "readdress"

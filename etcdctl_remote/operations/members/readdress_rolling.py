@@ -17,7 +17,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ... import scripts, untrusted
+from ... import scripts
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
@@ -33,14 +33,15 @@ from ...plan.step import Fact, Plan
 from ...plan.steps.node import WriteFiles
 from ...preflight.packages import with_package_warnings
 from ...remote.host import Command, Host
+from ...values import untrusted
 from ..carry_out import announced, carry_out
 from ..consent import Consent
 from ..deploy.deploy import deploy
 from ..rollout import apply, membership, planner
+from ..rollout.checks.safety import refuse_unreachable, refuse_wiped
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import unfinished
-from ..rollout.safety_checks import refuse_unreachable, refuse_wiped
 from ..session import Session, resolved
 from .readdress_rebuild import MOVE, readdress_rebuild
 from .target import refuse_ambiguous

@@ -19,7 +19,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...codes import coded
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
@@ -36,6 +35,7 @@ from ...plan.steps.data import MoveAside
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import ForgetUnit, Remove
 from ...preflight.packages import with_package_warnings
+from ...values.codes import coded
 from ..auth import node_users
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ... import scripts, untrusted
+from ... import scripts
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Problem, Refused
 from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
+from ...values import untrusted
 from ..session import Session
 
 

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from itertools import combinations
 
-from ... import scripts, untrusted
+from ... import scripts
 from ...desired.host.hostspec import generation
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
@@ -19,6 +19,7 @@ from ...pki.inspect import Leaf, read_leaf
 from ...pki.profiles import Kind
 from ...pki.store import Store
 from ...remote.host import Command, Host
+from ...values import untrusted
 
 Files = Mapping[str, bytes]
 _NAMES = {CAS: BUNDLES, NODES: tuple(f"{kind.stem}.crt" for kind in Kind), REVOCATIONS: crl.FILES.values()}

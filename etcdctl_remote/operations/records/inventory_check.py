@@ -11,12 +11,12 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import get_args
 
-from ...codes import Coded, code_of, coded
 from ...desired.inventory.model import ClientTls, Version
 from ...desired.inventory.summary import HASHED, RECIPIENT, summary
 from ...errors import Refused, unchanged
 from ...observed.change_record import Author, Entry
 from ...plan.step import Plan
+from ...values.codes import Coded, code_of, coded
 from ..duties import Duties
 from ..session import Session
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...codes import coded
 from ...errors import answered
 from ...pki import chain, history
 from ...pki.authority import plain_name
+from ...pki.clients.issued import issued
 from ...pki.from_nodes import BUNDLES
-from ...pki.issued import issued
 from ...plan.step import Plan
+from ...values.codes import coded
 from ..rollout.lost_certificates import require_certificates
 from ..session import Session
 from . import by_certificates, store_check

@@ -27,10 +27,11 @@ from ...backups.store import BackupStore, at_most
 from ...desired.inventory.model import SharedSpec
 from ...desired.inventory.summary import recipient_key
 from ...errors import Failed, Problem, Refused, UsageError, unchanged
+from ...local import disk
 from ...observed.change_record import Record, Records, SharedCopy
-from ...pki import archive, disk, history
+from ...pki import archive, history
+from ...pki.clients.issued import issued
 from ...pki.history import Stamp
-from ...pki.issued import issued
 from ...pki.keyring import decrypt, encrypt
 from ...pki.store import Store
 from ..cache import spool_dir

@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from ...codes import Coded
 from ...errors import Refused, UsageError, answered, gather, unchanged
 from ...observed import change_record
 from ...observed.change_record import Author, HostRecord, Record, Records, StoreState
@@ -20,6 +19,7 @@ from ...observed.state import quorum
 from ...pki import history
 from ...pki.generation import Generation
 from ...pki.history import CAS, REVOCATIONS, SECRETS, TITLES
+from ...values.codes import Coded
 from ..duties import Duties, StoreUse
 from ..session import Session
 from . import by_certificates

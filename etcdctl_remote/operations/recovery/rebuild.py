@@ -25,17 +25,17 @@ from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import CreateUser, InstallUnit, Remove
 from ...plan.steps.restore import Places, PrepareData, SwapData
-from ...secret import Login
+from ...values.secret import Login
 from ..carry_out import take_back
 from ..clients.old_keys import OldKeys
 from ..clients.pause_patroni import Pause
 from ..deploy.start_stop import DEADLINE
 from ..rollout import pending_change
-from ..rollout.check_settings import trial_starts
 from ..rollout.desired_state import DesiredState
 from ..rollout.install import installing
 from ..rollout.restart_member import start_steps, stop_all_stages
 from ..rollout.restore_state import RestoreNote, stamp_of
+from ..rollout.trials.new_settings import trial_starts
 from ..session import Session
 
 

@@ -22,7 +22,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ...backups.spool import refuse_full
-from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.diagnosis import data_loss
@@ -30,7 +29,8 @@ from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...plan.steps.recover import Unreadable
-from ...quantities import counted
+from ...values.codes import Coded
+from ...values.quantities import counted
 from ..auth import tokens
 from ..backups.surviving_logs import (
     Survivor,
@@ -47,11 +47,11 @@ from ..clients import old_keys
 from ..clients.pause_patroni import Pause
 from ..consent import Consent
 from ..rollout import apply
+from ..rollout.checks.quota import refuse_beyond_quota
+from ..rollout.checks.safety import refuse_unrestorable
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
-from ..rollout.quota_checks import refuse_beyond_quota
 from ..rollout.restore_state import mark_done, unfinished, write_note
-from ..rollout.safety_checks import refuse_unrestorable
 from ..rollout.stability import settled
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions

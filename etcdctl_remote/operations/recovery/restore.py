@@ -27,11 +27,11 @@ from pathlib import Path
 
 from ...backups.drill import Restored
 from ...backups.manifest import Content
-from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...pki.other_nodes import refuse_other_nodes
 from ...plan.step import Plan, Stage
+from ...values.codes import Coded
 from ..auth import tokens
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
@@ -40,11 +40,11 @@ from ..clients import old_keys
 from ..clients.pause_patroni import Pause
 from ..consent import Consent
 from ..rollout import apply
+from ..rollout.checks.quota import refuse_beyond_quota
+from ..rollout.checks.safety import refuse_unrestorable
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
-from ..rollout.quota_checks import refuse_beyond_quota
 from ..rollout.restore_state import mark_done, write_note
-from ..rollout.safety_checks import refuse_unrestorable
 from ..rollout.stability import settled
 from ..session import Session, resolved
 from . import backup_checks, other_members, rebuild, revisions

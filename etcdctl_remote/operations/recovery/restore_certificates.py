@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from ...codes import Coded
 from ...desired.inventory.model import CaKeySpec, ClusterSpec
 from ...errors import Refused
 from ...pki.keyring import Keyring
 from ...pki.store import Store
 from ...plan.step import Plan
+from ...values.codes import Coded
 from ..backups.fetch import FetchedBackup
 from ..certificates import backup as certs_backup
 from ..consent import Consent

@@ -22,7 +22,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ...backups.spool import refuse_full
-from ...codes import Coded
 from ...desired.etcd import versions
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
@@ -30,6 +29,7 @@ from ...observed.state import ClusterState, quorum
 from ...plan.step import Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
+from ...values.codes import Coded
 from ..auth import tokens
 from ..backups.surviving_logs import Survivor, furthest, read_logs, snapshot_step, without_odd
 from ..cache import spool_dir
@@ -39,6 +39,7 @@ from ..clients.old_keys import OldKeys
 from ..clients.pause_patroni import Pause, changed_leaders, stale_leaders
 from ..consent import Consent
 from ..rollout import apply
+from ..rollout.checks.safety import refuse_unrestorable
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import (
@@ -52,7 +53,6 @@ from ..rollout.restore_state import (
     stamp_of,
     write_note,
 )
-from ..rollout.safety_checks import refuse_unrestorable
 from ..rollout.stability import settled
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.state import ClusterState, Data, quorum
@@ -15,6 +14,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.node import StartEtcd
 from ...plan.steps.restore import Places, PutBack
+from ...values.codes import Coded
 from ..carry_out import announced, carry_out
 from ..consent import Consent
 from ..deploy.start_stop import plan_start

@@ -8,8 +8,8 @@ from ... import scripts
 from ...desired.etcd import advisories, versions
 from ...desired.inventory.model import Version
 from ...errors import CommandFailed, Refused
+from ...etcd_api.denial import DENIAL
 from ...observed import auth
-from ...observed.member_state import DENIAL
 from ...observed.state import ClusterState
 from ...observed.unit_state import UnitConfig
 from ...plan.step import Plan

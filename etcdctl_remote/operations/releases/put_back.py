@@ -26,12 +26,12 @@ from ...plan.reconcile import files
 from ...plan.step import Plan
 from ..carry_out import carry_out, take_back
 from ..consent import Consent
-from ..rollout.check_links import refuse_partitioned
-from ..rollout.data_stayed import data_stayed
+from ..rollout.checks.data_stayed import data_stayed
+from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import stale, without_bootstrap_flags
 from ..rollout.restart_member import restart_stages
-from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.stability import settled
+from ..rollout.trials.peer_links import refuse_partitioned
 from ..rollout.verify import paths
 from ..session import Session
 from .steps import RERUN, ReleaseChange, installed, replaceable

@@ -11,7 +11,6 @@ from ...desired.etcd import settings
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
-from ...distribution import Source
 from ...errors import Failed, Refused, unchanged
 from ...observed import rows
 from ...observed.state import ClusterState
@@ -20,14 +19,15 @@ from ...plan import conditions, version_conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.release import CheckV2Store, SaveSnapshot
+from ...releases.distribution import Source
 from ..compare.member_lists import refuse_list_mismatch
 from ..compare.refusals import refuse_different
-from ..rollout.check_settings import trial_starts
+from ..rollout.checks.quorum_refusals import denied
+from ..rollout.checks.release import version_of
+from ..rollout.checks.safety import refuse_unsafe
 from ..rollout.desired_state import DesiredState
 from ..rollout.install import release_steps
-from ..rollout.quorum_refusals import denied
-from ..rollout.release_checks import version_of
-from ..rollout.safety_checks import refuse_unsafe
+from ..rollout.trials.new_settings import trial_starts
 from ..session import Session
 
 SNAPSHOTS = "snapshots"

@@ -21,7 +21,6 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
-from ...codes import coded
 from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.inventory.model import Version
 from ...errors import Failed
@@ -30,6 +29,7 @@ from ...plan import version_conditions
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import CancelDowngrade, RewriteMembers
+from ...values.codes import coded
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import apply, membership

@@ -8,24 +8,24 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from ...acquire import Archive, for_hosts, look, planned
 from ...desired.inventory.model import Version
-from ...distribution import Source, packages
 from ...errors import Problem, UsageError, refuse_mistakes
 from ...observed.state import ClusterState
 from ...plan.execute import AllLinks
 from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
+from ...releases.acquire import Archive, for_hosts, look, planned
+from ...releases.distribution import Source, packages
 from ..cache import cache_dir
 from ..session import Session
-from .check_certificates import refuse_rejected_leaves
-from .check_settings import refuse_unstartable
+from .checks.member_list import moving
+from .checks.safety import refuse_unsafe
 from .desired_state import DesiredState
-from .membership_checks import moving
-from .safety_checks import refuse_unsafe
 from .stability import settled
 from .switch_certificates import refuse_lost_revocations, restarting, switching
+from .trials.new_certificates import refuse_rejected_leaves
+from .trials.new_settings import refuse_unstartable
 from .verify import converged, paths, refuse_stalled
 
 
@@ -98,7 +98,7 @@ def execute_and_verify(session: Session, want: DesiredState, now: ClusterState, 
 def _refuse_unready(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Refuse hosts, units and networks on which the plan would not succeed."""
     from ...preflight import checks, unit
-    from .check_links import refuse_partitioned
+    from .trials.peer_links import refuse_partitioned
 
     written = {step.host for step in todo.steps if isinstance(step, InstallUnit)}
     away = bool(moving(want, now))

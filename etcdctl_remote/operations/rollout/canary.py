@@ -20,8 +20,8 @@ from typing import Any, Literal
 
 from ...desired.host.listeners import loopback
 from ...errors import ConnectionLost, in_full
+from ...etcd_api.gateway import ERRORS, STATUS, Closing, MemberApi, decoded, encoded
 from ...observed.answers import MemberConnections
-from ...observed.gateway import ERRORS, STATUS, Closing, MemberApi, decoded, encoded
 from ...observed.state import clock
 from ...pki.profiles import Kind
 from ...plan.canary import CanaryReport, Tally

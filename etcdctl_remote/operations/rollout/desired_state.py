@@ -12,11 +12,11 @@ from ...desired.host.render import FOUNDING
 from ...desired.host.spec import HostSpec, Platform
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
-from ...distribution import Packages, Source
 from ...observed.file_state import PathState
 from ...observed.state import ClusterState, HostState
 from ...observed.unit_state import UnitState
 from ...pki.generation import Generation
+from ...releases.distribution import Packages, Source
 
 
 @dataclass(frozen=True)

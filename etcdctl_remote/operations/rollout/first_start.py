@@ -21,10 +21,10 @@ from ...plan.permit import over
 from ...plan.step import Gate, Plan, Stage, Step
 from ...plan.steps.data import SetAside
 from ...plan.steps.node import StartEtcd, StopEtcd
-from .check_settings import installed
-from .data_stayed import data_stayed
+from .checks.data_stayed import data_stayed
 from .desired_state import DesiredState
 from .install import deploy_plan, installing, start_or_restart
+from .trials.new_settings import installed
 
 START_DEADLINE = 60.0
 """Seconds for a first election among members that all started: it takes one or two."""

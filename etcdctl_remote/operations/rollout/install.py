@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...acquire import Archive
 from ...desired.host.spec import HostSpec
 from ...observed.state import HostState
 from ...plan.reconcile import files
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import CreateUser, RestartEtcd, StartEtcd
-from ...quantities import counted
+from ...releases.acquire import Archive
+from ...values.quantities import counted
 from .desired_state import DesiredState, stale
 
 

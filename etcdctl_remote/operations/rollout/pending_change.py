@@ -12,14 +12,14 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 
-from ... import untrusted
-from ...codes import Coded
 from ...desired.host.spec import DirSpec, FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...observed.state import ClusterState
 from ...plan.step import Stage, silently
 from ...plan.steps.node import Remove, WriteFiles
+from ...values import untrusted
+from ...values.codes import Coded
 from ..session import Session
 
 

@@ -22,15 +22,15 @@ from ...plan import conditions
 from ...plan.permit import over
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd, StopEtcd
-from .data_stayed import data_stayed
+from .checks.data_stayed import data_stayed
+from .checks.misplaced_data import deferred, retrying_elsewhere, without
+from .checks.quorum_refusals import lost_quorum, stop_by_hand
+from .checks.safety import refuse_unsafe
 from .desired_state import DesiredState
 from .first_start import as_stopped, bootstrap
 from .install import deploy_plan, installing, start_or_restart
-from .misplaced_data import deferred, retrying_elsewhere, without
-from .quorum_refusals import lost_quorum, stop_by_hand
 from .restart_member import RESTART_DEADLINE
 from .rolling import rolling
-from .safety_checks import refuse_unsafe
 
 
 def plan(want: DesiredState, now: ClusterState) -> Plan:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
-from ...codes import Coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, unchanged
 from ...observed.certificates import wire
@@ -21,6 +20,7 @@ from ...plan.step import Gate, Stage, Step
 from ...plan.steps.leadership import MoveLeader
 from ...plan.steps.membership import MoveMember
 from ...plan.steps.node import RestartAsUser, RestartEtcd, StartEtcd, StopEtcd
+from ...values.codes import Coded
 from . import membership
 
 HAND_OVER = 15.0

@@ -16,13 +16,13 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.membership import MoveMember
 from ...plan.steps.node import RestartAsUser
 from . import membership, switch_certificates
-from .data_stayed import data_stayed
+from .checks.data_stayed import data_stayed
+from .checks.member_list import moving
+from .checks.quorum_refusals import denied
 from .desired_state import DesiredState, stale
 from .first_start import awaits_first_start, failing, set_aside_stages, still_awaited
 from .install import deploy_plan, installing
-from .membership_checks import moving
 from .plan_notes import notes, with_stalled
-from .quorum_refusals import denied
 from .restart_member import RESTART_DEADLINE, order, peer_url_stages, restart_stages, start_steps
 
 

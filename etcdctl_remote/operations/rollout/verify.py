@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...codes import Coded
 from ...desired.host.hostspec import LISTS
 from ...desired.layout import Layout
 from ...errors import Failed, Refused
 from ...observed.diagnosis.member import describe_unhealthy
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan
+from ...values.codes import Coded
 from ..session import Session
 from .desired_state import DesiredState
 from .planner import plan

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ...codes import coded
 from ...desired.inventory import reader
 from ...errors import UsageError, refuse_mistakes
 from ...observed.health import MemberView
@@ -14,6 +13,7 @@ from ...plan import conditions
 from ...plan import quorum_gate as gate
 from ...plan.quorum_gate import Act, Intent, Verdict
 from ...plan.quorum_view import QuorumView, quorum_view
+from ...values.codes import coded
 from ..rollout.stability import settled
 from ..session import Session
 

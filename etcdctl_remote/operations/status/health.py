@@ -7,7 +7,6 @@ from dataclasses import replace
 from functools import partial
 
 from ... import scripts
-from ...codes import Coded
 from ...desired.inventory.model import NodeSpec
 from ...errors import Problem, Unreachable, answered, bare, none_reached
 from ...observed import etcdctl
@@ -16,6 +15,7 @@ from ...observed.health import EndpointHealth
 from ...observed.member_state import Endpoint
 from ...observed.report import HealthReport
 from ...remote.host import Command, Host
+from ...values.codes import Coded
 from ..session import Session
 
 TIMEOUT = 5

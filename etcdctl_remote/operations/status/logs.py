@@ -7,12 +7,12 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from ... import untrusted
 from ...desired.etcd.logs import only_files
 from ...errors import at
 from ...observed.log_entry import LogEntry
 from ...remote import units
 from ...remote.host import Host
+from ...values import untrusted
 from ..session import Session
 from .etcdctl import choose
 

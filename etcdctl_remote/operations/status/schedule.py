@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from ...backups.on_nodes import OnNode, look
-from ...codes import Coded
 from ...observed.state import ClusterState
+from ...values.codes import Coded
 from ..backups.schedule import LATE, is_late, usual
 from ..session import Session
 

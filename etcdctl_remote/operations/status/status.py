@@ -6,11 +6,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...background import started
-from ...codes import Coded, coded
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import NotOurs
+from ...local.background import started
 from ...observed import log_events
 from ...observed.certificates.fitness import bundle
 from ...observed.certificates.on_node import NodeCertificates
@@ -26,15 +25,16 @@ from ...pki.profiles import Kind
 from ...pki.rotation import title, waits
 from ...plan import fault_tolerance
 from ...preflight import client_port
+from ...values.codes import Coded, coded
 from ..deploy.destroyed import destroyed_note
 from ..deploy.former_backups import backups_note
 from ..records import inventory_check, store_check
 from ..rollout import lost_certificates, pending_change, restore_state
-from ..rollout.connection_faults import connection_faults
-from ..rollout.host_checks import unguarded
-from ..rollout.identity_checks import CONTINUE, describe_adoption
-from ..rollout.membership_checks import misnamed
+from ..rollout.checks.host_setup import unguarded
+from ..rollout.checks.identity import CONTINUE, describe_adoption
+from ..rollout.checks.member_list import misnamed
 from ..rollout.stability import SHORT_SETTLE, settled
+from ..rollout.trials.connection_faults import connection_faults
 from ..session import Session
 
 SLOW_EVENTS = 10

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ...codes import Coded, coded
 from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.etcd.advisories import Hit
 from ...desired.inventory.model import ClusterSpec, Version
-from ...distribution import Offer, offer
 from ...errors import Refused, answered
 from ...observed.diagnosis.advice import advise_one_version, downgrade_notes
 from ...observed.state import ClusterState
-from ..rollout.release_checks import release_of, unreleased_advice, version_of
-from ..rollout.safety_checks import refuse_unreachable
+from ...releases.distribution import Offer, offer
+from ...values.codes import Coded, coded
+from ..rollout.checks.release import release_of, unreleased_advice, version_of
+from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
 

@@ -17,13 +17,13 @@ from datetime import UTC, datetime, timedelta
 from statistics import median_high
 
 from ... import scripts
-from ...codes import Coded
 from ...errors import CommandFailed, Failed, Refused, UsageError
 from ...observed.state import ClusterState
 from ...plan.events import AtRevision
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.upkeep import Compact, asked
 from ...remote.host import Command
+from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..laptop_clock import denied, refuse_wrong_clock

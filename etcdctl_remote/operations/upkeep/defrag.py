@@ -22,7 +22,7 @@ from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.permit import risks
 from ...plan.step import Fact, Plan
-from ...quantities import size
+from ...values.quantities import size
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import membership

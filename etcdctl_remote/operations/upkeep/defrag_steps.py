@@ -22,7 +22,7 @@ from ...plan.permit import planned, within
 from ...plan.quorum_gate import Act, Intent, Risk
 from ...plan.step import Plan, Stage
 from ...plan.steps.upkeep import Defragment, RemoveCopies
-from ...quantities import seconds, size
+from ...values.quantities import seconds, size
 from ..rollout import membership
 from ..rollout.restart_member import led_by_another, order
 from ..rollout.stability import settled

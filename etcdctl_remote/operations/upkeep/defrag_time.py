@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from ...plan.entries import Entry
-from ...quantities import seconds, size
+from ...values.quantities import seconds, size
 
 SLOWEST = 40e6
 """Bytes a second. Seen with 3.4.23, 3.5.33, 3.6.14 and 3.7.1, 50 to 350 MB, on two busy cores: 44 to 168 million, the

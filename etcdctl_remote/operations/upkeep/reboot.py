@@ -33,11 +33,11 @@ from ..carry_out import carry_out
 from ..consent import Consent
 from ..deploy.restart import refuse_too_few, refuse_unfit
 from ..rollout import apply
-from ..rollout.data_stayed import data_stayed
+from ..rollout.checks.data_stayed import data_stayed
+from ..rollout.checks.safety import refuse_non_members
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.restart_member import order, refuse_obstacles, restart_stages
-from ..rollout.safety_checks import refuse_non_members
 from ..session import Session, resolved
 
 _AFTERWARDS = (

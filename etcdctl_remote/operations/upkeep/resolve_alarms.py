@@ -18,7 +18,6 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 
-from ...codes import Coded, coded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.alarms import NOSPACE
@@ -31,7 +30,8 @@ from ...plan.permit import Permit, risks
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.upkeep import DisarmAlarms, ProveWrites
-from ...quantities import size
+from ...values.codes import Coded, coded
+from ...values.quantities import size
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import membership

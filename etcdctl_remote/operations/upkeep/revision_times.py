@@ -21,7 +21,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Problem, Refused
 from ...plan.entries import Entry
-from ...untrusted import SIGNED
+from ...values.untrusted import SIGNED
 
 
 @dataclass(frozen=True)

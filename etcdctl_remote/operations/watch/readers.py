@@ -10,14 +10,14 @@ from contextlib import closing, suppress
 from dataclasses import replace
 
 from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, bare, in_full
+from ...etcd_api.gateway import Gateway
+from ...etcd_api.responses import DIAL_SECONDS
 from ...observed import answers
 from ...observed.certificates import on_node
 from ...observed.certificates.tls import HTTP1
-from ...observed.certificates.wire import DIAL_SECONDS
-from ...observed.gateway import Gateway
 from ...remote.fleet import Fleet
 from ...remote.host import Host, Tunnel
-from ...secret import Secret
+from ...values.secret import Secret
 from ..session import Session
 from ..status.status import days_left
 from .timeline import Counters, MemberReading

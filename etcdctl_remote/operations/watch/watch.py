@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from ...backups.open import opened
 from ...backups.store import BackupStore
 from ...errors import Failed, Problem
-from ...secret import Secret
+from ...values.secret import Secret
 from ..backups.list import Listings, StoreListing, listed
 from ..session import Session
 from .readers import NodeReader

@@ -8,7 +8,7 @@ from contextlib import closing
 from dataclasses import dataclass, field
 
 from ...errors import Failed, in_full
-from ...observed.gateway import ERRORS, MemberApi
+from ...etcd_api.gateway import ERRORS, MemberApi
 from ...remote.host import Host
 from ..step import Progress
 

@@ -11,7 +11,7 @@ from ...desired.client_files import CURRENT, LOADED, ClientFiles
 from ...desired.inventory.clients import STATIC_POD
 from ...desired.inventory.model import ClientSpec
 from ...errors import CommandFailed
-from ...pki import disk, gitignore
+from ...local import disk, gitignore
 from ...remote.files import write
 from ...remote.host import Command, Host
 from ..step import Progress

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from ... import scripts
 from ...remote.host import Command, Host
-from ...secret import Login
+from ...values.secret import Login
 from ..step import Progress, adding_up
 from .restore import MARGIN, restore_timeout
 from .snapshot import received

@@ -12,7 +12,7 @@ from ...desired.layout import Layout
 from ...errors import CommandFailed
 from ...remote import files
 from ...remote.host import Command, Host
-from ...secret import Login
+from ...values.secret import Login
 from ..step import Progress, adding_up
 
 BAD_ARCHIVE = 65

@@ -7,10 +7,10 @@ from contextlib import closing
 from dataclasses import dataclass, field
 
 from ...errors import Failed, in_full
-from ...observed.gateway import ERRORS, MemberApi
+from ...etcd_api.gateway import ERRORS, MemberApi
 from ...observed.keys import KeyValue, text
-from ...quantities import counted
 from ...remote.host import Host
+from ...values.quantities import counted
 from ..step import Progress, adding_up
 
 KEYS, BYTES = 64, 1 << 19

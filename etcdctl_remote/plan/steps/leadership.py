@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ... import scripts, untrusted
+from ... import scripts
 from ...errors import CommandFailed
-from ...observed.member_state import DENIAL
+from ...etcd_api.denial import DENIAL
 from ...observed.state import ClusterState
 from ...remote.host import Command, Host
+from ...values import untrusted
 from ..step import Progress
 
 STILL_LEADER = 69

@@ -7,11 +7,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from ... import scripts, untrusted
+from ... import scripts
 from ...desired.layout import Layout
 from ...errors import CommandFailed, ConnectionLost, Failed, HostKeyRefused, Problem, Unreachable, bare
 from ...observed.boot import read_boot
 from ...remote.host import Command, Host
+from ...values import untrusted
 from ..step import Progress
 
 PAUSE = 2.0

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from ... import scripts
 from ...errors import Failed
+from ...etcd_files.wal import Tail
 from ...observed.diagnosis.log_patterns import DAMAGED
-from ...observed.wal import Tail
 from ...remote.host import Command, Host
 from ..step import Progress, adding_up
 from .snapshot import Incomplete, received

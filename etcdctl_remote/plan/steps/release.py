@@ -8,7 +8,7 @@ from pathlib import Path
 from ... import scripts
 from ...desired.layout import Layout
 from ...errors import CommandFailed, Failed, Refused
-from ...pki import gitignore
+from ...local import gitignore
 from ...remote.host import Command, Host
 from ..step import Progress
 from .membership import listed

@@ -24,11 +24,11 @@ from typing import BinaryIO
 
 from ... import scripts
 from ...desired.layout import Layout
-from ...errors import Failed, Refused, unchanged
-from ...quantities import size
+from ...errors import Damaged, Failed, Refused, unchanged
 from ...remote import compression
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
+from ...values.quantities import size
 
 _LONGEST = 1000
 _MEMBER = re.compile(rb'{"id":\d+,"peerURLs":\[([^]]{1,500})\][^{}]{0,200}?"name":"([^"\\]{1,200})"')
@@ -169,10 +169,6 @@ class Incomplete(Failed):
             f"{host}: {about}: {why} ({size} bytes received)", "check `health`, then run the task again"
         )
         self.why = why
-
-
-class Damaged(Refused):
-    """The stored file is not what was saved."""
 
 
 def read(path: Path, sent: Callable[[int], None] = lambda size: None) -> Sums:

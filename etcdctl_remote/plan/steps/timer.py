@@ -11,7 +11,7 @@ from ...desired.host.spec import FileSpec
 from ...errors import CommandFailed
 from ...remote import files, units
 from ...remote.host import Command, Host
-from ...untrusted import line
+from ...values.untrusted import line
 from ..step import Progress
 
 LONGEST = 7300.0

@@ -8,14 +8,15 @@ from typing import TYPE_CHECKING
 
 from ... import scripts
 from ...errors import CommandFailed, Failed, Refused
+from ...etcd_api.denial import DENIAL
 from ...observed import auth, database_copies, etcdctl
-from ...observed.member_state import CORRUPT, DENIAL
-from ...quantities import seconds, size
+from ...observed.member_state import CORRUPT
 from ...remote.host import Command, Host, Result
+from ...values.quantities import seconds, size
 from ..step import Progress
 
 if TYPE_CHECKING:
-    from ...observed.gateway import MemberApi
+    from ...etcd_api.gateway import MemberApi
 
 
 LOG = 64 << 20
@@ -154,7 +155,7 @@ class RaiseCorruptAlarm:
         return f"raise the alarm {CORRUPT} for {self.target}, whose data differs"
 
     def run(self, host: Host, progress: Progress) -> None:
-        from ...observed.gateway import ERRORS
+        from ...etcd_api.gateway import ERRORS
 
         try:
             member = self.connect()

@@ -13,16 +13,16 @@ import pytest
 
 from etcdctl_remote.backups.differences import History, differences
 from etcdctl_remote.backups.raw import complete
-from etcdctl_remote.backups.stored_cluster import stored_cluster
+from etcdctl_remote.etcd_files.stored_cluster import stored_cluster
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.keys import Selection
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.clients import old_keys
-from etcdctl_remote.operations.keys.restore import keys_in_backup
-from etcdctl_remote.operations.keys.usage import usage
+from etcdctl_remote.operations.diagnose.usage import usage
+from etcdctl_remote.operations.recovery.restore_keys import keys_in_backup
 from etcdctl_remote.plan.step import silently
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
-from etcdctl_remote.secret import Login, Secret
+from etcdctl_remote.values.secret import Login, Secret
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.contract.tls_member import ETCDCTL_TIMEOUTS
 from tests.simulation.fake_hosts import LocalHost

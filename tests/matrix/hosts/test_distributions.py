@@ -14,7 +14,7 @@ from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.cluster import drive, terminal
 from tests.lab.fixture_types import LabFactory
 

@@ -18,8 +18,7 @@ from etcdctl_remote.backups.listing import TRIED, look, manifest_files, note
 from etcdctl_remote.backups.manifest import LARGEST, Drill, Manifest
 from etcdctl_remote.backups.provenance import Provenance, signed
 from etcdctl_remote.backups.store import Sent, at_most, listed
-from etcdctl_remote.errors import Problem, Refused, Unreachable
-from etcdctl_remote.plan.steps.snapshot import Damaged
+from etcdctl_remote.errors import Damaged, Problem, Refused, Unreachable
 
 from .manifests import NOW, manifest, store, with_signing_key
 

@@ -24,7 +24,7 @@ from etcdctl_remote.backups.manifest import (
 )
 from etcdctl_remote.desired.inventory.words import NAME
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.untrusted import line
+from etcdctl_remote.values.untrusted import line
 from tests.unit.backups.manifests import NOW, manifest
 
 IDS = st.integers(0, (1 << 64) - 1)

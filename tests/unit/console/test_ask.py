@@ -9,8 +9,8 @@ from invoke.exceptions import Exit
 
 from etcdctl_remote.console.ask import TerminalAsker
 from etcdctl_remote.errors import LeftAtQuestion, UsageError
-from etcdctl_remote.secret import Secret
-from etcdctl_remote.tasks.flags import reported
+from etcdctl_remote.tasks.runner.flags import reported
+from etcdctl_remote.values.secret import Secret
 from tests.unit.console.streams import Terminal, files, terminals
 
 

@@ -20,7 +20,7 @@ from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.membership import MoveMember
 from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd, StopEtcd
-from etcdctl_remote.tasks.running import canary_listener, finish
+from etcdctl_remote.tasks.runner.running import canary_listener, finish
 
 QUIET = CanaryReport(412, 0, 0, 0.214, 1.0, 0, {"n1": 0.0, "n2": None})
 ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "n2": 0.0, "n3": 2.1})

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.codes import Coded
 from etcdctl_remote.console import reports
 from etcdctl_remote.console.style import ansi, plain
 from etcdctl_remote.observed.etcdctl import milliseconds
 from etcdctl_remote.observed.findings import Finding, Grade, document
 from etcdctl_remote.observed.health import EndpointHealth, StatusRow
 from etcdctl_remote.observed.report import HealthReport, Status
+from etcdctl_remote.values.codes import Coded
 
 STATUS = Status(
     "demo",

@@ -7,7 +7,7 @@ from pathlib import Path
 from etcdctl_remote.desired.host.hostspec import Pki
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 
 PLAIN = """
 cluster: demo

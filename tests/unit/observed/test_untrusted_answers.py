@@ -12,20 +12,20 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from etcdctl_remote import untrusted
 from etcdctl_remote.desired.inventory import words
+from etcdctl_remote.etcd_api.gateway import Gateway
 from etcdctl_remote.observed import answers, etcdctl
 from etcdctl_remote.observed.certificates import on_node
 from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.on_node import File
 from etcdctl_remote.observed.file_state import PathState
-from etcdctl_remote.observed.gateway import Gateway
 from etcdctl_remote.observed.host_activity import read_activity
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.member_state import Member, Served, Wire
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.pki.profiles import Kind
+from etcdctl_remote.values import untrusted
 from tests.unit import untrusted_input
 from tests.unit.observed.certificates.certificate_states import (
     healthy_certificates,

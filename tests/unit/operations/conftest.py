@@ -12,7 +12,8 @@ import pytest
 from etcdctl_remote.operations.releases import downgrade as down
 from etcdctl_remote.operations.releases import restarts
 from etcdctl_remote.operations.releases import upgrade as up
-from etcdctl_remote.operations.rollout import check_certificates, stability
+from etcdctl_remote.operations.rollout import stability
+from etcdctl_remote.operations.rollout.trials import new_certificates
 from etcdctl_remote.plan import execute
 from tests.simulation import releases
 from tests.simulation.deployment import Deployment, new_deployment, simulated_handshake
@@ -44,7 +45,7 @@ def make_deployment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable
         folder = tmp_path / f"deployment-{next(numbers)}"
         folder.mkdir()
         made = new_deployment(folder, size, **wishes)
-        monkeypatch.setattr(check_certificates, "shown", simulated_handshake(made.world))
+        monkeypatch.setattr(new_certificates, "shown", simulated_handshake(made.world))
         return made
 
     return build

@@ -10,7 +10,6 @@ from pathlib import Path
 import pytest
 
 import etcdctl_remote
-from etcdctl_remote.codes import Coded
 from etcdctl_remote.console.plans import document
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations import carry_out as module
@@ -20,6 +19,7 @@ from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.permit import Permit
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import LoadUnit
+from etcdctl_remote.values.codes import Coded
 
 PLAN = Plan("reload demo", (Stage("Reload", (LoadUnit("n1"),)),))
 SOURCE = Path(etcdctl_remote.__file__).parent

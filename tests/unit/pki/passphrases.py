@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 
 
 @dataclass

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.pki import archive
 from etcdctl_remote.pki.archive import StoreArchive, pack, unpack, write
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 
 STORE = StoreArchive(
     "demo",

@@ -11,9 +11,9 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.local.disk import exclusive
 from etcdctl_remote.pki import backup_key
 from etcdctl_remote.pki.archive import tree
-from etcdctl_remote.pki.disk import exclusive
 from etcdctl_remote.pki.store import Store
 
 from .stores import NOW, killed_at

@@ -24,7 +24,7 @@ from etcdctl_remote.pki.crl import Port, Revocations, Revoked
 from etcdctl_remote.pki.generation import Due, Generation
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 
 from .stores import NOW
 

@@ -17,7 +17,7 @@ from etcdctl_remote.pki.importing import Use, candidate
 from etcdctl_remote.pki.keyring import Passphrase
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 
 from . import handshakes, openssl
 from .stores import contents

@@ -21,7 +21,7 @@ from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.keyring import Keyring, Passphrase, by_passphrase, decrypt, encrypt
 from etcdctl_remote.pki.resealing import protection_warnings
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.unit.pki.passphrases import PassphraseTypist
 
 from . import age as age_file

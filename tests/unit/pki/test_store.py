@@ -19,7 +19,7 @@ from etcdctl_remote.pki import authority
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import KEPT, Store
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 
 from .stores import NODES, NOW, before_each_change, contents
 

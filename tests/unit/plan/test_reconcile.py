@@ -15,7 +15,7 @@ from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.plan.reconcile import files
 from etcdctl_remote.plan.steps.node import InstallUnit, LoadUnit, WriteFiles, titles
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 
 ENV = FileSpec("/etc/etcd/etcdctl.env", b"A=1\nB=2\n", 0o640, group="etcd")
 KEY = FileSpec("/etc/etcd/pki/g1/server.key", Secret(b"key material"), 0o640, group="etcd")

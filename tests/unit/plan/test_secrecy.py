@@ -24,7 +24,7 @@ from etcdctl_remote.plan.reconcile import files
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 
 SECRETS = st.binary(min_size=8, max_size=80) | st.text(
     alphabet=st.characters(codec="utf-8", exclude_categories=["Cs"]), min_size=8, max_size=60

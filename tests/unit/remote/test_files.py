@@ -12,7 +12,7 @@ from pathlib import Path
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.host.spec import DirSpec, FileSpec, LinkSpec
 from etcdctl_remote.remote import files
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.shells import runs, sh
 
 pytestmark = runs()

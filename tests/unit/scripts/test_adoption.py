@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.distribution import read_offer
 from etcdctl_remote.observed import plain_clients
 from etcdctl_remote.observed.host_answer import sections
+from etcdctl_remote.releases.distribution import read_offer
 from tests.shells import runs
 
 OURS = "Environment=ETCDCTL_REMOTE_DIGEST=1\n"

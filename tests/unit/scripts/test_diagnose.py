@@ -15,7 +15,7 @@ from etcdctl_remote.observed import log_events, wal_size
 from etcdctl_remote.observed.log_events import EventKind
 from etcdctl_remote.operations.diagnose.evidence import Samples
 from etcdctl_remote.remote.host import Command
-from etcdctl_remote.untrusted import unpacked
+from etcdctl_remote.values.untrusted import unpacked
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 

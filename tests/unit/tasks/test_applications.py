@@ -19,7 +19,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.pki.issued import issued
+from etcdctl_remote.pki.clients.issued import issued
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.tasks.certificate_store import certs_init
 from etcdctl_remote.tasks.certificates import certs_export, certs_issue, certs_revoke
@@ -116,7 +116,7 @@ def test_export_asks_the_hosts_for_addresses_that_only_they_know(
         known = reader.load(path).with_addresses({"n1": "10.255.255.7"})
         yield SimpleNamespace(cluster=known)
 
-    monkeypatch.setattr("etcdctl_remote.open_session.session", opened)
+    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.session", opened)
     certs_export(Context(), out=str(path.parent / "client"), inventory=str(path))
     assert "--endpoints=https://10.255.255.7:2379,https://10.255.255.2:2379" in capsys.readouterr().out
 

@@ -19,9 +19,9 @@ from etcdctl_remote.errors import Unreachable, UsageError
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.tasks.flags import HELP, SHORT
 from etcdctl_remote.tasks.lab import lab_up
-from etcdctl_remote.tasks.running import consent_on
+from etcdctl_remote.tasks.runner.flags import HELP, SHORT
+from etcdctl_remote.tasks.runner.running import consent_on
 from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.tasks.all_tasks import TASKS
 
@@ -171,7 +171,7 @@ def test_logs_warns_about_unreachable_nodes_and_exits_3(
 ) -> None:
     """A silent node must not look quiet: it is named, and the exit code says it too."""
     opened = fake_session(CannedHost("n1"), unreachable={"n2": Unreachable("n2: no route to host")})
-    monkeypatch.setattr("etcdctl_remote.open_session.session", opening(opened, []))
+    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.session", opening(opened, []))
     (tmp_path / "i.yaml").touch()
     with pytest.raises(Exit) as caught:
         TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"))
@@ -193,7 +193,9 @@ def test_etcdctl_member_remove_is_refused_before_connecting(
 ) -> None:
     """Wrong usage: no connection is made for it."""
     seen: list[object] = []
-    monkeypatch.setattr("etcdctl_remote.open_session.session", opening(fake_session(unreachable={}), seen))
+    monkeypatch.setattr(
+        "etcdctl_remote.tasks.runner.open_session.session", opening(fake_session(unreachable={}), seen)
+    )
     with pytest.raises(Exit) as caught:
         TASKS["etcdctl"](Context(), command="-w json member remove 1")
     assert (caught.value.code, seen) == (2, [])
@@ -203,7 +205,9 @@ def test_etcdctl_member_remove_is_refused_before_connecting(
 def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """What can cost data above all; of etcdctl's words only the first."""
     seen: list[object] = []
-    monkeypatch.setattr("etcdctl_remote.open_session.session", opening(fake_session(unreachable={}), seen))
+    monkeypatch.setattr(
+        "etcdctl_remote.tasks.runner.open_session.session", opening(fake_session(unreachable={}), seen)
+    )
     path = tmp_path / "i.yaml"
     path.touch()
     with suppress(Exit):

@@ -9,7 +9,7 @@ import pytest
 from etcdctl_remote.desired.host.hostspec import Membership, Pki, generation, host_spec
 from etcdctl_remote.desired.host.spec import FileSpec, HostSpec, Platform
 from etcdctl_remote.desired.inventory.model import ClusterSpec
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.unit.desired.inventories import fake_pki, parse_inventory
 
 UNIT = "/etc/systemd/system/etcd.service"

@@ -14,7 +14,7 @@ from etcdctl_remote.errors import LoginFailed, Problem, UsageError
 from etcdctl_remote.operations.certificates import revocation_lists
 from etcdctl_remote.pki import external_roots, importing, keyring
 from etcdctl_remote.remote import login
-from etcdctl_remote.tasks import inventory_choice
+from etcdctl_remote.tasks.runner import inventory_choice
 
 READERS: dict[str, Callable[[Path], object]] = {
     "-i": inventory.load,

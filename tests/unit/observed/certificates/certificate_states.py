@@ -22,7 +22,7 @@ from etcdctl_remote.pki.authority import Authority, Credential, load_key
 from etcdctl_remote.pki.generation import Generation, begin, renewed
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind, Profile, node_profiles
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 
 DAY = timedelta(days=1)
 BORN = datetime(2030, 5, 17, 12, tzinfo=UTC)

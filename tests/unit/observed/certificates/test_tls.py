@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.observed.certificates.tls import Stream, answer, call, contexts
+from etcdctl_remote.etcd_api.stream import Stream
+from etcdctl_remote.observed.certificates.tls import answer, call, contexts
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.unit.observed.certificates.tls_servers import connect_tls

@@ -12,7 +12,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import PkiSpec
-from etcdctl_remote.observed.certificates.tls import Stream, answer, call
+from etcdctl_remote.etcd_api.stream import Stream
+from etcdctl_remote.observed.certificates.tls import answer, call
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.tunnels import SshTunnel

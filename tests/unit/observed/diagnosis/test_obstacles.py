@@ -11,6 +11,7 @@ from etcdctl_remote import scripts
 from etcdctl_remote.console.reports import status_document, status_table
 from etcdctl_remote.console.style import plain
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.log_reader import Failure
 from etcdctl_remote.observed.diagnosis.next_start import NextStart, read_next_start
@@ -21,7 +22,6 @@ from etcdctl_remote.observed.member_state import Endpoint, Member
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.observed.unit_state import UnitConfig, UnitState
-from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.recovery.recover import best_undamaged, loss_note, refuse_startable
 from etcdctl_remote.operations.rollout.restart_member import restart_stages

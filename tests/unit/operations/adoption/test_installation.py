@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdctl_remote import untrusted
 from etcdctl_remote.operations.adoption.installation import read_process
+from etcdctl_remote.values import untrusted
 from tests.unit import untrusted_input
 
 from .installations import SHOW, output

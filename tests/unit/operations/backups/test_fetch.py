@@ -15,11 +15,10 @@ from etcdctl_remote.backups.listing import note
 from etcdctl_remote.backups.manifest import pki_of
 from etcdctl_remote.backups.seal import seal
 from etcdctl_remote.desired.inventory.model import BackupSpec
-from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.errors import Damaged, Refused, UsageError
 from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, located
 from etcdctl_remote.pki.keyring import encrypt
-from etcdctl_remote.plan.steps.snapshot import Damaged
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.backups.manifests import NOW, manifest
 from tests.unit.operations.backups.backup_files import flip_bit, put_backup, snapshot_bytes

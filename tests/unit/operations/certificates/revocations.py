@@ -16,10 +16,10 @@ from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation import RevokeOptions, found
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Authority, Credential
+from etcdctl_remote.pki.clients.applications import IssueOptions
+from etcdctl_remote.pki.clients.issued import Issued
 from etcdctl_remote.pki.generation import Generation
-from etcdctl_remote.pki.issued import Issued
 from etcdctl_remote.pki.store import Store
 from tests.simulation.deployment import Deployment
 

@@ -14,8 +14,8 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki import rotation
-from etcdctl_remote.pki.applications import IssueOptions
-from etcdctl_remote.pki.bundle import Bundle
+from etcdctl_remote.pki.clients.applications import IssueOptions
+from etcdctl_remote.pki.clients.bundle import Bundle
 from etcdctl_remote.pki.store import Store
 from tests.simulation.fake_hosts import cluster_spec
 

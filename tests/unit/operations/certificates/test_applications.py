@@ -13,13 +13,13 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.local.safe_write import ExistingFile
 from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.pki.applications import IssueOptions
+from etcdctl_remote.pki.clients.applications import IssueOptions
+from etcdctl_remote.pki.clients.delivery import deliveries, holders
 from etcdctl_remote.pki.crl import Revoked, revoke
-from etcdctl_remote.pki.delivery import deliveries, holders
 from etcdctl_remote.pki.generation import State
-from etcdctl_remote.pki.safe_write import ExistingFile
 from tests.simulation.deployment import Deployment, DeploymentFactory, ca_state
 from tests.unit.operations.certificates.application_trust import mutual_trust
 from tests.unit.pki import openssl

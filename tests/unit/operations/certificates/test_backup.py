@@ -23,7 +23,7 @@ from etcdctl_remote.pki.backup_key import FILE
 from etcdctl_remote.pki.generation import Due, Formed
 from etcdctl_remote.pki.keyring import Keyring, Passphrase, encrypt
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.unit.memory_folders import in_memory
 from tests.unit.pki.stores import before_each_change, killed_at
 

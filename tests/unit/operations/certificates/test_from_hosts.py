@@ -15,8 +15,8 @@ from etcdctl_remote.operations.certificates import from_hosts
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.rollout.lost_certificates import deployed
 from etcdctl_remote.pki import from_nodes, rotation
-from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Authority
+from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.crl import Revoked, revoke
 from etcdctl_remote.pki.from_nodes import NAMES, Files
 from etcdctl_remote.pki.generation import State
@@ -24,7 +24,7 @@ from etcdctl_remote.pki.profiles import Kind, node_profiles
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.host import Command, Result
 from etcdctl_remote.remote.sudo_log import LOOK
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.simulation.deployment import FORCED, Deployment, DeploymentFactory, ca_state
 from tests.unit.operations.certificates.application_trust import mutual_trust
 

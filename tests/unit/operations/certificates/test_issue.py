@@ -21,9 +21,9 @@ from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki import crl, rotation
-from etcdctl_remote.pki.applications import IssueOptions
+from etcdctl_remote.pki.clients.applications import IssueOptions
+from etcdctl_remote.pki.clients.issued import issued
 from etcdctl_remote.pki.crl import Revoked
-from etcdctl_remote.pki.issued import issued
 from etcdctl_remote.pki.store import Store
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.pki.stores import contents

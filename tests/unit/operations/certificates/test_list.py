@@ -17,7 +17,7 @@ from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.list import certs
 from etcdctl_remote.operations.certificates.metrics import exposition
 from etcdctl_remote.operations.session import Session
-from etcdctl_remote.pki.applications import IssueOptions
+from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.crl import Revoked, revoke
 from etcdctl_remote.pki.rotation import advanced, trust_both
 from etcdctl_remote.pki.store import Store

@@ -14,7 +14,7 @@ from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.pki import chain
-from etcdctl_remote.pki.applications import IssueOptions
+from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.generation import State
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.plan.steps.node import RestartEtcd

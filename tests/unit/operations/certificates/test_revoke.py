@@ -13,7 +13,6 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from etcdctl_remote.acquire import Archive
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation import RevokeOptions, listed
@@ -23,14 +22,15 @@ from etcdctl_remote.operations.rollout import planner as converge
 from etcdctl_remote.operations.rollout import switch_certificates
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki import crl
-from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Authority, load_key
+from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.generation import Due, Generation
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import RestartEtcd
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.releases.acquire import Archive
+from etcdctl_remote.values.secret import Secret
 from tests.simulation.builders import blank_world
 from tests.simulation.cluster import ClusterWorld, run
 from tests.unit.operations.certificates.revocations import (

@@ -17,8 +17,8 @@ from etcdctl_remote.operations.certificates.revocation import RevokeOptions
 from etcdctl_remote.operations.certificates.revoke import KNOWN_THERE, OPEN, RESTARTS, UNKNOWN, revoke
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.pki import crl
-from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Authority
+from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.crl import Revocations, Revoked
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.consent import unattended_consent

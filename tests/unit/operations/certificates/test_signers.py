@@ -21,15 +21,15 @@ from etcdctl_remote.operations.certificates.init import Imports, certs_init
 from etcdctl_remote.operations.certificates.issue import Issuance, issue
 from etcdctl_remote.operations.certificates.revocation import RevokeOptions, found, listed, refuse_bad_input
 from etcdctl_remote.pki import chain, crl
-from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Credential
-from etcdctl_remote.pki.delivery import holders
+from etcdctl_remote.pki.clients.applications import IssueOptions
+from etcdctl_remote.pki.clients.delivery import holders
+from etcdctl_remote.pki.clients.issued import for_listing, issued
 from etcdctl_remote.pki.generation import Generation
-from etcdctl_remote.pki.issued import for_listing, issued
 from etcdctl_remote.pki.keyring import Keyring
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.memory_folders import in_memory
 from tests.unit.pki import handshakes, openssl

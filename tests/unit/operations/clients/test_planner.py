@@ -12,7 +12,7 @@ from etcdctl_remote.operations.clients import planner
 from etcdctl_remote.operations.clients.desired import DesiredClients, with_logins
 from etcdctl_remote.operations.clients.notes import _lost_access
 from etcdctl_remote.operations.clients.state import ClientState, Place
-from etcdctl_remote.secret import Login, Secret
+from etcdctl_remote.values.secret import Login, Secret
 from tests.unit.desired.inventories import parse_inventory
 
 CLUSTER = parse_inventory(

@@ -15,8 +15,8 @@ from etcdctl_remote.operations.members.add import missing, plan, with_unreachabl
 from etcdctl_remote.operations.members.join import CatchUp
 from etcdctl_remote.operations.members.new_hosts import refuse_unfit_nodes
 from etcdctl_remote.operations.rollout import planner
+from etcdctl_remote.operations.rollout.checks.safety import refuse_unfit_hosts
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
 from tests.simulation.builders import INVENTORY, desired_cluster
 from tests.simulation.cluster import Crash, run

@@ -14,9 +14,9 @@ from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.duties import Duties, Job
 from etcdctl_remote.operations.records.shared_store import restore_from_shared
 from etcdctl_remote.pki import archive
-from etcdctl_remote.pki.applications import IssueOptions
+from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.keyring import decrypt, encrypt
-from etcdctl_remote.secret import Secret
+from etcdctl_remote.values.secret import Secret
 from tests.cluster.folders import new_identity
 from tests.unit.operations.records.team import DEPLOY, NODES, OperatorFolder
 

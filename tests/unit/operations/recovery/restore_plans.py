@@ -6,8 +6,8 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
+from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.state import ClusterState, Data
-from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.backups.surviving_logs import Survivor, furthest
 from etcdctl_remote.operations.deploy.start_stop import plan_start
@@ -16,9 +16,9 @@ from etcdctl_remote.operations.recovery.rebuild import Rebuild
 from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.recovery.revisions import restore_command_with_bump
 from etcdctl_remote.operations.recovery.undo import old_members, plan
+from etcdctl_remote.operations.rollout.checks.safety import refuse_unrestorable
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import ended_by, is_back, moved_aside, read_note
-from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
 from etcdctl_remote.operations.rollout.verify import paths
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.user_interface import UserInterface

@@ -39,7 +39,7 @@ from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.plan.steps.snapshot import Incomplete
 from etcdctl_remote.remote.host import Command, Host
-from etcdctl_remote.tasks.flags import reported
+from etcdctl_remote.tasks.runner.flags import reported
 from tests.simulation.addresses import moved_deployment, proven_session
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.simulation.cluster import Crash, run

@@ -24,6 +24,7 @@ from etcdctl_remote.operations.recovery.revisions import JUMP, restore_command_w
 from etcdctl_remote.operations.recovery.undo import old_members
 from etcdctl_remote.operations.recovery.verify_members import verify_members
 from etcdctl_remote.operations.rollout import apply, pending_change
+from etcdctl_remote.operations.rollout.checks.safety import refuse_unrestorable
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import (
     MovedAside,
@@ -32,7 +33,6 @@ from etcdctl_remote.operations.rollout.restore_state import (
     refuse_half_swapped,
     unfinished,
 )
-from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.plan.step import Plan

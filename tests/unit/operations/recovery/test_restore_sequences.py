@@ -12,7 +12,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.wal import HardState, Tail
+from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery.restore import plan

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.stored_cluster import StoredCluster
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Problem, Refused
+from etcdctl_remote.etcd_files.stored_cluster import StoredCluster
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.clients import old_keys, patroni

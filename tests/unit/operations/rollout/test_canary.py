@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import ConnectionLost, Failed
-from etcdctl_remote.observed.gateway import STATUS, Gateway, decoded
+from etcdctl_remote.etcd_api.gateway import STATUS, Gateway, decoded
 from etcdctl_remote.operations.rollout import canary as operation
 from etcdctl_remote.operations.rollout.canary import EXPIRED, Canary, with_canary
 from etcdctl_remote.operations.session import Session

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.operations.rollout.host_checks import digest_cleared
+from etcdctl_remote.operations.rollout.checks.host_setup import digest_cleared
 from tests.simulation.builders import deployed_world, desired_cluster
 
 

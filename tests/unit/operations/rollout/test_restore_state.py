@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Refused, Unreachable
+from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.change_record import HostRecord, Records
 from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.deploy.start_stop import start

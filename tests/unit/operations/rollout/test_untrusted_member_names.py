@@ -11,7 +11,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdctl_remote import untrusted
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Problem, Refused
@@ -29,6 +28,7 @@ from etcdctl_remote.operations.status import logs
 from etcdctl_remote.operations.upkeep import compact
 from etcdctl_remote.remote import fence
 from etcdctl_remote.remote.host import Host
+from etcdctl_remote.values import untrusted
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
 from tests.unit import untrusted_input
 from tests.unit.desired import systemd

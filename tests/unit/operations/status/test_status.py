@@ -15,7 +15,6 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdctl_remote import scripts
-from etcdctl_remote.codes import code_of
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import ConnectionLost, LoginFailed, Problem, TimedOut, Unreachable, UsageError
 from etcdctl_remote.observed.health import EndpointHealth
@@ -24,6 +23,7 @@ from etcdctl_remote.operations.status.etcdctl import choose, run_etcdctl, split,
 from etcdctl_remote.operations.status.health import health
 from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.remote.host import Result
+from etcdctl_remote.values.codes import code_of
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, command_result, fake_session
 

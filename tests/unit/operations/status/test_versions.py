@@ -11,10 +11,10 @@ import pytest
 from etcdctl_remote.console.versions import versions_document, versions_table
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import ConnectionLost, Refused, Unreachable
-from etcdctl_remote.newer_patches import Published
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.status.versions import looked_up
+from etcdctl_remote.releases.newer_patches import Published
 from tests.simulation.cluster import ClusterWorld
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory

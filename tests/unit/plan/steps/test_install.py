@@ -13,13 +13,13 @@ from urllib.parse import quote
 
 import pytest
 
-from etcdctl_remote.acquire import for_hosts, look
 from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.plan.steps import install
 from etcdctl_remote.plan.steps.install import InstallRelease
+from etcdctl_remote.releases.acquire import for_hosts, look
 from etcdctl_remote.remote import files
-from etcdctl_remote.secret import Login, Secret
+from etcdctl_remote.values.secret import Login, Secret
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost
 from tests.unit.mirror import Mirror, serve

@@ -1,0 +1,1 @@
+"""What happens to the typed words before and after Invoke parses them."""

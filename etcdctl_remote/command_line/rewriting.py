@@ -1,0 +1,43 @@
+"""Accept the forms that people type, by rewriting them into those that Invoke parses."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import pairwise
+
+from ..tasks import namespace
+
+BARE = {"overview": "--file", "help": "--topic", "completion": "--shell"}
+"""The tasks that take words without a flag, and the flag that these stand for."""
+_EARLY = ("-i", "--inventory", "-o", "--output")
+
+
+def rewritten(words: Sequence[str]) -> list[str]:
+    """Turn `-i FILE backup list` into `backup.list -i FILE`, and `help logs` into `help --topic logs`."""
+    rest, early = list(words), list[str]()
+    while len(rest) > 1 and rest[0].partition("=")[0] in _EARLY:
+        count = 1 if "=" in rest[0] else 2
+        early, rest = [*early, *rest[:count]], rest[count:]
+    if not rest:
+        return early
+    task, *rest = rest
+    # `certs backup` stays two tasks, one after the other, as it always was.
+    if rest and f"{task}.{rest[0]}" in namespace.task_names and rest[0] not in namespace:
+        task = f"{task}.{rest.pop(0)}"
+    if flag := BARE.get(task):
+        takes_value = [False, *(word in (*_EARLY, flag) for word in rest)]
+        rest = [
+            word if taken or word.startswith("-") else f"{flag}={word}"
+            for word, taken in zip(rest, takes_value, strict=False)
+        ]
+    return list(words) if early and _has_second_task(task, rest) else [task, *early, *rest]
+
+
+def _has_second_task(task: str, rest: Sequence[str]) -> bool:
+    """Then a flag before the first is left to be refused: the second would act on another inventory."""
+    found = next((each for each in namespace.to_contexts() if task in (each.name, *each.aliases)), None)
+    flags = found.flags if found else {}
+    return any(
+        word in namespace and not (before in flags and flags[before].takes_value)
+        for before, word in pairwise(("", *rest))
+    )

@@ -1,0 +1,59 @@
+"""What a mistyped command line was probably meant to be."""
+
+from __future__ import annotations
+
+import re
+
+from invoke.exceptions import ParseError
+
+from ..desired.inventory.suggest import nearest
+from ..tasks import namespace
+
+_FLAG = re.compile(r"<Argument: (\w+)[^>]*>")
+"""How Invoke shows a flag in its messages."""
+_CORE = ("--help", "--list", "--version", "--dry")
+_UNKNOWN = re.compile(r"No idea what '([^']+)' is")
+
+
+def explained(error: ParseError, program: str = "etcdctl-remote") -> str:
+    """Return Invoke's message, with the closest valid word and where to find the flags."""
+    said = _FLAG.sub(lambda found: f"--{found[1].strip('_').replace('_', '-')}", Exception.__str__(error))
+    task = (error.context.name if error.context else None) or ""
+    unknown = _UNKNOWN.search(said)
+    lines = [f"error: unknown task or flag: {unknown[1]}" if unknown else f"error: {said}"]
+    if unknown and (advice := _advice(unknown[1], task)):
+        lines.append(advice)
+    if task:
+        lines.append(f"`{program} {task} --help` lists its flags")
+    else:
+        lines.append(f"usage: `{program} TASK FLAGS`; `{program} --list` lists the tasks")
+    return "\n".join(lines)
+
+
+def _advice(word: str, task: str) -> str | None:
+    """Say where a word belongs, or which word was meant."""
+    if not task and word in _flags(None):
+        return f"put {word} after the task"
+    if meant := _meant(word, task):
+        return f"did you mean `{meant}`?"
+    if task == "etcdctl":
+        return "put all arguments for etcdctl in quotes after -c, for example `etcdctl -c 'get KEY'`"
+    flag = next((flag for flag in ("--node", "--name") if flag in _flags(task)), None)
+    return f"a name needs its flag: `{flag} {word}`" if flag and not word.startswith("-") else None
+
+
+def _flags(task: str | None) -> list[str]:
+    """List the flags of one task, or with None those of all tasks."""
+    contexts = (context for context in namespace.to_contexts() if task in (None, context.name))
+    return [flag for context in contexts for flag in (*context.flags, *context.flags.aliases)]
+
+
+def _meant(word: str, task: str) -> str | None:
+    """Find the task or the flag that a mistyped word is near to."""
+    if word.startswith("--"):
+        return nearest(word, _flags(task) or _CORE)
+    names = [name for own, others in namespace.task_names.items() for name in (own, *others)]
+    if not task:
+        return nearest(word, names)
+    family = task.partition(".")[0]
+    return nearest(f"{family}.{word}", [name for name in names if name.startswith(f"{family}.")])

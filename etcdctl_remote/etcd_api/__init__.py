@@ -1,0 +1,1 @@
+"""etcd's client API through SSH: the JSON gateway and gRPC. It both reads and writes."""

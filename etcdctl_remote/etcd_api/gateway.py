@@ -1,0 +1,174 @@
+"""etcd's JSON gateway through SSH, over one connection that stays open like a client library's."""
+
+from __future__ import annotations
+
+import base64
+import http.client
+import json
+import re
+import ssl
+import time
+import zlib
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from typing import Any, Protocol
+
+from ..errors import Problem
+from ..remote.host import Host, Tunnel
+from ..values.secret import Login
+from .denial import DENIAL
+from .responses import CLOSED, DIAL_SECONDS, LIMIT, Incoming, begun, body_of
+from .stream import stream_over
+
+ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, zlib.error, Problem)
+"""Everything a request can raise. After a PermissionError, retrying does not help."""
+WAIT = 0.25
+"""Seconds a member has to answer."""
+ROUNDS = 4
+"""Wait at least this many handshake times, because this computer may be far away. A quick answer shortens the wait."""
+OFF = "the member's JSON gateway is disabled (`enable-grpc-gateway`)"
+
+
+STATUS = "/v3/maintenance/status"
+"""What a member answers by itself, without a quorum."""
+AUTHENTICATE = "/v3/auth/authenticate"
+NO_USER = "CommonName of client"
+"""What the gateway answers when auth is enabled, because it does not take the user from a certificate."""
+
+
+_STALE = re.compile("etcdserver: (invalid auth token|revision of auth store is old)")
+
+
+class Denied(PermissionError):
+    """etcd refuses the request, and will do so again."""
+
+
+class Disabled(Denied):
+    """The member has no JSON gateway."""
+
+
+class Closing(ConnectionError):
+    """The member is ending its connections. It waits for a while for those that we keep open."""
+
+
+@dataclass
+class Token:
+    """A login, and the token that etcd last gave for it. Connections share it: a learner accepts one, but gives none."""
+
+    login: Login
+    text: str = field(default="", repr=False)
+
+
+class MemberApi(Protocol):
+    """A connection to a member: a `Gateway`, or `grpc.Grpc`."""
+
+    def ask(self, path: str, body: Mapping[str, object]) -> dict[str, Any]: ...
+
+    def close(self) -> None: ...
+
+
+class Gateway:
+    """A connection to one member's client port. It is unusable after the first error."""
+
+    def __init__(
+        self, tunnel: Tunnel, context: ssl.SSLContext | None, address: str, wait: float = WAIT
+    ) -> None:
+        self._tunnel = tunnel
+        self._stream = stream_over(tunnel, context, address, DIAL_SECONDS)
+        self._wait, began = wait, time.monotonic()
+        self._stream.handshake()
+        self._handshake = time.monotonic() - began if context else DIAL_SECONDS / ROUNDS
+        tunnel.settimeout(self._patience)
+
+    @property
+    def _patience(self) -> float:
+        return max(self._wait, ROUNDS * self._handshake)
+
+    @classmethod
+    def to(
+        cls,
+        host: Host,
+        address: str,
+        port: int,
+        context: Callable[[], ssl.SSLContext | None],
+        wait: float = WAIT,
+    ) -> Gateway:
+        """Connect from the host to an address. `context` is called only once the port accepts the connection.
+
+        There is no fallback if sshd forbids forwarding: a permanent relay would use up the task's SSH sessions.
+        The first request is sent at once, because a stopping member waits five seconds for connections that
+        never sent one (`Server.Shutdown` of Go's net/http).
+        """
+        with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
+            made = cls(tunnel, context(), address, wait)
+            made.ask(STATUS, {})
+            return made
+
+    def ask(self, path: str, body: Mapping[str, object]) -> dict[str, Any]:
+        """Send a request and return its answer; raises `ERRORS`."""
+        self._stream.begin()
+        began = time.monotonic()
+        data = json.dumps(body).encode()
+        head = f"POST {path} HTTP/1.1\r\nHost: etcd\r\nContent-Length: {len(data)}\r\n\r\n"
+        self._stream.send(head.encode() + data)
+        response = begun(Incoming(self._stream))
+        text = response.read(LIMIT)
+        if len(text) == LIMIT:
+            raise ConnectionError(f"its response is larger than {LIMIT >> 20} MiB")
+        if (took := 2 * (time.monotonic() - began)) < self._handshake:  # a handshake is two round trips
+            self._handshake = took
+            self._tunnel.settimeout(self._patience)
+        if response.status != http.HTTPStatus.OK:
+            raise _refusal(response.status, text.decode("utf-8", "replace"))
+        found = json.loads(text)
+        if not isinstance(found, dict):
+            raise ConnectionError(CLOSED)
+        return found
+
+    def get(self, path: str) -> str:
+        """Fetch a page such as /metrics; raises `ERRORS`."""
+        self._stream.begin()
+        self._stream.send(f"GET {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\n\r\n".encode())
+        return body_of(self._stream)
+
+    def close(self) -> None:
+        """Close it, from any thread."""
+        with suppress(OSError, EOFError):
+            self._tunnel.close()
+
+
+@contextmanager
+def opening(tunnel: Tunnel) -> Iterator[Tunnel]:
+    """Close the tunnel if the block fails."""
+    try:
+        yield tunnel
+    except BaseException:
+        with suppress(OSError, EOFError):
+            tunnel.close()
+        raise
+
+
+def _refusal(status: int, text: str) -> OSError:
+    """Distinguish a permanent denial from a temporary failure."""
+    if status == http.HTTPStatus.NOT_FOUND and not text.startswith("{"):
+        return Disabled(OFF)
+    if NO_USER in text:
+        return Denied("etcd's auth is enabled, and the JSON gateway does not support login by certificate")
+    return refusal(f"HTTP {status}: {text[:200].strip()}")
+
+
+def refusal(said: str) -> OSError:
+    """Turn etcd's error into ours."""
+    found = DENIAL.search(said) or _STALE.search(said)
+    return Denied(f"etcd's auth denies the request: {found[0]}") if found else ConnectionError(said)
+
+
+def encoded(text: str) -> str:
+    """Encode a key or a value for the gateway."""
+    return base64.b64encode(text.encode()).decode()
+
+
+def decoded(text: str) -> str:
+    """Read a key or a value."""
+    return base64.b64decode(text).decode("utf-8", "replace")

@@ -1,0 +1,175 @@
+"""etcd's gRPC API through SSH, for a cluster whose JSON gateway refuses us.
+
+With auth on, the gateway takes no user from a certificate, and refuses every certificate that has a name. This class
+is asked as `Gateway` is, one request at a time.
+"""
+
+from __future__ import annotations
+
+import ssl
+import struct
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any
+from urllib.parse import unquote
+
+import h2.config
+import h2.connection
+import h2.events
+import h2.exceptions
+
+from ..remote.host import Tunnel
+from ..values import untrusted
+from . import messages
+from .gateway import AUTHENTICATE, ROUNDS, Closing, Denied, Token, refusal
+from .responses import CLOSED, DIAL_SECONDS, LIMIT
+from .stream import DEADLINE_FACTOR, stream_over
+
+LOGIN_SECONDS = 5.0
+"""Checking a password is slow on purpose."""
+WINDOW = 4 << 20
+"""Bytes that a member may send ahead. With HTTP/2's 64 KiB, a large answer would take many round trips."""
+SLOWEST = 8000
+"""Bytes a second on the slowest line. A call gets more time for each byte, and a trickle still times out."""
+_FRAME_HEADER = 9
+"""Bytes before each frame of HTTP/2. The first three are the length of the rest."""
+
+
+class Grpc:
+    """A connection to one member's client port. After an error other than etcd's own answer it is unusable."""
+
+    def __init__(
+        self,
+        tunnel: Tunnel,
+        context: ssl.SSLContext | None,
+        address: str,
+        wait: float,
+        token: Token | None = None,
+        limit: int = LIMIT,
+    ) -> None:
+        """The context must offer HTTP/2. Without a `token`, the certificate names the user.
+
+        `limit` is the size of the largest answer.
+        """
+        self._limit, self._unread = limit, b""
+        self._tunnel, self._token, self._scheme = tunnel, token, "https" if context else "http"
+        self._stream, began = stream_over(tunnel, context, address, DIAL_SECONDS), time.monotonic()
+        self._stream.handshake()
+        self._patience = max(wait, ROUNDS * (time.monotonic() - began) if context else DIAL_SECONDS)
+        self._http = h2.connection.H2Connection(h2.config.H2Configuration(header_encoding=None))
+        self._http.initiate_connection()
+        self._http.increment_flow_control_window(WINDOW)
+        self._stream.send(
+            self._http.data_to_send()
+        )  # a member that stops waits for a connection that sent nothing
+
+    def ask(self, path: str, body: Mapping[str, object]) -> dict[str, Any]:
+        """Send a request and return its answer; raises `gateway.ERRORS`. If access is denied, log in and try again."""
+        used = self._token.text if self._token else ""
+        try:
+            return self._call(path, body, used)
+        except TimeoutError:
+            # A simple token holds a raft index. After a restore etcd waits for that index, and never rejects it.
+            if self._token and self._token.text == used:
+                self._token.text = ""
+            raise
+        except Denied:
+            if self._token is None or path == AUTHENTICATE:
+                raise
+        if self._token.text == used:
+            self._token.text = (
+                ""  # a new learner knows only later tokens, and the next voter's login makes one
+            )
+        login = self._token.login
+        answer = self._call(AUTHENTICATE, {"name": login.user, "password": login.password})
+        # While the key for tokens is replaced, this member rejects the one that another thread has just stored.
+        fresh = self._token.text = answer.get("token", "")
+        return self._call(path, body, fresh)
+
+    def close(self) -> None:
+        """Close it, from any thread."""
+        with suppress(OSError, EOFError):
+            self._tunnel.close()
+
+    def _call(self, path: str, body: Mapping[str, object], token: str = "") -> dict[str, Any]:
+        method = messages.METHODS[path]
+        request = messages.encode(method.request, body)
+        headers = {
+            ":method": "POST",
+            ":scheme": self._scheme,
+            ":authority": "etcd",
+            ":path": f"/etcdserverpb.{method.name}",
+            "content-type": "application/grpc",
+            "te": "trailers",
+            **({"token": token} if token else {}),
+        }
+        upload = len(request) / SLOWEST  # the member may be silent until it has all
+        self._tunnel.settimeout(upload + max(self._patience, LOGIN_SECONDS if path == AUTHENTICATE else 0))
+        try:
+            number = self._http.get_next_available_stream_id()
+            self._http.send_headers(number, list(headers.items()))
+            self._http.increment_flow_control_window(WINDOW, number)
+            said, data = self._exchange(number, struct.pack(">BI", 0, len(request)) + request)
+        except h2.exceptions.H2Error as error:
+            raise ConnectionError(f"not a valid gRPC response: {untrusted.line(error, 200)}") from error
+        if said.get(b"grpc-status") != b"0":
+            raise refusal(untrusted.line(unquote(said.get(b"grpc-message", b"not a gRPC response")), 200))
+        answer = messages.decode(method.answer, data[5:])
+        return {"result": answer} if method.streams else answer
+
+    def _send(self, number: int, unsent: bytes) -> bytes:
+        """Send as much of a request as the member accepts now, and all else that is pending. Return the rest."""
+        while unsent and (room := self._http.local_flow_control_window(number)) > 0:
+            size = min(room, self._http.max_outbound_frame_size)
+            self._http.send_data(number, unsent[:size], end_stream=size >= len(unsent))
+            unsent = unsent[size:]
+        if pending := self._http.data_to_send():
+            self._stream.send(pending)
+        return unsent
+
+    def _exchange(self, number: int, unsent: bytes) -> tuple[dict[bytes, bytes], bytes]:
+        """Send a request on the one open stream, and read the headers, trailers and data of its answer."""
+        said: dict[bytes, bytes] = {}
+        data, asked, began = bytearray(), len(unsent), time.monotonic()
+        while len(data) <= self._limit:
+            unsent = self._send(number, unsent)
+            for event in self._events(number):
+                match event:
+                    case h2.events.ResponseReceived() | h2.events.TrailersReceived():
+                        said |= dict(event.headers)
+                    case h2.events.DataReceived():
+                        data += event.data
+                        self._http.acknowledge_received_data(event.flow_controlled_length, event.stream_id)
+                    case h2.events.StreamEnded() if len(data) <= self._limit:
+                        return said, bytes(data)
+                    case h2.events.ConnectionTerminated() | h2.events.StreamReset():
+                        raise Closing(CLOSED)
+            allowed = DEADLINE_FACTOR * DIAL_SECONDS + (asked + len(data)) / SLOWEST
+            if time.monotonic() - began > allowed:
+                raise TimeoutError(
+                    f"not finished after {allowed:.0f} s: it sends less than {SLOWEST} bytes a second"
+                )
+        raise ConnectionError(f"its response is larger than {self._limit >> 20} MiB")
+
+    def _events(self, number: int) -> Iterator[h2.events.Event]:
+        """Receive what comes next for this stream or the connection.
+
+        h2 gets one frame at a time. It rejects the PING that a stopping member sends behind its GOAWAY, and would
+        drop all that came with it.
+        """
+        if not self._whole_frame():
+            self._stream.begin()
+            if not (received := self._stream.receive()):
+                raise Closing(CLOSED)
+            self._unread += received
+        while frame := self._whole_frame():
+            self._unread = self._unread[len(frame) :]
+            for event in self._http.receive_data(frame):
+                if getattr(event, "stream_id", number) == number:  # not the late reset of a refused request
+                    yield event
+
+    def _whole_frame(self) -> bytes:
+        """Return the first unread frame; empty until all of it has arrived."""
+        size = _FRAME_HEADER + int.from_bytes(self._unread[:3])
+        return self._unread[:size] if len(self._unread) >= size else b""

@@ -1,0 +1,53 @@
+"""Read a member's HTTP responses, within limits of time and size."""
+
+from __future__ import annotations
+
+import http.client
+import io
+import zlib
+from typing import Any
+
+from .stream import AnyStream
+
+DIAL_SECONDS = 3.0
+"""Seconds for the connection, and again for the handshake; both stay within one host."""
+LIMIT = 8 << 20
+"""Bytes of an answer that are read: the metrics of a large member are below one million."""
+CLOSED = "it closed the connection"
+"""The error when the other side closes without a response."""
+
+
+class Incoming(io.RawIOBase):
+    """A stream as a file, so that the standard library can read HTTP from it."""
+
+    def __init__(self, stream: AnyStream) -> None:
+        self._stream, self._rest = stream, b""
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        view = memoryview(buffer).cast("B")
+        data = self._rest or self._stream.receive()
+        given, self._rest = data[: len(view)], data[len(view) :]
+        view[: len(given)] = given
+        return len(given)
+
+    def makefile(self, mode: str) -> io.BufferedReader:
+        return io.BufferedReader(self)
+
+
+def body_of(stream: AnyStream) -> str:
+    """Read the body of an HTTP response; ConnectionError if the other side closed instead."""
+    response = begun(Incoming(stream))
+    body = response.read(LIMIT)
+    if response.getheader("Content-Encoding") == "gzip":
+        body = zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(body, LIMIT)
+    return body.decode("utf-8", "replace")
+
+
+def begun(incoming: Incoming) -> http.client.HTTPResponse:
+    """Read the head of a response; read the body from the returned object."""
+    response = http.client.HTTPResponse(incoming)  # type: ignore[arg-type]
+    response.begin()
+    return response

@@ -1,0 +1,95 @@
+"""Read the keys in a snapshot on this computer, without etcd.
+
+The bucket `key` has an entry for each revision of a key, oldest first. Its name is the revision, with a `t` appended
+for a deletion, and its value a `KeyValue` message (server/storage/mvcc/revision.go, api/mvccpb/kv.proto).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from ..errors import Damaged, unchanged
+from ..etcd_api import protobuf
+from ..values import untrusted
+from .bbolt import Database, Entry, Malformed
+
+_KEY, _VALUE, _LEASE = 1, 5, 6
+_ANOTHER = "choose another backup from `backup.list`"
+_COMPACTED = (b"meta", b"scheduledCompactRev")
+"""The bucket and the entry with the revision of the last compaction."""
+_NAME = 17
+"""Bytes of an entry's name without the `t`."""
+
+
+class Revision(NamedTuple):
+    """One write of a key."""
+
+    key: bytes
+    deleted: bool
+    size: int
+    """Bytes in the file, with its share of the unused rest of its page."""
+    number: int
+    encoded: bytes
+
+    @property
+    def leased(self) -> bool:
+        return bool(dict(protobuf.fields(self.encoded)).get(_LEASE))
+
+    def content(self) -> tuple[bytes, bool]:
+        """Return its value, and whether it has a lease. Damaged unless etcd would have written just these bytes."""
+        fields = dict(protobuf.fields(self.encoded))
+        value = fields.get(_VALUE, b"")
+        if not isinstance(value, bytes) or protobuf.message(fields) != self.encoded:
+            raise unchanged(Damaged(f"the backup's entry for {untrusted.key(self.key)} is damaged", _ANOTHER))
+        return value, bool(fields.get(_LEASE))
+
+
+class Revisions:
+    """All revisions in a snapshot, oldest first. Iterating raises Damaged if the file is."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self.free = 0
+        """Bytes of free pages, once all revisions are read."""
+        self.last = 0
+        """The number of the last revision, likewise."""
+        self.current = 1
+        """The revision that etcd reports, likewise. It is higher if a compaction has removed the last deletions."""
+
+    def __iter__(self) -> Iterator[Revision]:
+        try:
+            with self._path.open("rb") as file:
+                yield from self._read(Database(file))
+        except Malformed as error:
+            said = f"{self._path.name} is not a sound database of etcd: {error}"
+            raise unchanged(Damaged(said, _ANOTHER)) from error
+
+    def _read(self, database: Database) -> Iterator[Revision]:
+        has_keys = False
+        for name, entries in database.buckets():
+            has_keys |= name == b"key"
+            before = b""
+            for entry in entries:  # of the other buckets too, so that their pages count as used
+                if name == b"key":
+                    if entry[1]:  # a restore raises the revision by an empty entry
+                        yield _revision(entry, before)
+                    before = entry[0]
+                elif (name, entry[0]) == _COMPACTED:
+                    self.current = int.from_bytes(entry[1][:8])
+            self.last = max(self.last, int.from_bytes(before[:8]))
+        if not has_keys:
+            raise Malformed("it has no bucket for keys")
+        self.current = max(self.current, self.last)
+        self.free = self._path.stat().st_size - database.used
+
+
+def _revision(entry: Entry, before: bytes) -> Revision:
+    name, message, size = entry
+    number, key = next(protobuf.fields(message), (0, b""))
+    if name <= before or name[8:9] != b"_" or len(name) < _NAME or name[_NAME:] not in (b"", b"t"):
+        raise Malformed("a revision is out of order")
+    if number != _KEY or not isinstance(key, bytes):
+        raise Malformed("a revision has no key")
+    return Revision(key, len(name) > _NAME, size, int.from_bytes(name[:8]), message)

@@ -1,0 +1,1 @@
+"""This computer: its files, the program's threads, and how the program is installed."""

@@ -1,0 +1,143 @@
+"""Write whole directories on this machine atomically: after a crash, a directory is complete or absent.
+
+Only the owner can read what is written, whatever the umask.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import shutil
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from ..errors import Failed, Refused
+from . import durable
+
+PARTIAL = ".partial-"
+"""The prefix of unfinished files and directories. Readers ignore them."""
+_WRITERS = 4
+"""Files written in parallel: nearly all of the time is spent waiting for the disk."""
+
+
+def directory(path: Path) -> None:
+    """Create a directory and its parents with mode 0700, unless it exists."""
+    if path.is_dir():
+        return
+    directory(path.parent)
+    path.mkdir(mode=0o700, exist_ok=True)
+    path.chmod(0o700)
+    sync(path.parent)
+
+
+def tree(path: Path, files: Mapping[str, bytes]) -> None:
+    """Create the directory `path` with all of `files` (relative names), durably, in one rename."""
+    partial = path.with_name(f"{PARTIAL}{path.name}")
+    shutil.rmtree(partial, ignore_errors=True)
+    folders = list(dict.fromkeys([partial, *(partial / Path(name).parent for name in files)]))
+    for folder in folders:
+        folder.mkdir(mode=0o700)
+        folder.chmod(0o700)
+    with ThreadPoolExecutor(_WRITERS) as writers:
+        list(writers.map(lambda name: file(partial / name, files[name]), files))
+    for folder in reversed(folders):
+        sync(folder)
+    partial.rename(path)
+    sync(path.parent)
+
+
+def file(path: Path, content: bytes) -> None:
+    """Write a new file of mode 0600 and sync it."""
+    number = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600)
+    with os.fdopen(number, "wb") as file:
+        os.fchmod(number, 0o600)
+        file.write(content)
+        file.flush()
+        durable.sync(number)
+
+
+def put(path: Path, content: bytes) -> None:
+    """Write a file of mode 0600 in one rename, durably, over one that may be there."""
+    partial = path.with_name(f"{PARTIAL}{path.name}")
+    partial.unlink(missing_ok=True)
+    try:
+        file(partial, content)
+        partial.replace(path)
+    except OSError:
+        with suppress(OSError):
+            partial.unlink(missing_ok=True)
+        raise
+    sync(path.parent)
+
+
+def forget(path: Path) -> None:
+    """Delete a file, durably; nothing to do if there is none."""
+    if path.exists():
+        path.unlink()
+        sync(path.parent)
+
+
+def link(path: Path, target: str) -> None:
+    """Point the symbolic link `path` at `target` in one rename."""
+    partial = path.with_name(f"{PARTIAL}{path.name}")
+    partial.unlink(missing_ok=True)
+    partial.symlink_to(target)
+    partial.replace(path)
+    sync(path.parent)
+
+
+def remove(path: Path) -> None:
+    """Delete a directory. It is renamed first, so that a half-deleted one is never taken for complete."""
+    if not path.name.startswith(PARTIAL):
+        path = path.rename(path.with_name(f"{PARTIAL}old-{path.name}"))
+    shutil.rmtree(path)
+
+
+def sync(folder: Path) -> None:
+    """Sync the entries of a directory."""
+    number = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        durable.sync(number)
+    finally:
+        os.close(number)
+
+
+@contextmanager
+def writing(what: str, place: Path, hint: str) -> Iterator[None]:
+    """Turn an error of the disk into Failed, with the file, the cause and `hint`."""
+    try:
+        yield
+    except OSError as error:
+        raise Failed(f"{error.filename or place}: writing {what} failed: {error.strerror}", hint) from error
+
+
+@contextmanager
+def exclusive(path: Path) -> Iterator[None]:
+    """Hold the lock file `path`; the kernel drops the lock when its holder dies."""
+    number = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    try:
+        os.fchmod(number, 0o600)
+        try:
+            fcntl.flock(number, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError as error:
+            raise Refused(
+                f"{path.parent}: another process is changing these certificates",
+                "wait until it has finished, then run the task again",
+            ) from error
+        yield
+    finally:
+        os.close(number)
+
+
+@contextmanager
+def one_at_a_time(folder: Path) -> Iterator[None]:
+    """Wait until no other process is in this block for that folder. Two cron jobs may catch up in the same second."""
+    number = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        with suppress(OSError):  # NFS locks no directory
+            fcntl.flock(number, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(number)

@@ -1,0 +1,165 @@
+"""Write files that another user reads. A new file gets the owner, group and mode of the one that it replaces.
+
+The folder may belong to another user, who can put a link or a file at any name at any moment. So the folder is
+opened once, and everything is done through that descriptor. On the way to it, root follows no link that another
+user could have created.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import secrets
+import stat
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from . import durable
+
+_FOLDER = os.O_RDONLY | os.O_DIRECTORY
+LIMIT = 1 << 20
+"""Bytes; certificates and keys have some thousands."""
+_ACL = "system.posix_acl_access"
+"""The attribute in which Linux keeps a file's ACL (`setfacl`)."""
+
+
+@dataclass(frozen=True)
+class ExistingFile:
+    """A file that is there."""
+
+    content: bytes
+    owner: int
+    group: int
+    mode: int
+    access: bytes | None
+    """Its ACL, if it has one. With an ACL, the group bits of the mode have another meaning."""
+
+    @property
+    def private(self) -> bool:
+        """Whether only the current user and root can read it."""
+        return self.owner == os.geteuid() and not self.mode & 0o077
+
+    @property
+    def can_be_kept(self) -> bool:
+        """Whether the current user may create a file with the same owner and group."""
+        mine = self.owner == os.geteuid() and self.group in (os.getegid(), *os.getgroups())
+        return mine or os.geteuid() == 0
+
+
+@contextmanager
+def opened(folder: Path, *, make: bool = False) -> Iterator[int]:
+    """Open a folder; OSError if it is missing. `make` creates it, private to its owner, and any missing parents."""
+    mode = 0o700 if make else 0
+    found = _as_root(folder, mode) if os.geteuid() == 0 else _opened(folder, mode)
+    try:
+        yield found
+    finally:
+        os.close(found)
+
+
+def _opened(folder: Path, mode: int) -> int:
+    if mode:
+        folder.mkdir(mode, parents=True, exist_ok=True)
+    return os.open(folder, _FOLDER)
+
+
+def _as_root(folder: Path, mode: int) -> int:
+    """Open the path one component at a time. Follow a link only where no user but root can have created it."""
+    if folder == folder.parent:
+        return os.open(folder, _FOLDER)
+    above = _as_root(folder.parent, mode and 0o755)
+    try:
+        about = os.fstat(above)
+        flags = _FOLDER | (os.O_NOFOLLOW if about.st_uid or about.st_mode & 0o022 else 0)
+        try:
+            return os.open(folder.name, flags, dir_fd=above)
+        except FileNotFoundError:
+            if not mode:
+                raise
+            os.mkdir(folder.name, mode, dir_fd=above)
+            return os.open(folder.name, flags, dir_fd=above)
+        except NotADirectoryError as error:
+            raise NotADirectoryError(
+                errno.ENOTDIR, "not a folder, or is a link that is unsafe for root to follow", str(folder)
+            ) from error
+    finally:
+        os.close(above)
+
+
+def existing(folder: int, name: str) -> ExistingFile | None:
+    """Read a file in an opened folder; None if it is missing. OSError if it is a link or not a regular file."""
+    try:
+        number = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder)
+    except FileNotFoundError:
+        return None
+    with os.fdopen(number, "rb") as file:
+        about = os.fstat(number)
+        if not stat.S_ISREG(about.st_mode):
+            raise OSError(errno.EINVAL, "not a regular file", name)
+        content = file.read(LIMIT)
+        return ExistingFile(content, about.st_uid, about.st_gid, about.st_mode & 0o777, _acl(number))
+
+
+def replaceable(folder: Path, names: Iterable[str]) -> bool:
+    """Whether the current user may replace these files and keep their owner and group."""
+    try:
+        with opened(folder) as found:
+            kept = all(was is None or was.can_be_kept for was in (existing(found, name) for name in names))
+    except OSError:
+        return False
+    return kept and os.access(folder, os.W_OK | os.X_OK)
+
+
+def put(folder: int, files: Mapping[str, bytes], before: Mapping[str, ExistingFile]) -> None:
+    """Write all files under temporary names, then rename them.
+
+    Keys get mode 0600 and the rest 0644, unless `before` has a file whose permissions to keep.
+    """
+    made: dict[str, str] = {}
+    try:
+        for name, content in files.items():
+            partial = f".{name}.{secrets.token_hex(4)}"
+            made[partial] = name
+            _write(folder, partial, content, before.get(name))
+        for partial, name in made.items():
+            os.replace(partial, name, src_dir_fd=folder, dst_dir_fd=folder)
+        durable.sync(folder)
+    except OSError:
+        for partial in made:
+            with suppress(OSError):
+                os.unlink(partial, dir_fd=folder)
+        raise
+
+
+def _write(folder: int, name: str, content: bytes, like: ExistingFile | None) -> None:
+    number = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600, dir_fd=folder)
+    with os.fdopen(number, "wb") as file:
+        if like:
+            _copy_permissions(number, like)
+        else:
+            os.fchmod(number, 0o600 if name.rpartition(".")[0].endswith(".key") else 0o644)
+        file.write(content)
+        file.flush()
+        durable.sync(number)
+
+
+def _copy_permissions(number: int, like: ExistingFile) -> None:
+    """Give an empty file the same permissions, without ever widening them on the way."""
+    os.fchown(number, like.owner, like.group)
+    if like.access is not None:
+        os.setxattr(number, _ACL, like.access)  # and with it the mode
+        return
+    if _acl(number) is not None:  # inherited from the folder
+        os.removexattr(number, _ACL)
+    os.fchmod(number, like.mode)
+
+
+def _acl(number: int) -> bytes | None:
+    if not hasattr(os, "getxattr"):  # macOS
+        return None
+    try:
+        return os.getxattr(number, _ACL)
+    except OSError:
+        return None

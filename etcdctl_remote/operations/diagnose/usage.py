@@ -1,0 +1,127 @@
+"""Find out what fills a database, from a snapshot. The cluster gets no range request, and no value is kept.
+
+SQLite groups the revisions by key in a temporary file, so memory does not grow with the number of keys.
+"""
+
+from __future__ import annotations
+
+import heapq
+import sqlite3
+from collections.abc import Iterable, Iterator
+from contextlib import closing
+from dataclasses import dataclass
+from itertools import groupby
+from pathlib import Path
+from typing import NamedTuple
+
+from ...errors import Failed
+from ...etcd_files.revisions import Revisions
+from ...observed.wal_size import WalSize
+
+BRANCHES = 10
+"""Prefixes that are kept below each one: the largest."""
+TOP = 5
+"""Keys in each list of single keys."""
+
+_BY_KEY = """
+CREATE TABLE keys AS
+SELECT key, max(rowid), number, NOT deleted AS alive, size * (NOT deleted) AS live, sum(size) AS whole, count(*) AS writes
+FROM revisions GROUP BY key ORDER BY key
+"""
+"""Beside `max`, SQLite takes plain columns from that row: the key's last revision."""
+_SELECT = "SELECT key, alive, live, whole - live, writes, number FROM keys"
+
+
+class Share(NamedTuple):
+    """What one key takes, or all keys with a prefix. Sizes are bytes of the file. A tuple: millions are made."""
+
+    name: bytes
+    keys: int
+    """Those that exist now."""
+    live: int
+    history: int
+    writes: int
+    """The revisions that are kept."""
+    last: int = 0
+    """For a single key, the revision of its last write or its deletion."""
+    below: tuple[Share, ...] = ()
+
+    @property
+    def size(self) -> int:
+        return self.live + self.history
+
+
+@dataclass(frozen=True)
+class Usage:
+    """A database file by its parts. The tree and the lists are limited to the chosen prefix."""
+
+    size: int
+    live: int
+    history: int
+    free: int
+    revision: int
+    tree: Share
+    largest: tuple[Share, ...]
+    rewritten: tuple[Share, ...]
+    wal: WalSize | None = None
+    """The log beside the database; None for a backup, or if it was not seen."""
+
+    @property
+    def other(self) -> int:
+        """etcd's own data: the index of revisions, leases, users and members."""
+        return max(0, self.size - self.live - self.history - self.free)
+
+
+def usage(path: Path, prefix: bytes = b"", depth: int = 2) -> Usage:
+    """Measure a snapshot, with a tree of `depth` levels below `prefix`."""
+    try:
+        with closing(sqlite3.connect("")) as table:
+            return _measured(table, path, prefix, depth)
+    except sqlite3.OperationalError as error:
+        hint = "free some space in the temporary folder, or set TMPDIR to another"
+        raise Failed(f"the keys cannot be sorted on this computer: {error}", hint) from error
+
+
+def _measured(table: sqlite3.Connection, path: Path, prefix: bytes, depth: int) -> Usage:
+    revisions = Revisions(path)
+    table.executescript("PRAGMA journal_mode = OFF; PRAGMA cache_size = -32768")
+    table.execute("CREATE TABLE revisions (key BLOB, deleted, size, number)")
+    table.executemany("INSERT INTO revisions VALUES (?, ?, ?, ?)", (each[:4] for each in revisions))
+    table.execute(_BY_KEY)
+    live, whole = map(int, table.execute("SELECT total(live), total(whole) FROM keys").fetchone())
+
+    def keys(rest: str) -> Iterator[Share]:
+        rows = table.execute(f"{_SELECT} WHERE substr(key, 1, ?) = ? {rest}", (len(prefix), prefix))
+        return (Share(*row) for row in rows)
+
+    return Usage(
+        path.stat().st_size,
+        live,
+        whole - live,
+        revisions.free,
+        revisions.current,
+        tree(prefix, keys("ORDER BY rowid"), depth),
+        tuple(keys(f"AND alive ORDER BY live DESC LIMIT {TOP}")),
+        tuple(keys(f"AND writes > 1 ORDER BY writes DESC LIMIT {TOP}")),
+    )
+
+
+def tree(prefix: bytes, keys: Iterable[Share], depth: int) -> Share:
+    """Add up sorted keys that have this prefix, and keep the largest prefixes below it."""
+    count = live = history = writes = 0
+    largest: list[tuple[int, bytes, Share]] = []
+    for name, same in groupby(keys, lambda key: _next_level(prefix, key.name)) if depth else [(None, keys)]:
+        for part in same if name is None else [tree(name, same, depth - 1)]:
+            count, live = count + part.keys, live + part.live
+            history, writes = history + part.history, writes + part.writes
+            if name is not None:
+                keep = heapq.heappush if len(largest) < BRANCHES else heapq.heappushpop
+                keep(largest, (part.size, name, part))
+    below = tuple(share for _, _, share in sorted(largest, reverse=True)) if largest else ()
+    return Share(prefix, count, live, history, writes, 0, below)
+
+
+def _next_level(prefix: bytes, key: bytes) -> bytes | None:
+    """Return the key up to its next slash; None if it has no more. A leading slash is no level."""
+    end = key.find(b"/", max(len(prefix), 1))
+    return None if end < 0 else key[: end + 1]

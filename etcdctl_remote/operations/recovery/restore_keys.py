@@ -1,0 +1,254 @@
+"""Bring some keys back, from a backup or from the cluster's own history. No member stops, and no key is deleted.
+
+Dangers, and what is done about them:
+
+- A client may write a key after the plan was made. Each write is a transaction that then fails.
+- A newer value is lost if it is replaced. That happens only with `overwrite`, and needs the cluster's name.
+- A key with a lease, such as a lock, would come back without it and never expire. It is left out.
+- An old key of Patroni's, such as a request for a switchover, could change PostgreSQL's primary. It is left out.
+- A member's history may be damaged. Every member that serves must have the same keys at that revision.
+- The keys could fill the database, and etcd would reject all writes. That is refused.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import closing
+from dataclasses import dataclass, replace
+from functools import partial
+from hashlib import sha256
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Failed, Refused, UsageError, in_full, unchanged
+from ...etcd_api.gateway import ERRORS, MemberApi
+from ...etcd_files.revisions import Revisions
+from ...observed import keys, patroni
+from ...observed.keys import KeyValue, Selection
+from ...observed.patroni import Scopes
+from ...observed.quota import quota_of
+from ...observed.state import ClusterState
+from ...plan.step import Fact, PlainLines, Plan, Stage
+from ...plan.steps.keys import WriteKeys
+from ...values import untrusted
+from ...values.codes import Coded
+from ...values.quantities import counted, size
+from ..auth import admin
+from ..backups.fetch import FetchedBackup
+from ..carry_out import carry_out
+from ..clients.patroni import in_cluster
+from ..consent import Consent
+from ..rollout.lost_certificates import require_certificates
+from ..rollout.observe_members import observe_members
+from ..session import Session, resolved
+from .backup_checks import refuse_other_cluster
+
+LARGEST = 256 << 20
+"""Bytes of memory for the keys of one run."""
+PER_KEY = 300
+"""Bytes that a key takes besides its name and value, in our memory and in etcd's file."""
+NAMED = 100
+_REVISION_ERRORS = {
+    "required revision has been compacted": "was compacted; take the keys from a backup, with `--from latest`",
+    "required revision is a future revision": "has not been reached yet",
+}
+
+Keys = Mapping[bytes, KeyValue]
+
+
+@dataclass(frozen=True)
+class KeyRequest:
+    """Which keys, and from where: a backup, or a revision."""
+
+    selection: Selection
+    source: FetchedBackup | int
+    overwrite: bool = False
+
+    @property
+    def origin(self) -> str:
+        return f"revision {self.source}" if isinstance(self.source, int) else self.source.name
+
+
+def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Plan:
+    """Create the selected keys that are missing; with `overwrite`, also put back those that differ."""
+    cluster, source = resolved(session.cluster), request.source
+    if not isinstance(source, int):
+        refuse_other_cluster(cluster, source)
+    now = observe_members(session, require_certificates(session))
+    node = now.leader if now.leader in now.serving else min(now.serving)
+    connect = partial(admin.as_node, session, node, keys.LARGEST_ANSWER)
+    read = partial(_read, node, connect, request.selection)
+
+    former = _collected(
+        read(source) if isinstance(source, int) else keys_in_backup(source, request.selection)
+    )
+    if isinstance(source, int):
+        _refuse_disputed(session, request, source, former, set(now.serving) - {node})
+    today = in_cluster(session) if any(map(patroni.prefix_of, former)) else {}
+    step = WriteKeys(node, "", (), connect)
+    todo = plan(request, former, _digests(read(0)), step, set(patronis_own(former, today)))
+    written = [key for step in todo.steps if isinstance(step, WriteKeys) for key in step.keys]
+
+    def run(session: Session) -> None:
+        session.execute(todo)
+        _verify(written, _digests(read(0)))
+
+    if todo:
+        _refuse_without_room(cluster, now, _weight(written))
+        carry_out(session, consent, todo, now, run)
+    return todo
+
+
+def _refuse_disputed(
+    session: Session, request: KeyRequest, revision: int, former: Keys, others: Collection[str]
+) -> None:
+    """Refuse keys from one member's history unless the other members have the same."""
+    expected = _digests(former.values())
+    for node in sorted(others):
+        connect = partial(admin.as_node, session, node, keys.LARGEST_ANSWER)
+        if _digests(_read(node, connect, request.selection, revision)) != expected:
+            said = f"the members disagree about these keys at revision {revision}"
+            raise unchanged(Refused(Coded("data-differs", said), "run `compare`, which names the repair"))
+
+
+def patronis_own(former: Keys, today: Scopes) -> Iterator[bytes]:
+    """List the keys that could change a primary. A running Patroni writes all again by itself, but its configuration."""
+    for prefix in {*patroni.scopes(former.values()), *today}:
+        yield from (prefix + patroni.FAILOVER, prefix + patroni.SYNC)
+    for scope in (scope for scope in today.values() if scope.members):
+        yield from (scope.prefix + name for name in patroni.NAMES if name != patroni.CONFIG)
+        if scope.config and (key := former.get(scope.prefix + patroni.CONFIG)):
+            old = patroni.document(key.value)
+            if any(old.get(name) != scope.config.get(name) for name in ("pause", "standby_cluster")):
+                yield key.key
+
+
+def plan(
+    request: KeyRequest, former: Keys, present: Keys, step: WriteKeys, patronis: Collection[bytes] = ()
+) -> Plan:
+    """Compare the keys. The values of `present` are digests, and `step` says through which member to write."""
+    if not former:
+        raise UsageError(
+            f"{request.origin} has none of these keys; nothing was changed",
+            "check the spelling, or choose an earlier revision or a backup from `backup.list`",
+        )
+    changed = [key for key in sorted(former) if not _has(present, former[key])]
+    leased = {key for key in changed if former[key].leased or (key in present and present[key].leased)}
+    allowed = [key for key in changed if key not in leased and key not in patronis]
+    missing = [replace(former[key], modified=0) for key in allowed if key not in present]
+    differ = [replace(former[key], modified=present[key].modified) for key in allowed if key in present]
+    work = {"create": missing, "overwrite": differ if request.overwrite else []}
+    steps = tuple(
+        replace(step, verb=verb, keys=tuple(some), diff=_listing(some)) for verb, some in work.items() if some
+    )
+    counts = (
+        f"missing: {len(missing)}; with another value: {len(differ)}; unchanged: {len(former) - len(changed)}; "
+        f"only in the cluster, and kept: {len(present.keys() - former.keys())}"
+    )
+    notes = [
+        Fact(counts),
+        *_unmatched(request, former),
+        *_notes(request, [each.key for each in differ], leased),
+    ]
+    if risky := [key for key in changed if key in patronis]:
+        notes.append(f"keys of Patroni that could change PostgreSQL's primary are left out: {_named(risky)}")
+    todo = Plan(f"restore keys from {request.origin}", (Stage("Write the keys", steps),), tuple(notes))
+    return todo.with_dangers(_dangers(request, len(work["overwrite"])) if todo else ())
+
+
+def _unmatched(request: KeyRequest, former: Keys) -> Iterator[str]:
+    chosen = request.selection
+    absent = [key for key in chosen.keys if key not in former]
+    absent += [prefix for prefix in chosen.prefixes if not any(key.startswith(prefix) for key in former)]
+    if absent:
+        yield f"{request.origin} has nothing for {_named(absent)}: check the spelling"
+
+
+def _notes(request: KeyRequest, differ: Collection[bytes], leased: Collection[bytes]) -> Iterator[str]:
+    if differ and not request.overwrite:
+        yield f"keys with another value are kept, unless you add `--overwrite`: {_named(differ)}"
+    if leased:
+        yield f"keys with a lease are left out, since their owner must write them: {_named(leased)}"
+    if isinstance(request.source, FetchedBackup):
+        yield from request.source.passed
+
+
+def _dangers(request: KeyRequest, overwritten: int) -> Iterator[Coded]:
+    if overwritten:
+        yield Coded("loses-writes", f"the present value of {counted(overwritten, 'key')} is replaced")
+    if isinstance(request.source, FetchedBackup) and request.source.unproven:
+        yield Coded("unverified-backup", request.source.unproven)
+
+
+def _listing(some: Iterable[KeyValue]) -> PlainLines:
+    return PlainLines("\n".join(f"+{untrusted.key(each.key)}" for each in some))
+
+
+def _named(names: Collection[bytes]) -> str:
+    more = f" and {len(names) - NAMED} more, which a longer prefix shows" if len(names) > NAMED else ""
+    return " ".join(map(untrusted.key, sorted(names)[:NAMED])) + more
+
+
+def keys_in_backup(backup: FetchedBackup, selection: Selection) -> Iterator[KeyValue]:
+    """Read the file twice: first find each key's last revision, so that no older value is kept in memory."""
+    last: dict[bytes, int] = {}
+    for number, each in enumerate(Revisions(backup.path)):
+        if each.key in selection:
+            last[each.key] = -1 if each.deleted else number
+    for number, each in enumerate(Revisions(backup.path)):
+        if last.get(each.key) == number:
+            yield KeyValue(each.key, *each.content())
+
+
+def _read(
+    node: str, connect: Callable[[], MemberApi], chosen: Selection, revision: int
+) -> Iterator[KeyValue]:
+    try:
+        with closing(connect()) as etcd:
+            yield from keys.read(etcd, chosen, revision)
+    except ERRORS as error:
+        for words, meaning in _REVISION_ERRORS.items():
+            if words in str(error):
+                raise unchanged(UsageError(f"revision {revision} {meaning}")) from error
+        raise Failed(f"{node}: the keys cannot be read: {in_full(node, error)}", "see `health`") from error
+
+
+def _collected(found: Iterable[KeyValue]) -> Keys:
+    kept, weight = {}, 0
+    for each in found:
+        kept[each.key], weight = each, weight + _weight([each])
+        if weight > LARGEST:
+            said = f"the selected keys take more than {size(LARGEST)}"
+            raise Refused(said, "choose longer prefixes, and run the task for each")
+    return kept
+
+
+def _digests(found: Iterable[KeyValue]) -> Keys:
+    return _collected(replace(each, value=sha256(each.value).digest()) for each in found)
+
+
+def _has(present: Keys, wanted: KeyValue) -> bool:
+    return wanted.key in present and present[wanted.key].value == sha256(wanted.value).digest()
+
+
+def _weight(some: Iterable[KeyValue]) -> int:
+    return sum(len(each.key) + len(each.value) + PER_KEY for each in some)
+
+
+def _refuse_without_room(cluster: ClusterSpec, now: ClusterState, weight: int) -> None:
+    """Refuse during an alarm, and if the keys may raise one. A value may take twice its size in etcd's pages."""
+    for name, end in now.endpoints.items():
+        if end.alarms:
+            raise unchanged(Refused("an alarm is active, so etcd rejects writes", "run `alarms.resolve`"))
+        quota = quota_of(cluster.node(name), now.hosts[name])
+        if quota and max(end.db_size, end.db_in_use + 2 * weight) >= quota:
+            said = f"{size(weight)} more may fill the database of {name}, whose quota is {size(quota)}"
+            raise unchanged(Refused(said, "see `usage`, or raise `quota-backend-bytes` under `settings`"))
+
+
+def _verify(written: Iterable[KeyValue], present: Keys) -> None:
+    if left := [each.key for each in written if not _has(present, each)]:
+        raise Failed(
+            f"the other keys are restored, but not these: {_named(left)}",
+            "a client has changed them since the plan, or they exceed `max-request-bytes`; run the task again for a "
+            "new plan",
+        )

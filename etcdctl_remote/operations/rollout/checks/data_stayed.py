@@ -1,0 +1,45 @@
+"""Check right before a step that the members' data is still as it was when the plan was made. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ....observed.data_location import other_data_dir
+from ....observed.state import ClusterState, Data
+from ....plan.step import Gate
+from ..desired_state import DesiredState
+
+
+def data_stayed(
+    want: DesiredState, now: ClusterState, nodes: Collection[str], also: Gate | None = None
+) -> Gate:
+    """No data of `nodes` has appeared or disappeared since the plan was made, and `also` holds.
+
+    The operator may take minutes to confirm, so the data is checked again right before the step.
+    """
+
+    def gate(later: ClusterState) -> str | None:
+        changed = [what for name in nodes if (what := _changed(want, name, now, later))]
+        return "; ".join(changed) or (also(later) if also else None)
+
+    return gate
+
+
+def _changed(want: DesiredState, name: str, now: ClusterState, later: ClusterState) -> str | None:
+    """Describe how a host's data directories changed, unless its own etcd changed them."""
+    if name not in later.hosts:
+        return f"{name}: {later.why_unseen(name)}"
+    before, after = now.hosts[name], later.hosts[name]
+    if after.health.serves_reads and not before.health.serves_reads and (place := other_data_dir(after)):
+        return f"{name}: its unit pointed etcd to {place}, and etcd is now running with the data there"
+    own_start = after.token == want.generation.token and (after.unit.running or not before.unit.stopped)
+    for was, is_ in ((before.data, after.data), (before.wal, after.wal)):
+        if is_ is Data.NO_LOG and not after.unit.running:
+            return (
+                f"{name}: its first start was interrupted again; the next run moves the leftover files aside"
+            )
+        grown = is_.blank or is_ is Data.NO_LOG or (is_ is Data.MEMBER and own_start)
+        fresh = (was.blank or was is Data.NO_LOG) and grown
+        if not (was is is_ or fresh):
+            return f'{name}: the state of its data directory changed from "{was}" to "{is_}"'
+    return None

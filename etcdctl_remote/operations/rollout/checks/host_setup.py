@@ -1,0 +1,170 @@
+"""Find what an operator has set up on a host that keeps etcd from running safely. Pure.
+
+Each check returns a sentence for every host that fails it.
+"""
+
+from __future__ import annotations
+
+from ....desired.etcd import logs
+from ....desired.host.render import ASSERTS
+from ....desired.inventory.words import SYSTEM
+from ....desired.layout import Layout
+from ....observed.data_location import is_link
+from ....observed.diagnosis.obstacles import MASKED, missing_account
+from ....observed.state import ClusterState, Data, HostState
+from ....observed.unit_state import ClearedKey
+from ....values.codes import reports
+from ...ownership import may_change
+from ..desired_state import DesiredState
+
+FIRST_START_KEYS = ("ExecStartPre", "EnvironmentFile")
+"""The keys by which a founding member's unit tells etcd that its cluster is new."""
+
+
+def unfit_link(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """A data directory may be a link. A missing target is never created: its disk may just not be mounted."""
+    user, found = want.cluster.user, {}
+    for name, host in now.hosts.items():
+        for path in (path for path in want.cluster.paths.directories if is_link(host, path)):
+            link = f"{path} is a symbolic link to {host.paths[path].target}"
+            there = host.paths.get(f"{path}/.")
+            if there is None:
+                found[name] = (
+                    f"{link}, but there is no such directory: mount its disk. If the disk is lost, run "
+                    f"`sudo rm {path}`, then run the task again"
+                )
+            elif there.owner != user and (there.others or host.paths[path].target in SYSTEM):
+                found[name] = (
+                    f"{link}, which is not only etcd's, and etcd needs it to itself (owner {user}, mode 0700): put the "
+                    "data into a directory of its own there, and link to that"
+                )
+            elif there.owner not in (user, "root") and not there.orphan:
+                found[name] = (
+                    f"{link}, which belongs to {there.owner}: if that directory is only for etcd, run "
+                    f"`sudo chown -R {user}: {path}/`, then run the task again"
+                )
+    return found
+
+
+def digest_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Without the digest in its environment, we cannot know what a process was started with.
+
+    Only a ready process counts: one that keeps failing may have exited before its environment was read.
+    """
+    return {
+        name: f"etcd runs without ETCDCTL_REMOTE_DIGEST in its environment, because a drop-in clears it "
+        f"({' '.join(host.dropins)}). Remove the empty `Environment=` line from the drop-in"
+        for name, host in now.hosts.items()
+        if host.unit.running
+        and host.unit.active == "active"
+        and host.unit.digest is None
+        and host.token == want.generation.token
+        and host.dropins
+    }
+
+
+def guard_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """A member whose marker is not written or not checked could start without its data."""
+    return unguarded(now)
+
+
+def unguarded(now: ClusterState) -> dict[str, str]:
+    """Find the drop-ins that disable the guard."""
+    return {
+        name: f"a drop-in disables the check that keeps a member from starting without its data: {_take_out(lines)}"
+        for name, host in now.hosts.items()
+        if (lines := [line for line in host.emptied if _guards(line.key, host)])
+    }
+
+
+def first_start_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Without this setting, a founding member looks for a cluster to join and finds none."""
+    return {
+        name: f"a drop-in clears the setting that etcd needs for its first start: {_take_out(lines)}"
+        for name, host in now.hosts.items()
+        if host.data is not Data.MEMBER and not host.marker
+        if (lines := [line for line in host.emptied if line.key in FIRST_START_KEYS])
+    }
+
+
+def _guards(key: str, host: HostState) -> bool:
+    """Newer systemd skips `Assert…` at an automatic restart, so there `ExecStartPre` repeats the check."""
+    return key not in FIRST_START_KEYS or (key == "ExecStartPre" and host.systemd > ASSERTS)
+
+
+def _take_out(lines: list[ClearedKey]) -> str:
+    return f"remove the empty setting {' and '.join(map(str, lines))} (it is not needed for adding lines)"
+
+
+@reports("needs-repair")
+def overridden(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Settings outside our unit outlast a deploy, and would change the member at its next start."""
+    return {
+        name: "; ".join(left)
+        for name, host in now.hosts.items()
+        if (left := [str(each) for each in host.overrides if not each.by_deploy])
+    }
+
+
+def masked(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """etcd was masked on purpose, and writing the unit would silently undo that."""
+    return {name: MASKED for name, host in now.hosts.items() if host.unit.enabled == "masked"}
+
+
+def user_missing(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """A user that is created again may get another id, and the running etcd would lose access to its files."""
+    running = (host for host in now.hosts.values() if host.unit.running)
+    return {host.node: str(found) for host in running for found in missing_account(host)}
+
+
+def log_directory_unwritable(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """etcd does not start if it cannot create its log file, and we do not change other programs' directories."""
+    user = want.cluster.user
+    found = [
+        (node.name, path, seen)
+        for node in want.cluster.nodes
+        if (host := now.hosts.get(node.name))
+        for path in logs.directories(node.settings)
+        if (seen := host.paths.get(path)) and not seen.takes_files_of(user)
+    ]
+    return {
+        name: f"the user {user} cannot create a log file in {path} ({seen.owner}:{seen.group} {seen.mode:04o}). Set "
+        f"another directory in `log-outputs`. Or, if the directory is only for etcd, run `sudo rmdir {path}` (deploy "
+        f"creates it again), or `sudo chown -R {user}: {path}` if it already holds etcd's logs"
+        for name, path, seen in found
+    }
+
+
+def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """We do not change a directory that already holds other files, so it must suit our files as it is."""
+    config, user, token = want.cluster.paths.config, want.cluster.user, want.generation.token
+    found = [
+        (name, path, seen)
+        for name, host in now.hosts.items()
+        if not may_change(want.cluster, host, token)
+        for path in (Layout.RELEASES, config, want.cluster.paths.pki)
+        if (seen := host.paths.get(path)) and seen.others and not (seen.orphan or seen.holds_files_for(user))
+    ]
+    return {
+        name: f"{path} holds other files ({', '.join(seen.others)}), so etcdctl-remote does not change its owner and "
+        f"mode ({seen.owner}:{seen.group} {seen.mode:04o}). It must be owned by root, writable only by root, and "
+        f"accessible to {user}: "
+        + (
+            f"run `sudo chown root: {path}` and `sudo chmod 755 {path}`"
+            if path == Layout.RELEASES
+            else "choose another `paths.config`"
+        )
+        for name, path, seen in found
+    }
+
+
+SETUP = (
+    overridden,
+    unfit_link,
+    digest_cleared,
+    guard_cleared,
+    masked,
+    log_directory_unwritable,
+    shared_directory_unfit,
+)
+"""What every host has to pass before etcd is installed or started there."""

@@ -1,0 +1,163 @@
+"""Find hosts whose etcd or data is not the member that the inventory names. Pure.
+
+Each check returns a sentence for every host that fails it. `ownership` decides whether a host is ours.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Collection, Iterable, Mapping
+
+from ....desired.inventory.model import ClusterSpec
+from ....errors import Refused, unchanged
+from ....observed.diagnosis import data_loss
+from ....observed.diagnosis.other_clusters import advise_other_clusters, describe_other_data
+from ....observed.disk import unmounted
+from ....observed.matching import at, member_of
+from ....observed.state import ClusterState, Data, HostState
+from ....values.codes import Coded, reports
+from ... import ownership
+from ..desired_state import DesiredState
+from ..membership import lost_data
+
+CONTINUE = "run `adopt` to finish it, or `adopt --undo` to give the members back"
+
+
+def look_command(cluster: ClusterSpec, more: Iterable[str] = ()) -> str:
+    """Return the command that writes a new inventory from what runs on this inventory's hosts, and on `more`."""
+    ssh = cluster.nodes[0].ssh
+    login = {"--user": ssh.user, "--key": ssh.key, "--known-hosts": ssh.known_hosts}
+    words = [word for flag, value in login.items() if value for word in (flag, str(value))]
+    words += [word for host in (*(node.host for node in cluster.nodes), *more) for word in ("--host", host)]
+    target = cluster.source.with_name(f"{cluster.source.stem}-adopted.yaml")
+    return f"`adopt --cluster {cluster.name} {shlex.join(words)} -i {shlex.quote(str(target))}`"
+
+
+def describe_adoption(hosts: Mapping[str, HostState]) -> Coded | None:
+    """Say who manages each member while an adoption is unfinished; None if there is none."""
+    if not any(host.old_unit for host in hosts.values()):
+        return None
+    ours = [name for name, host in hosts.items() if host.installed and not host.old_unit]
+    theirs = [
+        f"{name} ({host.old_unit or 'its own unit'})" for name, host in hosts.items() if name not in ours
+    ]
+    said = f"the old installation manages {', '.join(theirs)}, and etcdctl-remote {', '.join(ours) or 'no member'}"
+    return Coded("adoption-unfinished", f"an adoption has not finished: {said}")
+
+
+def refuse_adoption(hosts: Mapping[str, HostState]) -> None:
+    """Refuse any other change while an adoption is unfinished: it would act on the wrong unit."""
+    if said := describe_adoption(hosts):
+        raise unchanged(Refused(said, CONTINUE))
+
+
+@reports("not-installed")
+def undeployed(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    return {
+        name: "etcdctl-remote has not installed etcd on this host: run `deploy` first"
+        for name, host in now.hosts.items()
+        if host.installed is None
+    }
+
+
+@reports("not-ours")
+def foreign_process(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    cluster, token = want.cluster, want.generation.token
+    return {name: ownership.foreign_process_reason(cluster, host, token) for name, host in now.hosts.items()}
+
+
+@reports("not-ours")
+def other_cluster(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    cluster, held = want.cluster, want.generation
+    return {name: ownership.wrong_identity_reason(cluster, held, now, name) for name in now.hosts}
+
+
+@reports("unknown-data")
+def foreign_data(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    return {name: _foreign_data(want, now, name) for name in now.hosts}
+
+
+@reports("unknown-data")
+def foreign_to_restore(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Describe the data on hosts that belong to another cluster, or to an unknown one.
+
+    An interrupted restore onto a blank host leaves data and its note, but perhaps no unit yet.
+    """
+    token, cluster, found = want.generation.token, want.cluster, {}
+    for name, host in now.hosts.items():
+        restoring = cluster.paths.restore_note in host.paths and Data.UNKNOWN not in (host.data, host.wal)
+        data = "" if host.token == token or restoring else _foreign_data(want, now, name)
+        found[name] = ownership.other_cluster_reason(cluster, host, token) or data
+    return found
+
+
+def _foreign_data(want: DesiredState, now: ClusterState, name: str) -> str:
+    """Describe data that is not, or may not be, ours. The reinstalled host of a member gets advice of its own."""
+    host, peer = now.hosts[name], want.cluster.peer_url(want.cluster.node(name))
+    listed = at(now.members, peer)
+    if not listed or host.data is not Data.MEMBER or host.installed or host.marker or host.foreign:
+        return ownership.foreign_data_reason(want.cluster, host, want.generation.token)
+    paths = want.cluster.paths
+    old = {paths.data: "member"} | ({paths.wal: "[0-9]*"} if paths.wal else {})
+    aside = " && ".join(
+        f"mkdir -m 700 {path}/moved-aside.old && mv {path}/{what} {path}/moved-aside.old/"
+        for path, what in old.items()
+    )
+    return (
+        f"the cluster has a member on this host, but the data in {' and '.join(old)} belongs to another or an older "
+        f"member. Move it aside with `sudo sh -c '{aside}'`, then run `replace-node --name {name}`"
+    )
+
+
+@reports("wrong-data")
+def other_members_data(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    return {name: describe_other_data(now, host) for name, host in now.hosts.items()}
+
+
+@reports("several-clusters")
+def two_clusters(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    return advise_other_clusters(now)
+
+
+@reports("wrong-data")
+def former_member(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """A member that was removed or has lost its data cannot rejoin under its old id."""
+    seen = {}
+    for name, host in ((name, now.hosts[name]) for name in names):
+        mine = at(now.members, want.cluster.peer_url(want.cluster.node(name)))
+        marked = host.marker.member_id if host.marker else host.member_id
+        if host.data is Data.MEMBER and marked is not None and (mine is None or mine.id != marked):
+            seen[name] = (
+                f"has the data of member {marked:x}, which is not in the member list: run "
+                f"`replace-node --name {name}` to move this data aside and add it as a new member"
+            )
+        elif mine and lost_data(mine, host):
+            seen[name] = (
+                f"was member {mine.id:x}, but {data_loss.describe_missing(want.cluster, host)}. "
+                f"Run `replace-node --name {name}`. If its disk is just not mounted, mount it instead"
+            )
+    return seen
+
+
+@reports("data-lost")
+def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Find members that lost their data or log. A reinstalled host has no marker, so the member list counts too."""
+    paths, seen = want.cluster.paths, {}
+    for name, host in now.hosts.items():
+        lost = [(paths.data, host.data)] if host.data is not Data.MEMBER else []
+        lost += [(paths.wal, host.wal)] if paths.wal and host.wal is not Data.MEMBER else []
+        member = None if host.marker else member_of(want.cluster, now, want.cluster.node(name))
+        id = host.marker.member_id if host.marker else member.id if member and member.started else None
+        if lost and data_loss.runs_without_data(want.cluster, host):
+            seen[name] = data_loss.runs_without_data_advice(
+                name, data_loss.describe_missing(want.cluster, host)
+            )
+        elif lost and (fix := unmounted(host)):
+            seen[name] = f"was a member, but {fix}"
+        elif lost and id is not None:
+            what = " and ".join(f"{path} {data_loss.HOLDS[data]}" for path, data in lost)
+            fix = f"replace it with `replace-node --name {name}`"
+            if not (now.has_quorum or now.uncertain):
+                fix = f"get the quorum back first: {data_loss.advise_start(want.cluster, now)}"
+            seen[name] = f"was member {id:x}, but {what}. {data_loss.NEVER_START} {fix}"
+    return seen

@@ -1,0 +1,165 @@
+"""Differences between the inventory and the member list, and the task that fixes each. Pure."""
+
+from __future__ import annotations
+
+from ....desired.inventory.model import ClusterSpec, NodeSpec
+from ....errors import Refused
+from ....observed.diagnosis.data_loss import task_to_join
+from ....observed.matching import advise_name, advise_peer_url, at, member_of, other_port, peer_url
+from ....observed.member_state import Member
+from ....observed.state import ClusterState, Data, HostState
+from ....values.codes import reports
+from .. import pending_change
+from ..desired_state import DesiredState
+
+
+@reports("member-change-unfinished")
+def interrupted(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Name the unfinished removal or replacement that explains why a node differs from the member list."""
+    pending = pending_change.advice(want.cluster, now)
+    return {name: line for name, line in pending.items() if name in undeployable(want, now)}
+
+
+@reports("members-differ")
+def unexplained(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Return the differences that no unfinished task explains: the usual advice could undo such a task."""
+    pending = interrupted(want, now)
+    return {name: what for name, what in undeployable(want, now).items() if name not in pending}
+
+
+def undeployable(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Return the differences that the plan does not resolve; a wrong address comes before all others."""
+    going = moving(want, now)
+    found = {name: what for name, what in differences(want, now).items() if name not in going}
+    away = misplaced_voters(want.cluster, now)
+    return {name: what for name, what in found.items() if name in away} or found
+
+
+def moving(want: DesiredState, now: ClusterState) -> dict[str, Member]:
+    """Find the voters that get a new peer URL: those in `want.moving`, and all whose port changes."""
+    return {
+        name: member
+        for name, member in misplaced_voters(want.cluster, now).items()
+        if name in want.moving or other_port(want.cluster, want.cluster.node(name), member)
+    }
+
+
+def misplaced_voters(cluster: ClusterSpec, now: ClusterState) -> dict[str, Member]:
+    """Find the voters that are listed at another peer URL than the inventory gives their nodes."""
+    found = ((node, member_of(cluster, now, node)) for node in cluster.nodes)
+    return {
+        node.name: member
+        for node, member in found
+        if member
+        and member.started
+        and not member.learner
+        and peer_url(cluster, node) not in ("", *member.peer_urls)
+    }
+
+
+def refuse_misplaced(cluster: ClusterSpec, now: ClusterState) -> None:
+    """Refuse while voters are not at their inventory addresses: a new member would not find them."""
+    if away := misplaced_voters(cluster, now):
+        raise Refused(
+            f"the inventory has a new address for {', '.join(away)}; nothing was changed",
+            "; ".join(
+                dict.fromkeys(advise_peer_url(cluster, cluster.node(name), away[name]) for name in away)
+            ),
+            {name: f"is still at {' '.join(member.peer_urls)}" for name, member in away.items()},
+        )
+
+
+def misnamed(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+    """Find the nodes whose hosts run a member of this cluster with another name."""
+    marks = {name: host.marker for name, host in now.hosts.items() if host.marker}
+    return {
+        name: f"is member {mark.name}, not {name}: {advise_name(cluster, name, mark.name)}"
+        for name, mark in marks.items()
+        if mark.cluster == cluster.name and mark.name not in ("", name)
+    }
+
+
+@reports("members-differ")
+def differences(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Give advice for nodes that are not members, members that are not nodes, and members at other URLs."""
+    if not now.members:
+        return {}
+    cluster, displaced = want.cluster, _displaced(want, now)
+    others = [member for member in now.members if member not in displaced.values()]
+    seen: dict[str, str] = {}
+    for node in cluster.nodes:
+        name, peer = node.name, cluster.peer_url(node)
+        if (member := at(others, peer)) and (what := _unfit(want, now, node, member)):
+            seen[name] = what
+        elif own := displaced.get(name):
+            seen[name] = (
+                f"its peer URL is {peer} in the inventory, but {' '.join(own.peer_urls)} in the member list: "
+                f"{advise_peer_url(cluster, node, own)}"
+            )
+        elif at(now.members, peer) is None:
+            seen[name] = f"{peer} is not in the member list: run `{_task(now, name)} --name {name}`"
+    wanted = {cluster.peer_url(node) for node in cluster.nodes}
+    for member in others:
+        name = member.name or f"{member.id:x}"
+        if peer := next((url for url in member.peer_urls if url not in wanted), ""):
+            seen[name] = (
+                f"member {member.id:x} at {peer} is not in the inventory: add it there, or run "
+                f"`remove-node --name {name}`"
+            )
+    return seen
+
+
+def _unfit(want: DesiredState, now: ClusterState, node: NodeSpec, member: Member) -> str:
+    """Say why a deploy cannot run the member that is listed at a node's address; empty if it can."""
+    host = now.hosts[node.name]
+    if removed := _former(now, host):
+        return (
+            f"is member {member.id:x} in the member list, but has the data of the removed member {removed:x}: run "
+            f"`replace-node --name {node.name}` to move this data aside and add it as a new member"
+        )
+    blank = host.data is not Data.MEMBER and host.marker is None
+    return _unstarted(want, now, node.name, member) if blank and not member.started else ""
+
+
+def _former(now: ClusterState, host: HostState) -> int | None:
+    """Return the id of the removed member whose data the host has; another cluster's data is not judged here."""
+    if host.written_by and host.written_by[0] not in now.cluster_ids:
+        return None
+    return host.holds if all(member.id != host.holds for member in now.members) else None
+
+
+def _unstarted(want: DesiredState, now: ClusterState, name: str, member: Member) -> str:
+    """Say why a deploy does not start a member for the first time; empty for a founding member.
+
+    etcd derives the cluster id from the founding members: started with another list, it founds another cluster.
+    """
+    cluster, founding = want.bootstrap_ids(want.cluster.node(name))
+    if member.id != founding:
+        return (
+            f"was added as member {member.id:x} but never started: "
+            f"run `add-node --name {name}` to finish adding it"
+        )
+    if now.cluster_ids and cluster not in now.cluster_ids:
+        return (
+            "is a founding member that never started, and the inventory's nodes have changed since. Starting it now "
+            f"would create a second cluster. Run `replace-node --name {name}` to add it as a new member"
+        )
+    return ""
+
+
+def _task(now: ClusterState, name: str) -> str:
+    """Name the task for a node that is not listed: `replace-node` if it has been a member."""
+    listed = any(member.name == name for member in now.members)
+    return "replace-node" if listed else task_to_join(now.hosts[name])
+
+
+def _displaced(want: DesiredState, now: ClusterState) -> dict[str, Member]:
+    """Find the nodes whose member, matched by id, has another peer URL than the inventory's."""
+    found = {}
+    for node in want.cluster.nodes:
+        host = now.hosts[node.name]
+        id = host.marker.member_id if host.marker and host.member_id is None else host.member_id
+        member = next((member for member in now.members if member.id == id), None)
+        if member and want.cluster.peer_url(node) not in member.peer_urls:
+            found[node.name] = member
+    return found

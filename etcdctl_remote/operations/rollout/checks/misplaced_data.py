@@ -1,0 +1,130 @@
+"""Find members whose data is not where the inventory says, after a manual move or a changed unit or inventory. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from ....desired.inventory.model import ClusterSpec
+from ....desired.layout import Layout
+from ....local.installed import page
+from ....observed.data_location import directory, other_data_dir
+from ....observed.diagnosis.obstacles import missing_files
+from ....observed.state import ClusterState, Data, HostState
+from ....plan.step import Plan
+from ..desired_state import DesiredState
+
+BACK = (
+    "change the inventory back to match the host. To move data, see "
+    f'{page("docs/files.md")}, "Move the data to another disk"'
+)
+
+
+def misplaced(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Explain for each host why a deploy would separate the member from its data."""
+    later = deferred(want, now)
+    return {
+        name: what
+        for name in now.hosts
+        if name not in later and (what := _misplaced(want.cluster, now, name))
+    }
+
+
+def deferred(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Return the replacements to postpone while other members are down: etcd adds no member meanwhile."""
+    if not want.defer_replacements:
+        return {}
+    found = {name: what for name, host in now.hosts.items() if (what := _elsewhere(want.cluster, now, host))}
+    down = any(not host.health.serves_reads for name, host in now.hosts.items() if name not in found)
+    return found if down else {}
+
+
+def retrying_elsewhere(now: ClusterState) -> tuple[str, ...]:
+    """Name the members that systemd may be starting in a directory without their data.
+
+    A start that is in progress when the others come back would join from there, with its id and an empty log.
+    Fixing the files by hand changes nothing until systemd has reloaded them and that start has ended.
+    """
+    return tuple(
+        name
+        for name, host in now.hosts.items()
+        if not host.unit.stopped and host.unit.active != "active"
+        if host.wrong_dir or host.unit.needs_reload or other_data_dir(host)
+    )
+
+
+def without(todo: Plan, later: Mapping[str, str]) -> Plan:
+    """Drop the steps for these hosts, and add a note for each."""
+    stages = (
+        replace(stage, steps=tuple(step for step in stage.steps if step.host not in later))
+        for stage in todo.stages
+    )
+    notes = (f"{name} is skipped for now: {what}" for name, what in later.items())
+    return replace(todo, stages=tuple(each for each in stages if each.steps), notes=(*todo.notes, *notes))
+
+
+def _misplaced(cluster: ClusterSpec, now: ClusterState, name: str) -> str | None:
+    host = now.hosts[name]
+    if Data.MEMBER not in (host.data, host.wal):
+        return None
+    if host.wrong_dir and host.wrong_dir.by:
+        return str(missing_files(host))
+    return _elsewhere(cluster, now, host) or moved(cluster, host)
+
+
+def _elsewhere(cluster: ClusterSpec, now: ClusterState, host: HostState) -> str:
+    """Advise replacing a member that has continued in another directory."""
+    if Data.MEMBER not in (host.data, host.wal) or (host.wrong_dir and host.wrong_dir.by):
+        return ""
+    if host.health.serves_reads and (place := other_data_dir(host)):
+        return _outdated_data(host, place)
+    if in_place(cluster, host) or not _some_in_place(cluster, now):
+        return ""
+    return f"{_outdated_data(host, host.installed.data if host.installed else '')}. Or {BACK}"
+
+
+def _outdated_data(host: HostState, place: str) -> str:
+    """The old data lacks the writes that the member has acknowledged since, so it must not go back to it."""
+    return (
+        f"etcd has been running with its data in {place}, so any data in other directories is out of date. Run "
+        f"`replace-node --name {host.node}` to add it as a new member that uses the inventory's directories"
+    )
+
+
+def _some_in_place(cluster: ClusterSpec, now: ClusterState) -> bool:
+    """Whether a healthy member uses the inventory's directories. Then they are right, and others can be replaced."""
+    return any(in_place(cluster, host) for host in now.serving.values())
+
+
+def in_place(cluster: ClusterSpec, host: HostState) -> bool:
+    """Whether the installed etcd has its data and its log where the inventory says."""
+    paths, used = cluster.paths, host.installed
+    return used is None or (used.data, used.wal) == (paths.data, paths.wal or "")
+
+
+def moved(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str | None:
+    """List the paths that differ between the installed etcd and the inventory; with `links`, `paths.bin` too."""
+    found = list(_differences(cluster, host, links=links))
+    return f"{', '.join(found)}: {BACK}" if found else None
+
+
+def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Iterator[str]:
+    if host.installed is None:
+        return
+    paths, used, unit = cluster.paths, host.installed, host.paths.get(Layout.UNIT)
+    user = re.search(r"^User=(\S+)$", unit.text or "", re.M) if unit else None
+    place = directory(host, used.data)
+    if (place and place.owner == cluster.user) or (user and user[1] == "root"):
+        user = None  # the owner of the data counts: a deploy fixes an edited unit, and hands root's data over
+    differences = [
+        ("paths.data", used.data, paths.data),
+        ("paths.wal", used.wal, paths.wal or ""),
+        ("paths.config", used.config, paths.config),
+        ("user", user[1] if user else cluster.user, cluster.user),
+    ]
+    if links:
+        differences.append(("paths.bin", used.paths.bin, paths.bin))
+    yield from (
+        f"{key} is {is_ or 'not set'} on the host" for key, is_, wanted in differences if is_ != wanted
+    )

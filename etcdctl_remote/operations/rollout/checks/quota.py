@@ -1,0 +1,38 @@
+"""Find a `quota-backend-bytes` that the database already fills, so that members would reject writes. Pure."""
+
+from __future__ import annotations
+
+from ....desired.inventory.model import ClusterSpec
+from ....errors import Refused
+from ....observed.quota import FLAG, LARGEST, quota, quota_of
+from ....observed.state import ClusterState
+from ....values.quantities import size
+from ..desired_state import DesiredState
+
+
+def quota_too_small(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Find members whose quota would be lowered to less than their database needs."""
+    seen = {}
+    for node in want.cluster.nodes:
+        host, wanted = now.hosts.get(node.name), quota(node.settings.get(FLAG, "0"))
+        if host is None or host.endpoint is None or wanted is None:
+            continue
+        runs = quota_of(node, host)
+        if host.endpoint.db_size + LARGEST >= wanted and (runs is None or wanted < runs):
+            seen[node.name] = (
+                f"its database is {size(host.endpoint.db_size)}, so with a `{FLAG}` of {size(wanted)} it would reject "
+                "all writes. Set a higher quota, or run `defrag` first if that frees enough space"
+            )
+    return seen
+
+
+def refuse_beyond_quota(cluster: ClusterSpec, what: str, database: int) -> None:
+    """Refuse to create members from a database that fills their quota: they would start, but reject writes."""
+    quotas = {node.name: quota(node.settings.get(FLAG, "0")) for node in cluster.nodes}
+    if small := {name: limit for name, limit in quotas.items() if limit and database + LARGEST >= limit}:
+        raise Refused(
+            f"the database of {what} is {size(database)}, so members with a `{FLAG}` of {size(min(small.values()))} "
+            "would reject all writes; nothing was changed",
+            f"set `{FLAG}` to more than {database + LARGEST} in the inventory's `settings`, then run the task again",
+            {name: f"`{FLAG}` is {size(limit)}" for name, limit in small.items()},
+        )

@@ -1,0 +1,127 @@
+"""Find each member's version, and advise what to do if it differs from the inventory's. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ....desired.etcd import versions
+from ....desired.inventory.model import Version
+from ....desired.layout import Layout
+from ....observed.diagnosis.advice import advise_one_version
+from ....observed.state import ClusterState, Data, HostState
+from ....plan import version_conditions
+from ....values.codes import reports
+from ..desired_state import DesiredState
+
+
+@reports("other-version")
+def other_release(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Find members with another version, even one installed by hand: an older etcd cannot read a newer one's data."""
+    link, wanted = want.cluster.paths.etcd, str(want.cluster.version)
+    odd = unreleased(want, now)
+    members = {n: host for n, host in now.hosts.items() if host.data is Data.MEMBER and n not in odd}
+    releases = {name: release_of(link, host) for name, host in members.items()}
+    known = sorted({release for release in releases.values() if release})
+    seen = {}
+    for name, release in releases.items():
+        if release == "":
+            seen[name] = (
+                f"the version is unknown: etcd does not respond, and etcdctl-remote did not install {link}. Run "
+                f"`{link} --version`, set that version in the inventory, and move the file away. The next deploy "
+                "creates a link in its place"
+            )
+        elif release not in (None, wanted):
+            fix = f"set version {release} in the inventory, then run {_task(release, wanted)}"
+            if len(known) > 1:
+                fix = advise_one_version([*map(Version.parse, known)], want.cluster.version)
+                fix = f"members run {' and '.join(known)}; {fix}"
+            seen[name] = f"runs etcd {release}, but the inventory asks for {wanted}: {fix}"
+    return seen
+
+
+@reports("other-version")
+def other_minor(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """A new member must start with the oldest minor version that the others run, even during an upgrade.
+
+    That is the cluster's version, and etcd rejects members below it.
+    """
+    link = want.cluster.paths.etcd
+    others = [host for name, host in now.serving.items() if name not in names]
+    known = sorted({version for host in others if (version := version_of(link, host))})
+    fit = [version for version in known if version.line == known[0].line]
+    if not fit or want.cluster.version in fit:
+        return {}
+    seen = (
+        f"members run etcd {' and '.join(map(str, known))}, but the inventory asks for {want.cluster.version}. Set "
+        f"version {fit[-1]} in the inventory so that the node can join, then run the task again"
+    )
+    return dict.fromkeys(names, seen)
+
+
+@reports("downgrade-unfinished")
+def during_downgrade(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """During a downgrade etcd rejects a new member of the newer version. By then the old member would be removed."""
+    line = version_conditions.line_of(version_conditions.going_back(now))
+    if line in ("", want.cluster.version.line):
+        return {}
+    seen = (
+        f"etcd {want.cluster.version} cannot join while a downgrade to {line} is in progress. Finish it with "
+        f"`downgrade --to {line}`, or cancel it with `upgrade --to {want.cluster.version}`. If a member is lost, "
+        "remove it with `remove-node --name NODE` before that"
+    )
+    return dict.fromkeys(names, seen)
+
+
+def unreleased(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Name members that run an unreleased version, such as a release candidate or a custom build."""
+    link = want.cluster.paths.etcd
+    runs = {name: release_of(link, host) for name, host in now.hosts.items()}
+    return {
+        name: unreleased_advice(link, release)
+        for name, release in runs.items()
+        if release and version_of(link, now.hosts[name]) is None
+    }
+
+
+def unreleased_advice(link: str, odd: str) -> str:
+    """Advise what to do about a member that runs an unreleased version."""
+    line = ".".join(odd.split(".")[:2])
+    best = (
+        f"etcd {versions.newest(line)}"
+        if line in versions.lines()
+        else "a released version of the same minor version"
+    )
+    return (
+        f"runs etcd {odd}, which is not a released version (X.Y.Z). On that host, replace {link} with {best} by hand, "
+        "then run `sudo systemctl restart etcd`"
+    )
+
+
+def _task(runs: str, wanted: str) -> str:
+    """Name the task that leads from one release to another."""
+    there, here = Version.parse(wanted), Version.parse(runs)
+    if there < here:
+        return f"`downgrade --to {there if there.line == here.line else there.line}`"
+    return f"`upgrade --to {wanted}`"
+
+
+def version_of(link: str, host: HostState) -> Version | None:
+    """Return a member's version; None if it is unknown or not of the form X.Y.Z."""
+    try:
+        return Version.parse(release_of(link, host) or "")
+    except ValueError:
+        return None
+
+
+def release_of(link: str, host: HostState) -> str | None:
+    """Name a member's version; None if unknown, empty if the binary is not one of our links.
+
+    The member's own answer comes first: a path does not prove what was copied there, and an emulator hides it.
+    """
+    if host.endpoint and host.endpoint.version:
+        return host.endpoint.version
+    place = host.paths.get(link)
+    for path in (host.unit.program, place and place.target):
+        if found := Layout.release_of(path or ""):
+            return found
+    return "" if place else None

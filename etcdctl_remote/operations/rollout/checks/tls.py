@@ -1,0 +1,82 @@
+"""Find differences between `tls` in the inventory and the running members that a task cannot bridge. Pure.
+
+Each check returns a sentence for every host that fails it. Only `deploy` turns TLS on: see `deploy/enable_tls.py`.
+"""
+
+from __future__ import annotations
+
+from typing import get_args
+
+from ....desired.etcd import versions
+from ....desired.inventory.model import ClientTls, TlsSpec, Version
+from ....observed.ports import running_tls
+from ....observed.state import ClusterState, HostState
+from ....values.codes import reports
+from ..desired_state import DesiredState
+
+TWO_SCHEMES = {"3.4": Version(3, 4, 25), "3.5": Version(3, 5, 8)}
+"""The first patches that start reliably with http and https on one port."""
+
+
+@reports("tls-differs")
+def tls_differs(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    return {name: _difference(want, now, host) for name, host in now.hosts.items()}
+
+
+def tls_differs_everywhere(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """For a new member. A deploy that a lost host has stopped half-way must not keep it from being replaced."""
+    found = tls_differs(want, now)
+    return found if all(found[name] for name in now.serving) else {}
+
+
+def _difference(want: DesiredState, now: ClusterState, host: HostState) -> str:
+    wanted, runs = want.cluster.tls, running_tls(host.unit)
+    listed = host.installed.listed if host.installed else ()
+    if not now.has_quorum and wanted.peers == "on" and any("=http://" in each for each in listed):
+        return "its peers do not use TLS, and turning it on needs a quorum: set `tls.peers: off`, then run `start`"
+    if runs is None:
+        return ""
+    if runs.peers == "on" and wanted.peers == "off":
+        return "uses TLS with its peers, and that cannot be turned off again: set `tls.peers: on`"
+    if not want.enables_tls and (
+        runs.clients != wanted.clients or (runs.peers, wanted.peers) == ("off", "on")
+    ):
+        return f"runs with `tls.clients: {runs.clients}` and peers {runs.peers}, unlike the inventory: run `deploy` first"
+    return ""
+
+
+@reports("tls-differs")
+def new_without_tls(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    plain = not now.formed and want.cluster.tls != TlsSpec()
+    said = "a new cluster always has TLS: remove `tls` from the inventory. For a running etcd, use `adopt`"
+    return dict.fromkeys(now.hosts if plain else (), said)
+
+
+@reports("tls-differs")
+def loses_tls(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """For a rebuild, which writes all units anew. An inventory from before TLS would bring plain http back."""
+    wanted, order, found = want.cluster.tls, get_args(ClientTls), {}
+    for name, config in now.installed.items():
+        has = running_tls(now.hosts[name].unit) or TlsSpec(
+            "both" if config.endpoint.startswith("https:") else "off",
+            "on" if any("=https:" in each for each in config.listed) else "off",
+        )
+        if order.index(has.clients) > order.index(wanted.clients) or (
+            wanted.plain_peers and not has.plain_peers
+        ):
+            peers = "off" if has.plain_peers else "on"
+            found[name] = (
+                f"has more TLS than the inventory: set `tls: {{clients: {has.clients}, peers: {peers}}}`"
+            )
+    return found if 2 * len(found) >= len(now.installed) else {}
+
+
+@reports("known-bugs")
+def two_schemes(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    version, clients = want.cluster.version, want.cluster.tls.clients
+    broken = clients in ("both", "preferred") and version < TWO_SCHEMES.get(version.line, version)
+    said = (
+        f"etcd {version} can fail to start with http and https on one port: set `tls.clients: off` again, run "
+        f"`upgrade --to {versions.newest(version.line)}`, then set `tls.clients: {clients}`"
+    )
+    return dict.fromkeys(now.hosts if broken else (), said)

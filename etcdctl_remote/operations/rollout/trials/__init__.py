@@ -1,0 +1,1 @@
+"""Tests on the running hosts that a change will work, before any member depends on it."""

@@ -1,0 +1,79 @@
+"""Why members cannot connect to each other: their certificates, their names, or a firewall. Only observes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+
+from ....observed.certificates.causes import certificate_causes
+from ....observed.certificates.on_node import NodeCertificates
+from ....observed.certificates.verdicts import Survey
+from ....observed.diagnosis.member import find_cause
+from ....observed.findings import Finding
+from ....observed.state import ClusterState, quorum
+from ....pki.generation import Generation
+from ....plan import fault_tolerance
+from ....preflight import checks
+from ....preflight.names import NAMES
+from ....values.codes import Coded, coded
+from ...session import Session
+
+
+@dataclass(frozen=True)
+class ConnectionFaults:
+    """The advice, causes first, and the nodes whose failed connections need no other explanation."""
+
+    advice: tuple[Coded, ...] = ()
+    explained: tuple[str, ...] = ()
+
+
+def wrong_certificates(session: Session, on_disk: Mapping[str, NodeCertificates]) -> dict[str, Coded]:
+    """Return the advice for each node whose certificates allow no connection."""
+    return certificate_causes(Survey(session.cluster, session.readable(), on_disk, {}, datetime.now(UTC)))
+
+
+def connection_faults(
+    session: Session, now: ClusterState, on_disk: Mapping[str, NodeCertificates], *, expired: bool
+) -> ConnectionFaults:
+    """Test the connections that look broken. A wrong or `expired` certificate explains every failed handshake."""
+    held = session.readable()
+    if held is None or any(host.copy_of for host in now.hosts.values()):
+        return ConnectionFaults()
+    causes = wrong_certificates(session, on_disk)
+    leaves = not (causes or expired)
+    apart = _apart(session, held, now, leaves=leaves)
+    found = (*apart, *_blocked(session, held, now, leaves=leaves))
+    names = [each for each in found if each.check == NAMES]
+    lines = [f"{each.node}: {each.message}" for each in dict.fromkeys((*names, *found))]
+    if (cut := fault_tolerance.broken_links(now)) and not (causes or names):
+        fix = "open that port" if apart else f"see `logs --node {min(link.one for link in cut)}`"
+        lines.insert(0, f"{fault_tolerance.describe(now)}: {fix}")
+    advice = (*dict.fromkeys(causes.values()), *coded("no-peer-link", lines))
+    return ConnectionFaults(advice, (*causes, *(now.stalled if names else ())))
+
+
+def _apart(session: Session, held: Generation, now: ClusterState, *, leaves: bool) -> tuple[Finding, ...]:
+    """Test the peer port between healthy members that have no link."""
+    nodes = {
+        name for cut in fault_tolerance.broken_links(now) for name in (cut.one, cut.other)
+    } & now.hosts.keys()
+    if not nodes:
+        return ()
+    return checks.cut_off(session.cluster, held, session.fleet, nodes, list(now.serving), leaves=leaves)
+
+
+def _blocked(session: Session, held: Generation, now: ClusterState, *, leaves: bool) -> tuple[Finding, ...]:
+    """Test the peer connections of members that run, are unhealthy, and have no fault on their own host."""
+    running = [
+        name
+        for name, host in now.hosts.items()
+        if host.unit.running and not find_cause(session.cluster, now, name)
+    ]
+    unhealthy = [name for name in now.stalled if name in running]
+    if not unhealthy or len(running) < quorum(now.size(len(session.cluster.nodes))):
+        return ()
+    fleet = replace(session.fleet, hosts={name: session.fleet.hosts[name] for name in running})
+    found = checks.cut_off(session.cluster, held, fleet, unhealthy, leaves=leaves)
+    # Every finding of a host has all of that host's firewall commands.
+    return tuple({(finding.node, finding.check): finding for finding in found}.values())

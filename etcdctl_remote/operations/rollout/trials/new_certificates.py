@@ -1,0 +1,160 @@
+"""Test new certificates against every member that will see them, before they are installed.
+
+A running member trusts the CAs that it started with, whatever is on its disk now. So we connect to each member with
+the new certificate, from the host that will use it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from datetime import UTC, datetime, timedelta
+
+from ....errors import Refused
+from ....local.background import started
+from ....observed.certificates.wire import shown
+from ....observed.ports import as_running
+from ....observed.state import ClusterState, HostState
+from ....pki import chain
+from ....pki.authority import Credential
+from ....pki.generation import Generation
+from ....pki.inspect import Leaf, key_matches, lacking_names
+from ....pki.profiles import Kind, node_profiles
+from ....remote.host import Host
+from ...laptop_clock import refuse_wrong_clock
+from ...session import Session
+from ..desired_state import DesiredState
+
+
+def refuse_rejected_leaves(
+    session: Session,
+    want: DesiredState,
+    now: ClusterState,
+    nodes: Collection[str],
+    restarting: Collection[str] = (),
+) -> None:
+    """Refuse new certificates of `nodes` that would not work. One error lists all of them.
+
+    A node in `restarting` may restart only to trust other CAs, so it is tested only if its certificates change.
+    """
+    every = (*nodes, *restarting)
+    refuse_invalid_leaves(want, now, every)
+    held = session.held()
+
+    def tried_on(host: Host) -> list[str]:
+        if host.name not in nodes and _shown_already(want, now, host):
+            return []
+        return _tried(want, held, now, host)
+
+    if hosts := [name for name in dict.fromkeys(every) if name in now.hosts]:
+        _refuse(session.fleet.each(tried_on, hosts=hosts, doing="test the new certificates"))
+
+
+def refuse_invalid_leaves(
+    want: DesiredState, now: ClusterState, nodes: Collection[str] | None = None
+) -> None:
+    """Refuse certificates that are invalid, in themselves or by their node's clock. Makes no connection."""
+    hosts = {name: host for name, host in now.hosts.items() if nodes is None or name in nodes}
+    if hosts:
+        refuse_wrong_clock(now)
+    _refuse({name: list(_unfit(want, name, host)) for name, host in hosts.items()})
+
+
+def _refuse(wrong: Mapping[str, list[str]]) -> None:
+    if seen := {name: "; ".join(lines) for name, lines in wrong.items() if lines}:
+        raise Refused(
+            "the new certificates would not work; nothing was installed",
+            "fix the problem shown for each host. To replace a CA, use `rotate-certs --ca`. If this certs folder is "
+            "an old copy, replace it with the newer one",
+            seen,
+        )
+
+
+def _unfit(want: DesiredState, name: str, host: HostState) -> Iterator[str]:
+    """List what is wrong with a node's certificates, in themselves or by its clock."""
+    profiles = node_profiles(want.cluster, want.cluster.node(name))
+    clock = _clock(host)
+    for kind in Kind:
+        leaf, credential = want.generation.leaf(name, kind), want.generation.credential(name, kind)
+        yield from (f"{kind.value}: {what}" for what in _wrong(leaf, credential, clock))
+        if lacking := lacking_names(leaf, profiles[kind]):
+            yield f"{kind.value}: the certificate is not valid for {', '.join(lacking)}"
+        bundle = want.generation.peer_ca_bundle if kind is Kind.PEER else want.generation.ca_bundle
+        if not chain.leads_to(leaf.certificate, credential.carried, chain.load(bundle)):
+            yield f"{kind.value}: the certificate is not signed by a CA in the bundle"
+
+
+def _wrong(leaf: Leaf, credential: Credential, clock: datetime) -> Iterator[str]:
+    if not key_matches(leaf.certificate, credential.key_pem):
+        yield "the key does not match the certificate"
+    if clock < leaf.not_before:
+        yield (
+            f"not valid before {leaf.not_before:%Y-%m-%d %H:%M:%S} UTC, but the host's clock shows "
+            f"{clock:%Y-%m-%d %H:%M:%S}"
+        )
+    if clock >= leaf.not_after:
+        yield (
+            f"not valid after {leaf.not_after:%Y-%m-%d %H:%M:%S} UTC, but the host's clock shows "
+            f"{clock:%Y-%m-%d %H:%M:%S}"
+        )
+
+
+def _clock(host: HostState) -> datetime:
+    """Return the time on the node's clock, or on this computer's if the node's is unknown."""
+    ahead = host.clock - host.asked_at if host.clock and host.asked_at else 0.0
+    return datetime.now(UTC) + timedelta(seconds=ahead)
+
+
+def _tried(want: DesiredState, held: Generation | None, now: ClusterState, host: Host) -> list[str]:
+    """Connect from one host to every healthy member with its new certificates, and list the rejections.
+
+    A rejection does not count if the present certificate is rejected too, for example because it has expired.
+    A member that its own host cannot connect to is a failure: we could not verify the switch afterwards.
+    """
+    wrong = []
+    tries = {
+        (address, port, kind, who): started(
+            shown, host, address, port, want.generation.credential(host.name, kind), "/version"
+        )
+        for address, port, kind, who in _connections(want, now, host.name)
+    }
+    for (address, port, kind, who), tried in tries.items():
+        new, (served, _) = want.generation.credential(host.name, kind), tried.result()
+        if served.accepted:
+            continue
+        if not served.refused:
+            if kind is Kind.CLIENT:
+                wrong.append(f"cannot check which certificate it serves: {served.error}")
+            continue
+        present = held.credentials.get((host.name, kind)) if held else None
+        if present not in (None, new) and not shown(host, address, port, present, "/version")[0].accepted:
+            continue
+        wrong.append(f"{who} rejects the new {kind.value} certificate: {served.error}")
+    return wrong
+
+
+def _shown_already(want: DesiredState, now: ClusterState, host: Host) -> bool:
+    """Whether a member already serves its desired certificates on both ports."""
+    own = as_running(want.cluster, now.hosts[host.name])
+    ports = {Kind.SERVER: own.ports.client, Kind.PEER: own.ports.peer}
+    plain = {Kind.SERVER: own.tls.plain_clients, Kind.PEER: own.tls.plain_peers}
+    bind = own.node(host.name).bind
+    return all(
+        shown(host, bind, port, want.generation.credential(host.name, kind), "/version")[0].fingerprint
+        == want.generation.leaf(host.name, kind).fingerprint
+        for kind, port in ports.items()
+        if not plain[kind]
+    )
+
+
+def _connections(want: DesiredState, now: ClusterState, name: str) -> Iterator[tuple[str, int, Kind, str]]:
+    """List a node's connections and the certificate of each: its own client port, and the others' peer ports."""
+    for other in [node.name for node in want.cluster.nodes]:
+        if (host := now.serving.get(other)) is None:
+            continue
+        there = as_running(want.cluster, host)
+        node, ports = there.node(other), there.ports
+        if other == name and not there.tls.plain_clients:
+            yield node.bind, ports.client, Kind.SERVER, "its own gateway"
+            yield node.bind, ports.client, Kind.CLIENT, "its own client port"
+        elif other != name and not there.tls.plain_peers:
+            yield node.advertised, ports.peer, Kind.PEER, other

@@ -1,0 +1,187 @@
+"""Test new settings by starting etcd briefly, as its unit would, before any member depends on them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, replace
+
+from ....desired.etcd import logs, settings
+from ....desired.host import hostspec
+from ....desired.host.spec import FileSpec, HostSpec
+from ....desired.inventory.model import NodeSpec, TlsSpec, Version, url
+from ....desired.layout import Layout
+from ....observed.data_location import directory
+from ....observed.ports import as_running
+from ....observed.state import ClusterState, HostState
+from ....plan.step import silently
+from ....plan.steps.trial_start import PKI, TrialStart
+from ....remote.host import Host
+from ....values.secret import Secret
+from ...session import Session
+from ..desired_state import DesiredState
+
+IDENTITY_FLAGS = (
+    *(
+        "name",
+        "initial-cluster",
+        "initial-cluster-state",
+        "initial-advertise-peer-urls",
+        "advertise-client-urls",
+    ),
+    *("listen-peer-urls", "listen-client-urls"),
+)
+"""Flags for a member's identity and addresses. A trial start must not use them."""
+UNSEEN = ("peer-skip-client-san-verification", "experimental-peer-skip-client-san-verification")
+"""Flags about the source address of peers. A trial start ignores that: `preflight` checks the network."""
+
+
+@dataclass(frozen=True)
+class TrialHost:
+    """The host on which a node's settings are tested."""
+
+    node: NodeSpec
+    certificates: tuple[FileSpec, ...] = ()
+    """The desired certificates that it does not have yet."""
+    first: bool = False
+    """Whether everything was just installed there, and etcd never ran."""
+
+
+def trial_starts(
+    want: DesiredState, now: ClusterState, names: Collection[str], places: Mapping[str, str] | None = None
+) -> Iterator[TrialStart]:
+    """Yield a trial start for each of these nodes, on its own host or on the one that `places` names for it."""
+    for node in want.cluster.nodes:
+        if node.name in names:
+            there = want.cluster.node((places or {}).get(node.name, node.name))
+            host = now.hosts[there.name]
+            place = TrialHost(there, _lacking(want, there.name, host))
+            yield _start(want, now, want.spec(node, host, formed=True), place)
+
+
+def installed(want: DesiredState, now: ClusterState, spec: HostSpec) -> TrialStart:
+    """Return the trial start for a host where everything was just installed, and etcd never ran."""
+    return _start(want, now, spec, TrialHost(want.cluster.node(spec.node), first=True))
+
+
+def refuse_unstartable(
+    session: Session, want: DesiredState, now: ClusterState, names: Collection[str]
+) -> None:
+    """Refuse settings that etcd rejects, before any member is touched.
+
+    If a host lacks the version or the user, another host tests its settings. If no host has both, nothing is tested.
+    """
+    version = str(want.cluster.version)
+    able = [name for name, host in now.hosts.items() if version in host.releases and host.user_exists]
+    places = {name: name if name in able else able[0] for name in names if able}
+    asked: dict[str, list[TrialStart]] = {}
+    for step in trial_starts(want, now, tuple(places), places):
+        asked.setdefault(step.host, []).append(step)
+
+    def ask(host: Host) -> None:
+        for step in asked[host.name]:
+            step.run(host, silently)
+
+    session.fleet.each(ask, tuple(asked), doing="checking that etcd accepts its settings")
+
+
+def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHost) -> TrialStart:
+    """Plan one trial. It always uses TLS: every host has certificates, even if its member does not use them yet."""
+    cluster, there = replace(want.cluster, tls=TlsSpec()), place.node
+    node = cluster.node(spec.node)
+    flags, current = hostspec.flags(cluster, node, want.membership(node)), cluster.paths.certificates
+    pki, own = PKI if place.certificates else current, spec.node == there.name
+    dirs = cluster.paths.directories
+    made = (cluster.paths.config, *dirs, *logs.directories(flags))
+    given = given_first(spec, now.hosts[there.name])
+    pending = () if place.first else made if own else None
+    return TrialStart(
+        there.name,
+        str(cluster.version),
+        cluster.user,
+        unit=_unit(spec, pending),
+        release=Layout.release(cluster.version),
+        name=spec.node,
+        address=f"[{there.bind}]" if ":" in there.bind else there.bind,
+        words=tuple(word.replace(f"={current}/", f"={pki}/") for word in _apart(flags, there)),
+        alone=_alone(cluster.version, flags),
+        pki=pki,
+        certificates=place.certificates,
+        writes=(*(f"{path}/." for path in dirs if path not in given), *logs.files(flags)) if own else (),
+        peers=() if want.generation.pending else tuple(_serving(want, now, there.name)),
+        first=place.first,
+        adopting=bool(now.hosts[there.name].old_unit),
+    )
+
+
+def given_first(spec: HostSpec, host: HostState) -> set[str]:
+    """Name the directories that are given to etcd's user before the start, such as a new disk that root owns."""
+    seen = ((each, directory(host, each.path)) for each in spec.dirs)
+    return {each.path for each, there in seen if there and there.owner != each.owner}
+
+
+def _unit(spec: HostSpec, missing: Collection[str] | None) -> str:
+    """Return the unit's text with the `missing` directories made optional. None means all of them."""
+
+    def line(found: re.Match[str]) -> str:
+        paths = (
+            f"-{path}" if path.startswith("/") and (missing is None or path in missing) else path
+            for path in found[2].split(" ")
+        )
+        return f"{found[1]}={' '.join(paths)}"
+
+    text = next(file.data.decode() for file in spec.files if file.path == Layout.UNIT)
+    return re.sub(r"(?m)^(Read(?:Write|Only)Paths)=(.*)$", line, text)
+
+
+def _apart(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:
+    """Return the flags for a start in the working directory, without the member's identity."""
+    apart = {
+        "data-dir": "data",
+        "wal-dir": "wal",
+        "listen-metrics-urls": url(place.bind, 0),
+        "log-output": "stderr",
+        "log-outputs": "stderr",
+        "initial-cluster-token": "rehearsal",
+    }
+    if flags.get("enable-log-rotation") == "true":
+        apart["log-outputs"] = "stderr,log"  # rotation needs a file, or etcd exits at once
+    for name, value in sorted(flags.items()):
+        if name not in IDENTITY_FLAGS and name not in UNSEEN:
+            yield f"--{name}={apart.get(name, value)}"
+
+
+def _alone(version: Version, flags: Mapping[str, str]) -> tuple[str, ...]:
+    """Return the flags that let a single member become ready at once and log its errors."""
+    unseen = next(name for name in UNSEEN if settings.flags()[name].known_to(version))
+    form = ("--log-format=json",) if "log-format" in flags else ()
+    quick = ("--heartbeat-interval=10", "--election-timeout=100")
+    return (*quick, "--logger=zap", "--log-level=info", *form, f"--{unseen}=true")
+
+
+def _lacking(want: DesiredState, name: str, host: HostState) -> tuple[FileSpec, ...]:
+    """Return the desired certificates that a host lacks. Unsigned stand-ins get a bundle that trusts them."""
+    files = want.generation.node_files(name)
+    current = want.cluster.paths.certificates
+    link = host.paths.get(current)
+    gone = any(path.startswith(f"{current}/") for path in host.missing)
+    if link and link.target == hostspec.generation(files) and not gone:
+        return ()
+    return tuple(
+        FileSpec(f"{PKI}/{file}", _trusting(want, file, content), 0o640, group=want.cluster.user)
+        for file, content in files.items()
+    )
+
+
+def _trusting(want: DesiredState, file: str, content: bytes | Secret) -> bytes | Secret:
+    if isinstance(content, Secret) or not file.endswith("ca.crt"):
+        return content
+    return content + want.generation.placeholder_trust
+
+
+def _serving(want: DesiredState, now: ClusterState, but: str) -> Iterator[str]:
+    """List the peer URLs of the other healthy members that use TLS."""
+    for node in want.cluster.nodes:
+        host = now.serving.get(node.name)
+        if host and node.name != but and not (there := as_running(want.cluster, host)).tls.plain_peers:
+            yield url(node.advertised, there.ports.peer)

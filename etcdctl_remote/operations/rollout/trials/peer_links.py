@@ -1,0 +1,103 @@
+"""Refuse to restart members that could not reconnect to their peers.
+
+If such a member is already unhealthy, the gate allows its restart, but the run would wait for it in vain. If it is
+healthy, it still uses connections from before a port was closed or a certificate expired. The restart would
+disconnect it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from ....errors import Refused, unchanged
+from ....observed.findings import Finding
+from ....observed.state import ClusterState
+from ....pki.generation import Generation
+from ....pki.profiles import Kind
+from ....plan.step import Plan
+from ....plan.steps.membership import MoveMember
+from ....plan.steps.node import RestartEtcd, WriteFiles
+from ....preflight import checks
+from ...session import Session
+from ..lost_certificates import require_certificates
+
+RENEW = " (`rotate-certs` renews expired certificates)"
+
+
+def refuse_partitioned(session: Session, generation: Generation, now: ClusterState) -> None:
+    """Refuse if an unhealthy member and its peers cannot reach each other. Free if all members are healthy.
+
+    `now` must be stable, so that a member that has just restarted is healthy again.
+    """
+    names = now.stalled
+    if not names:
+        return
+    found = checks.cut_off(session.cluster, generation, session.fleet, names)
+    refusal = judge(now, found, session.observe()) if found else None
+    if refusal:
+        raise refusal
+
+
+def refuse_unreachable_peers(session: Session, now: ClusterState, todo: Plan) -> None:
+    """Refuse a plan that restarts healthy members if they and their peers could not reconnect. Takes about 0.3 s.
+
+    If the plan changes certificates, problems with the present ones are ignored. If it moves members, the task has
+    checked the new addresses instead.
+    """
+    steps = todo.steps
+    serving = list(now.serving)
+    restarting = {step.host for step in steps if isinstance(step, RestartEtcd) and step.host in serving}
+    if not restarting or len(serving) == 1 or any(isinstance(step, MoveMember) for step in steps):
+        return
+    writes = [step for step in steps if isinstance(step, WriteFiles)]
+    same = not any(path.startswith(session.cluster.paths.pki) for step in writes for path in _paths(step))
+    held = require_certificates(session)
+    if any((name, kind) not in held.credentials for name in session.fleet.hosts for kind in Kind):
+        held = session.prepare(replacing=True)  # the plan issues the missing ones
+    if found := checks.cut_off(session.cluster, held, session.fleet, restarting, serving, leaves=same):
+        raise unchanged(
+            Refused(
+                f"members of {session.cluster.name} would not be able to reconnect to each other after a restart: only "
+                "their existing connections still work",
+                f"fix the problem shown for each host{RENEW if any(each.tls for each in found) else ''}, then run the "
+                "task again",
+                _by_node(found),
+            )
+        )
+
+
+def _paths(step: WriteFiles) -> list[str]:
+    return [file.path for file in step.files] + [link.path for link in step.links]
+
+
+def judge(before: ClusterState, found: Iterable[Finding], after: ClusterState) -> Refused | None:
+    """Return a refusal if the closed ports, `found` between two observations, disconnect a member.
+
+    A port also closes when its process exits. So a member counts only if the same process ran in both observations
+    and is still unhealthy.
+    """
+    names = sorted(dict(_stalled_pids(before).items() & _stalled_pids(after).items()))
+    if not names:
+        return None
+    one = len(names) == 1
+    return unchanged(
+        Refused(
+            f"{', '.join(names)} {'is' if one else 'are'} running but disconnected from "
+            f"{'its' if one else 'their'} peers, and a restart would not fix that",
+            "fix the problem shown for each host, then run the task again",
+            _by_node(found),
+        )
+    )
+
+
+def _by_node(found: Iterable[Finding]) -> dict[str, str]:
+    """Join the messages of each node."""
+    seen: dict[str, str] = {}
+    for finding in found:
+        seen[finding.node] = "; ".join(filter(None, (seen.get(finding.node), finding.message)))
+    return seen
+
+
+def _stalled_pids(now: ClusterState) -> Mapping[str, int]:
+    """Return the process id of each member that is running but unhealthy."""
+    return {name: now.hosts[name].unit.pid for name in now.stalled}

@@ -1,0 +1,1 @@
+"""Certificates and passwords of the applications that use a cluster."""

@@ -1,0 +1,165 @@
+"""The content of certificates for applications: programs that use the cluster but are not part of it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from urllib.parse import quote
+
+from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.suggest import meant
+from ...errors import UsageError
+from ..profiles import Profile, Usage, split_names
+
+NAME = re.compile(r"(?!(?i:ca)$)[A-Za-z0-9][A-Za-z0-9._@-]{0,63}", re.ASCII)
+"""Used as both file name and common name, so at most 64 characters (RFC 5280, ub-common-name).
+
+`ca` is excluded because `ca.crt` is written to the same folder.
+"""
+
+LONGEST = 100_000
+"""Days. Every CA expires sooner, and so does everything that it signed."""
+
+
+@dataclass(frozen=True)
+class AppKind:
+    """A known kind of application: its common name and the names of its files."""
+
+    common_name: str = ""
+    """Empty: the name that was given."""
+    stem: str = ""
+    """The file name without its suffix; empty: the name that was given."""
+    named: bool = True
+    """Whether it may carry names and addresses of its own."""
+    nameless: bool = False
+    """Whether it has no common name. After `auth enable`, etcd's JSON gateway refuses certificates with one."""
+    user: str = ""
+    """The Unix user that the application usually runs as; empty if unknown."""
+
+
+KINDS: dict[str, AppKind] = {
+    "": AppKind(),
+    "apiserver": AppKind("kube-apiserver-etcd-client", "apiserver-etcd-client", user="root"),
+    # On an https metrics port etcd checks the client's address against the addresses in its certificate
+    # (`checkCertSAN` in client/pkg/transport), so a scraper's certificate has none.
+    "prometheus": AppKind(named=False, user="prometheus"),
+    "patroni": AppKind(nameless=True, user="postgres"),
+    # For other clients of the JSON gateway, and for etcd's `grpc-proxy`, which refuses a common name too.
+    "gateway": AppKind(nameless=True),
+}
+
+
+@dataclass(frozen=True)
+class Application:
+    """A validated request for an application's certificate."""
+
+    name: str
+    """What the register and the operator call it."""
+    kind: str
+    profile: Profile
+    days: int = 0
+    """The lifetime that was requested; 0: the inventory's default."""
+
+    @property
+    def stem(self) -> str:
+        """The file name without its suffix."""
+        return stem(self.name, self.kind)
+
+
+@dataclass(frozen=True)
+class IssueOptions:
+    """The flags of `certs.issue`, as typed."""
+
+    name: str = ""
+    kind: str = ""
+    usage: str = "client"
+    names: str = ""
+    days: int = 0
+    """0: the inventory's `pki.leaf_days`."""
+    out: str = ""
+    """The folder for its files; empty: they stay in the store only."""
+    csr: str = ""
+    """The file of a signing request; empty: the key is created here."""
+
+
+def stem(name: str, kind: str) -> str:
+    """Return the name of an application's files, without the suffix."""
+    return KINDS[kind].stem or name
+
+
+def application(cluster: ClusterSpec, asked: IssueOptions) -> Application:
+    """Validate the flags; UsageError lists every mistake."""
+    kind, wrong = asked.kind, []
+    if kind not in KINDS:
+        known = [word for word in KINDS if word]
+        wrong.append(f"--kind {kind}: {meant(kind, known, ', '.join(known))}")
+        kind = ""
+    name = asked.name or kind
+    if not NAME.fullmatch(name):
+        wrong.append(
+            f"--name {name}: use 1 to 64 letters, digits and . _ @ -, "
+            "starting with a letter or digit (the name ca is reserved)"
+            if name
+            else "--name is missing: give the name of the application"
+        )
+    elif owner := _node_of(cluster, name):
+        wrong.append(f"--name {name}: this name is used by the node {owner} or its certificates")
+    usages = _usages(asked.usage, wrong)
+    names = _names(asked.names, wrong)
+    if names and not KINDS[kind].named:
+        wrong.append(
+            f"--names: not allowed with --kind {kind}, "
+            "because etcd's https metrics port would refuse the certificate"
+        )
+    if "server" in usages and not names:
+        wrong.append("--usage server: needs --names, the names and addresses that clients connect to")
+    if wrong:
+        raise UsageError(
+            "no certificate was issued: " + "; ".join(wrong),
+            "for example: `certs.issue --name billing --out billing`",
+        )
+    dns, addresses = split_names(names)
+    uris = () if names else (f"urn:etcdctl-remote:{quote(cluster.name, safe='')}:application:{quote(name)}",)
+    common = "" if KINDS[kind].nameless else KINDS[kind].common_name or name
+    days = min(asked.days or cluster.pki.leaf_days, LONGEST)
+    profile = Profile(common, dns, addresses, usages, days, cluster.pki.key, uris)
+    return Application(name, kind, profile, min(asked.days, LONGEST))
+
+
+def _node_of(cluster: ClusterSpec, name: str) -> str:
+    """Return the node that has this name, or whose certificates have it; empty if there is none."""
+    taken = ("{}", "etcd-server-{}", "etcd-peer-{}", "etcdctl-{}")
+    return next(
+        (node.name for node in cluster.nodes if name in [form.format(node.name) for form in taken]), ""
+    )
+
+
+def _usages(text: str, wrong: list[str]) -> tuple[Usage, ...]:
+    words = [word.strip() for word in text.split(",")]
+    found: tuple[Usage, ...] = ()
+    if "server" in words:
+        found = ("server",)
+    if "client" in words:
+        found = (*found, "client")
+    if set(words) - {"server", "client"}:
+        wrong.append(f"--usage {text}: expected client, server or client,server")
+    return found
+
+
+def _names(text: str, wrong: list[str]) -> Sequence[str]:
+    """Split at commas, and report each item that is not a host name or an address."""
+    words = [word.strip() for word in text.split(",")] if text else []
+    good = []
+    for word in words:
+        try:
+            kept = any(split_names((word,)))
+        except UsageError:
+            kept = False
+        if kept:
+            good.append(word)
+        else:
+            wrong.append(
+                f"--names {word or '(empty)'}: not a host name or an address that clients can connect to"
+            )
+    return good

@@ -1,0 +1,133 @@
+"""An application's files in a folder that the operator names: its certificate, its key, and the CAs it trusts.
+
+All checks come before the first write, and each file is put in place by one rename.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from os.path import exists  # Path raises where it may not look
+from pathlib import Path
+
+from cryptography import x509
+
+from ...errors import Refused, UsageError
+from ...local import gitignore, safe_write
+from ...local.disk import writing
+from ...local.safe_write import ExistingFile
+from .. import chain
+from .applications import Application, stem
+from .issued import Issued, issued
+
+CA = "ca.crt"
+
+
+@dataclass(frozen=True)
+class Bundle:
+    """An application's files in one folder, and what may be overwritten there."""
+
+    folder: Path
+    former: Mapping[str, frozenset[bytes]] = field(repr=False)
+    """By file name: every content that was ever issued under the application's name."""
+    authorities: frozenset[x509.Certificate]
+    """All CAs that this cluster ever had."""
+
+    @property
+    def paths(self) -> tuple[Path, ...]:
+        """Where the files are."""
+        return tuple(self.folder / name for name in self.former)
+
+    def refuse_others(self) -> None:
+        """Refuse to overwrite anything but earlier versions of these files, or to change a file's owner."""
+        nearest = next(place for place in (self.folder, *self.folder.parents) if exists(place))  # noqa: PTH110
+        if not nearest.is_dir() or not os.access(nearest, os.W_OK | os.X_OK):
+            what = "is not writable" if nearest.is_dir() else "is not a folder"
+            raise UsageError(
+                f"--out {self.folder}: {nearest} {what}", "choose a folder that you can write to"
+            )
+        with suppress(FileNotFoundError), self._opened() as folder:
+            self._present(folder)
+
+    def write(self, files: Mapping[str, bytes]) -> Mapping[str, ExistingFile]:
+        """Write all files with the permissions of those that they replace; return the replaced files."""
+        hint = "the certificate is in the certificate store; fix the disk problem, then write the files with `certs.export`"
+        with writing("the files", self.folder, hint), self._opened(make=True) as folder:
+            before = self._present(folder)
+            if any(name.endswith(".key") for name in files):
+                gitignore.ignore(self.folder, ("*.key",))
+            safe_write.put(folder, files, before)
+        return before
+
+    @contextmanager
+    def _opened(self, *, make: bool = False) -> Iterator[int]:
+        try:
+            with safe_write.opened(self.folder, make=make) as folder:
+                yield folder
+        except NotADirectoryError as error:
+            raise UsageError(
+                f"--out {self.folder}: {error.filename} is {error.strerror}", "give the real path of a folder"
+            ) from error
+
+    def _present(self, folder: int) -> Mapping[str, ExistingFile]:
+        """Read the files that will be replaced; Refused if one is unrelated, or its owner cannot be kept."""
+        unknown, others, found = [], [], {}
+        for name in self.former:
+            try:
+                was = safe_write.existing(folder, name)
+            except PermissionError:
+                others.append(name)
+                continue
+            except OSError:
+                unknown.append(name)
+                continue
+            if was is None:
+                continue
+            found[name] = was
+            if not self._predecessor(name, was.content):
+                unknown.append(name)
+            elif not was.can_be_kept:
+                others.append(name)
+        if unknown:
+            raise Refused(
+                f"{self._paths(unknown)}: already exists and was not issued here for this application; "
+                "nothing was changed",
+                "move it aside, or choose another folder with --out",
+            )
+        if others:
+            raise Refused(
+                f"{self._paths(others)}: belongs to another user, "
+                "and that user could not read the new files; nothing was changed",
+                f"use --out with a folder of your own, then copy the files to {self.folder} with `sudo cp`, "
+                "which keeps the owner and mode of existing files",
+            )
+        return found
+
+    def _paths(self, names: Iterable[str]) -> str:
+        return ", ".join(str(self.folder / name) for name in names)
+
+    def _predecessor(self, name: str, content: bytes) -> bool:
+        """Whether a file was issued here under this name; for the CA file, whether it holds only our CAs."""
+        try:
+            return (
+                set(chain.load(content)) <= self.authorities if name == CA else content in self.former[name]
+            )
+        except ValueError:
+            return False
+
+
+def bundle(folder: str, root: Path, application: Application | Issued, *, with_key: bool) -> Bundle:
+    """Describe an application's files in a folder; Refused if unrelated files are there. `root` is the store."""
+    name = stem(application.name, application.kind)
+    before = [one for one in issued(root) if one.name == application.name]
+    former = (
+        {f"{name}.key": frozenset(one.key_pem.reveal for one in before if one.key_pem)} if with_key else {}
+    )
+    former |= {f"{name}.crt": frozenset(one.certificate_pem for one in before), CA: frozenset()}
+    places = (*root.glob(f"ca/[0-9]*/{CA}"), *root.glob(f"current/{CA}"))
+    authorities = frozenset(ca for place in places for ca in chain.load(place.read_bytes()))
+    found = Bundle(Path(folder).expanduser().absolute(), former, authorities)
+    found.refuse_others()
+    return found

@@ -1,0 +1,50 @@
+"""The etcd users and passwords of the clients: one file in the certificate store, encrypted if the CA keys are."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+
+from ...errors import UsageError
+from ...local import disk
+from ...values.secret import Login, Secret
+from .. import reading
+from ..authority import RESTORE
+from ..store import Store
+
+FILE = "passwords.key"
+SEALED = f"passwords.{reading.SEALED}"
+
+
+def content(store: Store) -> Secret | None:
+    """Read the file, decrypted; None if there is none. If a killed `certs.init` left two, use the unencrypted one."""
+    if plain := reading.private_key(store.root / FILE, store.root):
+        return plain
+    sealed = reading.private_key(store.root / SEALED, store.root)
+    return store.keys.open(sealed.reveal, str(store.root / SEALED)) if sealed else None
+
+
+def read(store: Store) -> dict[str, Login]:
+    """Return the login of each client that has one; UsageError if the file is damaged."""
+    found = content(store)
+    try:
+        entries = json.loads(found.reveal) if found else {}
+        return {
+            name: Login(str(one["user"]), Secret(one["password"].encode())) for name, one in entries.items()
+        }
+    except (ValueError, LookupError, TypeError, AttributeError):  # its text could contain a password
+        raise UsageError(f"the passwords in {store.root} are damaged", RESTORE) from None
+
+
+def write(store: Store, logins: Mapping[str, Login]) -> None:
+    """Replace the file, durably."""
+    entries = {
+        name: {"user": one.user, "password": one.password.reveal.decode()} for name, one in logins.items()
+    }
+    text = Secret(json.dumps(entries, indent=1).encode() + b"\n")
+    plain = store.keys.spec.protect == "none"
+    written = text.reveal if plain else store.seal(text)
+    hint = "the previous passwords are still in use; fix the disk problem, then run the task again"
+    with disk.writing("the passwords", store.root, hint), disk.exclusive(store.root / ".lock"):
+        disk.put(store.root / (FILE if plain else SEALED), written)
+        disk.forget(store.root / (SEALED if plain else FILE))

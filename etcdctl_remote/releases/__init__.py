@@ -1,0 +1,1 @@
+"""etcd's release archives: where they come from, their download and their checksums."""

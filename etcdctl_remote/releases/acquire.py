@@ -1,0 +1,251 @@
+"""Get the etcd archive onto this computer, and verify its checksum every time.
+
+The checksum comes from the inventory, or from the `SHA256SUMS` beside the archive (fetched over https, or
+beside a local file). A failed download leaves nothing behind. A cached archive is hashed again before
+each use, because it may be damaged.
+"""
+
+from __future__ import annotations
+
+import functools
+import hashlib
+import io
+import os
+import tempfile
+import threading
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from ..desired.etcd import release as names
+from ..desired.inventory.encoding import as_ascii
+from ..desired.inventory.model import ReleaseSpec, Version
+from ..errors import Failed, Problem, UsageError
+from ..local import disk
+from ..local.background import started
+from ..plan.steps.install import Origin
+from .download import BY_HAND, CHUNK, Download, Say, host_of
+
+QUICK = 5.0
+"""Seconds to wait for the checksums of an archive that is already cached."""
+NO_ROOM = "free some space there, or set XDG_CACHE_HOME to another folder"
+WRONG_SUM = f"the mirror's file is damaged, or the checksum belongs to another file: check both, {BY_HAND}"
+
+
+@dataclass(frozen=True)
+class Archive:
+    """A verified archive on this computer. With an `origin`, hosts download it, and it may not be here yet."""
+
+    path: Path
+    sha256: str
+    size: int | None
+    """None while the archive is not here."""
+    origin: Origin | None = None
+
+
+def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> Archive:
+    """Return the verified archive of one release and architecture: local, cached or downloaded.
+
+    `say` receives progress lines.
+    """
+    if release.archive:
+        return _local(release, version, arch)
+    url = names.archive_url(release, version, arch)
+    path = _place(release, version, arch, cache)
+    expected = names.pinned(release, version, arch) or _published_sum(release, version, path, say)
+    if path.exists():
+        found = _hashed(path)
+        if found.sha256 == expected:
+            return found
+        say(f"{path} has the wrong checksum; downloading it again")
+    return _download(Download(url, release.login, say), path, expected)
+
+
+def for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> Archive:
+    """Like `acquire`. But if hosts download the archive, get only its checksum until one of them cannot."""
+    if not release.fetched_by_hosts:
+        return acquire(release, version, arch, cache, say)
+    if release.archive:
+        path, expected = (found := _local(release, version, arch)).path, found.sha256
+    else:
+        path = _place(release, version, arch, cache)
+        expected = names.pinned(release, version, arch) or _published_sum(release, version, path, say)
+    pinned, once = replace(release, sha256={path.name: expected}), threading.Lock()
+    attempt = functools.cache(lambda: started(acquire, pinned, version, arch, cache, say))
+
+    def fallback() -> Archive:
+        """All hosts share one download, and its failure."""
+        with once:
+            download = attempt()
+        try:
+            return download.result()
+        except UsageError as error:  # the plan has begun
+            raise Failed(error.what, error.hint) from error
+
+    return Archive(
+        path, expected, None, Origin(names.archive_url(release, version, arch), release.login, fallback)
+    )
+
+
+def planned(release: ReleaseSpec, version: Version, arch: str) -> Archive:
+    """Return a stand-in for a dry run."""
+    origin = Origin(names.archive_url(release, version, arch), None, lambda: None)
+    return Archive(
+        Path(names.archive_name(version, arch)), "", None, origin if release.fetched_by_hosts else None
+    )
+
+
+def cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Archive | None:
+    """Return the verified archive if it is on this computer already. Uses no network."""
+    if release.archive:
+        try:
+            return _local(release, version, arch)
+        except Problem:
+            return None
+    path = _place(release, version, arch, cache)
+    expected = names.pinned(release, version, arch) or _cached_sum(path)
+    found = _hashed(path) if expected and path.exists() else None
+    return found if found and found.sha256 == expected else None
+
+
+def look(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> str:
+    """Say where `acquire` would get the archive, or raise the error it would raise.
+
+    Only the checksums are downloaded; the request for the archive is closed at once.
+    """
+    if release.archive:
+        return f"{_local(release, version, arch).path} exists and has the right checksum"
+    path = _place(release, version, arch, cache)
+    expected = names.pinned(release, version, arch) or _published_sum(release, version, path, say)
+    if path.exists() and _hashed(path).sha256 == expected:
+        return f"{path} exists and has the right checksum"
+    url = names.archive_url(release, version, arch)
+    if release.fetched_by_hosts:  # this computer may not reach their mirror
+        return f"the checksum is known, and hosts download {url} if they can; that was not tried"
+    Download(url, release.login, say).probe()
+    return f"{url} can be downloaded"
+
+
+def _place(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Path:
+    """Return an archive's path in the cache, and create its folder. Each mirror has its own."""
+    origin = hashlib.sha256(release.url.encode()).hexdigest()[:8]
+    path = cache / origin / f"v{version}" / names.archive_name(version, arch)
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise Failed(
+            f"{path.parent}: cannot create the folder for release archives: {error.strerror}",
+            "make it writable for your user, or set XDG_CACHE_HOME to another folder",
+        ) from error
+    return path
+
+
+def _local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
+    path = Path(names.local_archive(release.archive or "", version, arch))
+    if not path.is_file():
+        hint = "put the archive there, or fix `release.archive` ({version} and {arch} are filled in)"
+        raise UsageError(f"{path}: there is no such archive (etcd {version}, {arch})", hint)
+    expected, origin = names.pinned(release, version, arch), "release.sha256"
+    if expected is None:
+        expected, origin = _cached_sum(path), str(path.with_name(names.SUMS))
+    if expected is None:
+        hint = (
+            f"put the release's {names.SUMS} beside the archive, or set `release.sha256: {{{path.name}: …}}`"
+        )
+        raise UsageError(f"{path}: no checksum to verify it with", hint)
+    found = _hashed(path)
+    if found.sha256 != expected:
+        hint = "the file is damaged or incomplete, or the checksum belongs to another file: download it again"
+        raise Failed(f"{path}: wrong checksum\n{_compare(expected, origin, found)}", hint)
+    return found
+
+
+def _compare(expected: str, origin: str, found: Archive) -> str:
+    return f"  expected {expected} ({origin})\n  seen     {found.sha256} ({found.size} bytes)"
+
+
+def _cached_sum(path: Path) -> str | None:
+    """Look the archive up in the SHA256SUMS beside it."""
+    try:
+        text = as_ascii(path.with_name(names.SUMS).read_bytes()).decode("utf-8-sig", "replace")
+    except FileNotFoundError:
+        return None
+    return names.parse_sums(text).get(path.name)
+
+
+def _published_sum(release: ReleaseSpec, version: Version, path: Path, say: Say) -> str:
+    """Get the checksum from the mirror each time: an attacker who changes a cached archive can change its sums too.
+
+    Without a network, use the cached checksum and say so.
+    """
+    kept = _cached_sum(path) if path.exists() else None
+    url = names.sums_url(release, version)
+    if not url.startswith("https://"):
+        hint = f"use https, or set the checksum in the inventory: `release.sha256: {{{path.name}: …}}`"
+        raise UsageError(f"{url}: a checksum over plain http can be forged", hint)
+    if kept is None:
+        return _fetched_sum(Download(url, release.login, say), path)
+    try:
+        return _fetched_sum(Download(url, release.login, say, QUICK, retry=False), path)
+    except Problem as problem:
+        if problem.__cause__ is None:  # the mirror did answer
+            raise
+        say(f"{problem.message}; using the checksums from the last download")
+        return kept
+
+
+def _fetched_sum(sums: Download, path: Path) -> str:
+    """Fetch SHA256SUMS over https and keep it beside the archive."""
+    content = io.BytesIO()
+    sums.into(content, CHUNK)
+    if plain := [url for url in sums.visited if not url.startswith("https://")]:
+        raise Failed(
+            f"{sums.url}: redirects to {host_of(plain[0])} without https, where the checksum can be forged",
+            "use a mirror that stays on https",
+        )
+    text = content.getvalue().decode("utf-8", "replace")
+    listed = names.parse_sums(text)
+    if path.name in listed:
+        _replace(path.with_name(names.SUMS), text.encode())
+        return listed[path.name]
+    if listed and text.endswith("\n") and sums.measured:
+        raise UsageError(
+            f"{sums.url}: has no checksum for {path.name}; nothing was changed",
+            f"check that this version exists for that architecture, {BY_HAND}",
+        )
+    what = "may be cut off" if listed else "is cut off, or is not a list of checksums"
+    raise Failed(
+        f"{sums.url}: the answer ({content.tell()} bytes) {what}: {path.name} is not in it",
+        f"run the task again; if it still fails, open that URL to see what the mirror or a proxy sends, {BY_HAND}",
+    )
+
+
+def _download(archive: Download, path: Path, sha256: str) -> Archive:
+    """Download to a temporary file and rename it once the checksum is right, so parallel runs do not collide."""
+    archive.say(f"downloading {archive.url}")
+    with tempfile.TemporaryDirectory(prefix=".fetching-", dir=path.parent) as folder:
+        part = Path(folder) / path.name
+        with disk.writing("the archive", path.parent, NO_ROOM), part.open("wb") as file:
+            archive.into(file)
+        found = _hashed(part)
+        if found.sha256 != sha256:
+            origin = "from the inventory or SHA256SUMS"
+            cut = (
+                ""
+                if archive.measured
+                else "the transfer may have been cut, so run the task again; otherwise "
+            )
+            raise Failed(f"{archive.url}: wrong checksum\n{_compare(sha256, origin, found)}", cut + WRONG_SUM)
+        part.replace(path)
+    return Archive(path, found.sha256, found.size)
+
+
+def _hashed(path: Path) -> Archive:
+    with path.open("rb") as file:
+        found = hashlib.file_digest(file, "sha256").hexdigest()
+        return Archive(path, found, file.tell())
+
+
+def _replace(path: Path, content: bytes) -> None:
+    temporary = path.with_name(f"{path.name}.{os.getpid()}.tmp")
+    temporary.write_bytes(content)
+    temporary.replace(path)

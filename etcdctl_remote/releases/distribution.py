@@ -1,0 +1,99 @@
+"""etcd from each host's own package mirror (`release: {from: distribution}`): which build the hosts offer.
+
+apt verifies the package against the mirror's signed lists. We only unpack it, so none of its scripts ever runs.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from .. import scripts
+from ..desired.inventory.model import Version
+from ..errors import UsageError
+from ..observed.host_answer import BUILD, sections
+from ..remote.fleet import Fleet
+from ..remote.host import Command, Host
+from ..values import untrusted
+from .acquire import Archive
+
+
+@dataclass(frozen=True)
+class Packages:
+    """The package version that each host is to get, by node; only where it differs from what the host has."""
+
+    builds: Mapping[str, str]
+
+
+Source = Archive | Packages
+"""Where the hosts of one architecture get a release from."""
+
+
+@dataclass(frozen=True)
+class Offer:
+    """What one host's package manager would download."""
+
+    build: str = ""
+    """The package's version, such as 3.4.23-4+b4; empty if there is none."""
+    newer: bool = False
+    """Whether it is newer than the build that was asked about."""
+    trouble: str = ""
+    """Why there is none, or why the package lists may be old."""
+
+    @property
+    def version(self) -> str:
+        """etcd's own version in it: without epoch, Debian revision and `+dfsg`."""
+        found = re.match(r"(?:\d+:)?(\d+\.\d+\.\d+)", self.build)
+        return found[1] if found else ""
+
+    def __str__(self) -> str:
+        if not self.build:
+            return f"offers no etcd: {self.trouble}"
+        return (
+            f"offers etcd {self.version} (etcd-server {self.build}){f'; {self.trouble}' * bool(self.trouble)}"
+        )
+
+
+def offer(host: Host, has: str = "", *, refresh: bool = False) -> Offer:
+    """Ask a host that `has` a build, or none. With `refresh` it first updates its package lists."""
+    words = (has, "refresh" * refresh)
+    about = "ask the package manager for etcd"
+    command = Command(scripts.load("install/offer"), words, about=about, writes=refresh, timeout=300)
+    return read_offer(host.run(command).text)
+
+
+def read_offer(output: str) -> Offer:
+    """Read the output of `install/offer.sh`."""
+    said = {name: " ".join(lines) for name, lines in sections(output).items()}
+    if said.get("manager") != "apt":
+        found = untrusted.line(said.get("manager") or "no known package manager", 40)
+        return Offer(
+            trouble=f"`from: distribution` supports only apt, and this host has {found}; use `release.archive`"
+        )
+    failed = said.get("failed") and f"`apt-get update` failed: {untrusted.line(said['failed'], 300)}"
+    if build := untrusted.matching(BUILD, said.get("build")):
+        return Offer(build, "newer" in said, failed or "")
+    return Offer(
+        trouble=failed or "apt knows no package etcd-server; check its sources, and run `sudo apt-get update`"
+    )
+
+
+def packages(fleet: Fleet, version: Version, has: Mapping[str, str | None], *, refresh: bool) -> Packages:
+    """Choose a build for each host that lacks the version, or has an older build of it.
+
+    `has` is each host's build: None without the version, and empty if that did not come from a package.
+    """
+    offers = fleet.each(
+        lambda host: offer(host, has[host.name] or "", refresh=refresh),
+        tuple(has),
+        doing="look for etcd packages",
+    )
+    fit = {name: each for name, each in offers.items() if each.version == str(version)}
+    if lacking := {name: str(each) for name, each in offers.items() if has[name] is None and name not in fit}:
+        raise UsageError(
+            f"the distribution does not offer etcd {version} on every host; nothing was changed",
+            "choose the version that the hosts offer, or remove `release.from` to download etcd's own release",
+            lacking,
+        )
+    return Packages({name: each.build for name, each in fit.items() if each.newer})

@@ -1,0 +1,88 @@
+"""Ask `release.url` for etcd versions that are newer than the built-in table.
+
+A release site has no index that all mirrors share, so the checksums of the next few versions are asked for.
+"""
+
+from __future__ import annotations
+
+import io
+import threading
+import time
+from collections.abc import Collection
+from dataclasses import dataclass, replace
+from urllib.error import HTTPError
+
+from ..desired.etcd import release as names
+from ..desired.etcd import versions
+from ..desired.inventory.model import ReleaseSpec, Version
+from ..errors import Failed, Problem
+from .download import ABSENT, CHUNK, Download
+
+SECONDS = 3.0
+"""For all requests together."""
+AHEAD = 3
+"""Missing patches in a row that end the search: etcd may withdraw one, and a mirror may skip some."""
+
+
+@dataclass(frozen=True)
+class Published:
+    """What the release site said."""
+
+    url: str
+    newer: tuple[Version, ...] = ()
+    """Of each minor version, the newest patch that was found and that the table lacks."""
+    error: str = ""
+    """Why the site was not asked, or its answer is incomplete."""
+
+
+def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECONDS) -> Published:
+    """Search all maintained minor versions and the next one side by side. Never raises, and ends in time."""
+    if release.archive:
+        return Published(
+            release.url, error=f"{release.url} is not asked, because the inventory has `release.archive`"
+        )
+    known = [
+        max(each for each in (versions.newest(line), *in_use) if each.line == line) for line in versions.SAFE
+    ]
+    firsts = [replace(each, patch=each.patch + 1) for each in known]
+    firsts.append(replace(known[-1], minor=known[-1].minor + 1, patch=0))
+    end = time.monotonic() + seconds
+    found: dict[str, Version] = {}
+    errors = dict.fromkeys(firsts, f"{release.url}: no complete answer in {seconds:g} s")
+
+    def search(first: Version) -> None:
+        version, misses = first, 0
+        try:
+            while misses < AHEAD:
+                if (left := end - time.monotonic()) <= 0:
+                    return
+                misses += 1
+                if _exists(release, version, left + 1):
+                    found[version.line], misses = version, 0
+                version = replace(version, patch=version.patch + 1)
+            errors[first] = ""
+        except Problem as problem:
+            errors[first] = problem.message
+
+    # No timeout covers a name lookup or a trickling answer, so the threads may be left behind.
+    threads = [threading.Thread(target=search, args=(first,), daemon=True) for first in firsts]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join(end - time.monotonic())
+    return Published(release.url, tuple(sorted(found.values())), next(filter(None, errors.values()), ""))
+
+
+def _exists(release: ReleaseSpec, version: Version, timeout: float) -> bool:
+    """Whether the site has the checksums of a version; a Problem if its answer does not tell."""
+    url, text = names.sums_url(release, version), io.BytesIO()
+    try:
+        Download(url, release.login, lambda line: None, timeout, retry=False).into(text, CHUNK)
+    except Problem as problem:
+        if isinstance(problem.__cause__, HTTPError) and problem.__cause__.code in ABSENT:
+            return False
+        raise
+    sums = names.parse_sums(text.getvalue().decode("utf-8", "replace"))
+    if not any(name.startswith(f"etcd-v{version}-") for name in sums):
+        raise Failed(f"{url}: the answer has no checksums of that version")
+    return True

@@ -1,0 +1,176 @@
+"""What all tasks share: common flags, and the way errors become messages and exit codes.
+
+No task has a required positional argument: Invoke would take `--help` as its value and run
+the task (pyinvoke/invoke#982). For the same reason, a value that looks like a flag is refused.
+"""
+
+from __future__ import annotations
+
+import functools
+import sys
+import traceback
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from invoke.context import Context
+from invoke.exceptions import Exit
+from invoke.parser.argument import Argument
+from invoke.tasks import Task
+
+from ...console.std_streams import ensure_streams
+from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError, unwrapped
+from ...values.secret import redacted
+from .inventory_choice import ENVIRONMENT, inventory_path
+from .printed_commands import commands, naming
+from .signals import terminable
+
+__all__ = ["ENVIRONMENT", "HELP", "SHORT", "ShortFlagTask", "command", "helps", "inventory_path"]
+
+SHORT = {"inventory": "i", "output": "o", "yes": "y", "dry_run": "n", "command": "c", "follow": "f"}
+
+HELP = {
+    "inventory": f"the inventory file (default: ${ENVIRONMENT} if set, else inventory.yaml)",
+    "output": "the output format: text or json (default: text)",
+    "yes": "do not ask for confirmation; does not replace --confirm",
+    "dry_run": "show what would be done, and change nothing",
+    "confirm": "the cluster's name; confirms a plan that can lose data, stop the cluster or leave no spare member",
+    "outdated": "go on although another folder has changed certificates or access since; the plan lists what comes back",
+    "diff": "show the plan with all its diffs",
+    "no_canary": "do not run the canary (test writes and reads that measure what applications see during the change)",
+}
+"""Flags that mean the same in all tasks. Other flags get their help beside their task: see `helps`."""
+
+SPANS = ("within", "fail_within", "older_than", "since")
+"""Flags that take a duration. A value like `-5d` is reported as a negative duration, not as a flag."""
+
+
+class NoNumber(str):
+    """A value that should have been a whole number. It is refused later, once the output format is known."""
+
+
+class IntArgument(Argument):
+    """A flag that takes a whole number. Invoke's own would crash with a traceback on any other value."""
+
+    @classmethod
+    def of(cls, given: Argument) -> IntArgument:
+        """Return a copy of the flag that checks its value."""
+        return cls(names=given.names, kind=int, default=given.default, help=given.help)
+
+    def set_value(self, value: Any, cast: bool = True) -> None:
+        """Store a number from 1 up; store any other value as `NoNumber`."""
+        good = not cast or (str(value).isdecimal() and int(value) > 0)
+        super().set_value(value if good else NoNumber(value), cast and good)
+
+
+class ShortFlagTask(Task):  # type: ignore[type-arg]
+    """An Invoke task whose short flags come from `SHORT`, not from the order of its arguments."""
+
+    def arg_opts(self, name: str, default: str, taken_names: set[str]) -> dict[str, Any]:
+        opts = super().arg_opts(name, default, taken_names)
+        long = opts["names"][0]
+        opts["names"] = (long, SHORT[name]) if name in SHORT else (long,)
+        opts["help"] = vars(self.body).get("help", {}).get(name) or HELP.get(name)
+        return opts
+
+    def get_arguments(self, ignore_unknown_help: bool | None = None) -> list[Argument]:
+        found = super().get_arguments(ignore_unknown_help)
+        for repeatable in (one for one in found if one.kind is list):
+            repeatable.raw_value = (
+                None  # else Invoke ignores `--prefix $UNSET`, and the task takes everything
+            )
+        return [IntArgument.of(one) if one.kind is int else one for one in found]
+
+
+@contextmanager
+def reported(output: str, *, changes: bool = False) -> Iterator[None]:
+    """Show a problem in the chosen output format, and exit with its exit code."""
+    try:
+        yield
+    except (Exit, BrokenPipeError):
+        raise
+    except (Exception, KeyboardInterrupt) as ended:
+        from ...console.failures import show
+        from ...console.output import Output
+
+        problem = _problem(unwrapped(ended), changes)
+        keys = ("backup",) if isinstance(problem, BadInventory) else ()  # a section, and also a task
+        show(Output("json" if output == "json" else "text", commands=commands(but=keys)), problem)
+        raise Exit(code=problem.exit_code) from ended
+
+
+def _problem(ended: BaseException, changes: bool) -> Problem:
+    """Describe why a task ended and what to do next. For a bug, print the traceback first."""
+    if isinstance(ended, Problem):
+        return ended
+    if isinstance(ended, LeftAtQuestion):
+        return Interrupted("interrupted at the question; nothing was changed")
+    if isinstance(ended, KeyboardInterrupt):
+        again = str(ended) or "run the task again: it continues from the cluster's current state"
+        return Interrupted("interrupted", again if changes else "")
+    print(redacted("".join(traceback.format_exception(ended))), file=sys.stderr, end="")
+    seen = "".join(traceback.format_exception_only(ended)).strip()
+    return Failed(
+        f"this is a bug in etcdctl-remote: {seen}",
+        "report it with the traceback above; `audit` shows what was done before the error",
+    )
+
+
+def refuse_flags(arguments: dict[str, object]) -> None:
+    """Refuse bad numbers, and values that look like flags (a value was forgotten, or --help came too late)."""
+    for name, value in arguments.items():
+        if isinstance(value, NoNumber):
+            raise UsageError(f"--{name.replace('_', '-')} {value}: must be a whole number, 1 or more")
+        if name in SPANS and isinstance(value, str) and value[1:2].isdecimal():
+            continue
+        values = value if isinstance(value, list) else [value]
+        flags = [v for v in values if isinstance(v, str) and v.startswith("-") and len(v) > 1]
+        if flags and name != "command":
+            raise UsageError(
+                f"--{name.replace('_', '-')} was given the value {flags[0]!r}, which looks like a flag",
+                "give it a value",
+            )
+
+
+def choose_output(output: str) -> str:
+    """Check --output."""
+    if output not in ("text", "json"):
+        raise UsageError(f"--output {output}: unknown format", "use text or json")
+    return output
+
+
+Body = Callable[..., None]
+
+
+def helps(**texts: str) -> Callable[[Body], Body]:
+    """Set the help of a task's own flags. Write it below `command`."""
+
+    def attach(body: Body) -> Body:
+        vars(body)["help"] = texts
+        return body
+
+    return attach
+
+
+def command(body: Body) -> ShortFlagTask:
+    """Make a function a task: its problems become messages and exit codes."""
+
+    @functools.wraps(body)
+    def run(context: Context, **arguments: Any) -> None:
+        # Invoke turns bytecode caching off, so every run would compile everything again.
+        sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
+        ensure_streams()
+        output = str(arguments.get("output", "text"))
+        changes = "dry_run" in arguments and not (arguments["dry_run"] or context.config.run.dry)
+        with terminable(), naming(arguments.get("inventory", "")), reported(output, changes=changes):
+            refuse_flags(arguments)
+            choose_output(output)
+            if context.config.run.dry:
+                if "dry_run" not in arguments:
+                    raise UsageError(
+                        "--dry: this task has no dry run; nothing was done", "leave out --dry to run the task"
+                    )
+                arguments["dry_run"] = True
+            body(context, **arguments)
+
+    return ShortFlagTask(run, auto_shortflags=False)

@@ -1,0 +1,75 @@
+"""Which inventory a task works with: the flag, the environment, or inventory.yaml here."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import stat
+from pathlib import Path
+
+from ...errors import UsageError
+
+ENVIRONMENT = "ETCDCTLREMOTE_INVENTORY"
+FORMER = "ETCDCTL_REMOTE_INVENTORY"
+"""The older name. etcdctl reads every `ETCDCTL_…` variable, and warns that it does not know this one."""
+DEFAULT = "inventory.yaml"
+INIT = "init --cluster NAME --node NAME=ADDRESS"
+
+
+def inventory_path(given: str) -> Path:
+    """Return the inventory to use. Raise UsageError if it is not a file, or is an example."""
+    set_ = {os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)}
+    if not given and len(set_) > 1:
+        raise UsageError(
+            f"${ENVIRONMENT} and ${FORMER} name different inventories: {' and '.join(sorted(set_))}",
+            f"choose the inventory with -i, or unset one of them: `unset {FORMER}`",
+        )
+    named = given or next(iter(set_), "")
+    try:
+        path = Path(named or DEFAULT).expanduser()
+        mode = path.stat().st_mode
+    except (FileNotFoundError, NotADirectoryError):
+        raise UsageError(
+            f"{path}: no such file",
+            "go to the folder of your inventory, or give its path with -i; for a new cluster, run "
+            f"`{INIT}{inventory_flag(given)}`",
+        ) from None
+    except OSError as error:
+        raise UsageError(f"{path}: cannot be read: {error.strerror}") from error
+    except RuntimeError as error:
+        raise UsageError(f"{named}: {error}") from error
+    if stat.S_ISDIR(mode):
+        raise UsageError(f"{path} is a folder", f"give a file, for example -i {path / DEFAULT}")
+    if stat.S_ISREG(mode):
+        _refuse_example(path)
+    return path
+
+
+def inventory_flag(given: str) -> str:
+    """Return the ` -i PATH` that a printed command needs to use the chosen inventory; "" for the default one.
+
+    A variable may have been set for one command only, so its inventory is named too.
+    """
+    set_ = [os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)]
+    named = [given, *set_] if given else set_
+    if all(os.path.realpath(each) == os.path.realpath(DEFAULT) for each in named):
+        return ""
+    return f" -i {shlex.quote(os.path.expanduser(named[0]))}"  # noqa: PTH111 (Path's raises for an unknown user)
+
+
+def _refuse_example(path: Path) -> None:
+    """Refuse the example inventory and copies of it. In a checkout, the example has the default path."""
+    from ...desired.inventory.examples import example_host
+    from ...desired.inventory.reader import load
+
+    try:
+        host = example_host(load(path))
+    except UsageError:
+        return  # the task reports the mistake when it loads the inventory
+    if host:
+        labs = sorted(Path(".lab").glob(f"*/{DEFAULT}"))
+        lab = f"; to use the lab in this folder, give -i {labs[0]}" if labs else ""
+        raise UsageError(
+            f"{path} is an example, not a real inventory: {host} is an example host name",
+            f"choose your inventory with -i or ${ENVIRONMENT}, or create one with `{INIT} -i FILE`{lab}",
+        )

@@ -1,0 +1,138 @@
+"""The composition root: inventory, hosts, lock, journal, made into the `Session` of a task."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
+from importlib import import_module
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from ...desired.inventory import reader
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Interrupted, Problem, Unreachable, unwrapped
+from ...operations.duties import Duties, StoreUse, looking
+from ...operations.user_interface import UserInterface
+from ...pki.keyring import Keyring
+
+if TYPE_CHECKING:
+    from ...operations.session import Session
+    from ...plan.journal import Journal
+
+
+@contextmanager
+def session(
+    path: Path,
+    duties: Duties,
+    *,
+    ui: UserInterface | None = None,
+    arguments: Mapping[str, object] | None = None,
+    meanwhile: Callable[[], object] = lambda: None,
+) -> Iterator[Session]:
+    """Connect to all hosts of an inventory, and check them as the task's description says.
+
+    `meanwhile` is called while the logins wait for the network: a task loads its modules there.
+    """
+    from ...remote.fleet import Fleet
+
+    ui, cluster = ui or UserInterface(), reader.load(path)
+    with ExitStack() as stack:
+        read_only = duties.mode == "read"
+        journal = None if read_only else stack.enter_context(_run(cluster, duties.task, arguments or {}, ui))
+        # Before any connection is opened: a connection could reuse the number of a passphrase's file descriptor.
+        keys = Keyring(cluster.pki.ca_key, ui.password)
+        fleet, unreachable = Fleet.connect(
+            cluster,
+            read_only=read_only,
+            require_all=False,
+            password=ui.password,
+            tell=ui.tell,
+            meanwhile=lambda: (import_module(".checked_session", __package__), meanwhile()),
+        )
+        stack.enter_context(closing(fleet))
+        from ...operations.session import Session
+        from .checked_session import checked
+
+        connected = Session(cluster, fleet, journal, ui, unreachable, keys=keys)
+        yield stack.enter_context(checked(connected, path, duties))
+
+
+@contextmanager
+def _run(
+    cluster: ClusterSpec, task: str, arguments: Mapping[str, object], ui: UserInterface
+) -> Iterator[Journal]:
+    """Write the start of a run into the journal, and how it ended, whatever ended it."""
+    from ...plan.journal import Journal, beside
+
+    journal = Journal(beside(cluster.source), warn=ui.tell)
+    try:
+        journal.start(task, cluster.name, dict(arguments))
+        yield journal
+    except Problem as problem:
+        journal.end(problem.exit_code, str(problem), problem.code)
+        raise
+    except BaseException as error:
+        if isinstance(unwrapped(error), KeyboardInterrupt):
+            journal.end(130, "interrupted", Interrupted.code)
+        else:
+            journal.end(1, f"{type(error).__name__}: {error}", "bug")
+        raise
+    journal.end(journal.exit)
+
+
+@contextmanager
+def offline(
+    path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
+) -> Iterator[tuple[ClusterSpec, Keyring]]:
+    """Work with the certificates beside an inventory: the journal is kept, no host is asked."""
+    from ...operations.connect import git_secrets
+
+    with recorded(path, task, arguments, ui) as (cluster, _):
+        if not arguments.get("dry_run"):
+            git_secrets.guard(cluster, ui)
+        yield cluster, Keyring(cluster.pki.ca_key, ui.password)
+
+
+@contextmanager
+def changing_store(
+    path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
+) -> Iterator[tuple[ClusterSpec, Keyring]]:
+    """Like `offline`. But a shared store is changed under the cluster's lock, and the hosts record its new file."""
+    duties = Duties(task, needs_all_hosts=False, writes_units=False, clients=None)
+    with ExitStack() as stack:
+        opened = None
+        if reader.load(path).pki.shared and not arguments.get("dry_run"):
+            try:
+                opened = stack.enter_context(session(path, duties, ui=ui, arguments=arguments))
+            except Unreachable as problem:
+                ui.warn(f"this change is NOT SHARED until you run `deploy` from this folder: {problem.what}")
+        if opened:
+            yield opened.cluster, opened.store().keys
+        else:
+            yield stack.enter_context(offline(path, task, arguments, ui))
+
+
+def catch_up(path: Path, ui: UserInterface) -> None:
+    """Take a newer shared store, for a task that reads the store before it connects."""
+    if reader.load(path).pki.shared:
+        with session(path, looking("catch up", store=StoreUse.UNCHECKED), ui=ui):
+            pass
+
+
+@contextmanager
+def recorded(
+    path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
+) -> Iterator[tuple[ClusterSpec, Journal]]:
+    """Load an inventory and open its journal. Contacts no host."""
+    cluster = reader.load(path)
+    with _run(cluster, task, arguments, ui) as journal:
+        yield cluster, journal
+
+
+def addressed(cluster: ClusterSpec, path: Path, ui: UserInterface) -> ClusterSpec:
+    """Fill in the addresses that only the hosts know. Contacts no host if all are known."""
+    if all(node.address or node.dns_name for node in cluster.nodes):
+        return cluster
+    duties = Duties("read addresses", "read", store=StoreUse.UNCHECKED)
+    with session(path, duties, ui=ui) as opened:
+        return opened.cluster

@@ -1,0 +1,292 @@
+"""How a task runs an operation: the question, the progress, the journal and the closing line.
+
+Heavy modules are imported inside the functions, so that `--help` stays fast.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from functools import cache, wraps
+from importlib import import_module
+from inspect import Parameter, Signature, signature
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
+
+from invoke.context import Context
+from invoke.exceptions import Exit
+
+from ...operations.duties import Duties, StoreUse, looking
+from .flags import ShortFlagTask, command, inventory_path
+from .printed_commands import commands
+
+if TYPE_CHECKING:
+    from ...console.output import Output
+    from ...operations.consent import Consent
+    from ...operations.session import Session
+    from ...operations.user_interface import UserInterface
+    from ...plan.canary import CanaryReport
+    from ...plan.events import Event, Listener
+    from ...plan.journal import Journal
+    from ...plan.step import Plan
+
+    Operation = Callable[[Session, Consent], Plan]
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class ChangeFlags:
+    """The flags that every task which changes something has."""
+
+    inventory: str
+    output: str
+    yes: bool
+    dry_run: bool
+    confirm: str = ""
+    """The cluster's name, for plans that are too risky for `yes`."""
+    canary: bool = True
+    """Whether to measure what applications see while a plan disturbs members."""
+    diff: bool = False
+
+    @property
+    def noted(self) -> dict[str, object]:
+        """The flags to record in the journal. Of `confirm`, only whether it was given."""
+        return {"yes": self.yes, "dry_run": self.dry_run, "confirm": bool(self.confirm)}
+
+
+FLAGS = {
+    "inventory": "",
+    "output": "text",
+    "confirm": "",
+    "yes": False,
+    "dry_run": False,
+    "no_canary": False,
+    "diff": False,
+}
+"""The flags of every task that may disturb a member, with their defaults."""
+
+
+def changing(body: Callable[..., None]) -> ShortFlagTask:
+    """Make a function a task with `FLAGS` added to its own flags. It receives them as `asked`."""
+
+    @wraps(body)
+    def run(context: Context, **given: Any) -> None:
+        flags: dict[str, Any] = {name: given.pop(name, default) for name, default in FLAGS.items()}
+        canary = not flags.pop("no_canary")
+        body(context, ChangeFlags(**flags, canary=canary), **given)
+
+    shared = [Parameter(name, Parameter.KEYWORD_ONLY, default=default) for name, default in FLAGS.items()]
+    own = [each for name, each in signature(body).parameters.items() if name != "asked"]
+    run.__dict__["__signature__"] = Signature([*own, *shared])
+    return command(run)
+
+
+def changing_without_question(body: Callable[..., None]) -> ShortFlagTask:
+    """Make a function a task that changes something without asking. It accepts --yes, which scripts pass."""
+
+    @wraps(body)
+    def run(context: Context, **given: Any) -> None:
+        given.pop("yes", None)
+        body(context, **given)
+
+    yes = Parameter("yes", Parameter.KEYWORD_ONLY, default=False)
+    run.__dict__["__signature__"] = Signature([*signature(body).parameters.values(), yes])
+    run.__dict__["help"] = {
+        **vars(body).get("help", {}),
+        "yes": "has no effect: this task needs no confirmation",
+    }
+    return command(run)
+
+
+class Deferred(Generic[P, T]):
+    """An operation whose modules are loaded while the logins wait for the network. Decorates what returns it."""
+
+    def __init__(self, load: Callable[[], Callable[P, T]]) -> None:
+        self.load = cache(load)
+
+    def __call__(self, *args: P.args, **options: P.kwargs) -> T:
+        return self.load()(*args, **options)
+
+
+def _load(operation: object, *modules: str) -> None:
+    if isinstance(operation, Deferred):
+        operation.load()
+    for module in modules:
+        import_module(module, __package__)
+
+
+def screen(output: str) -> Output:
+    """Return the output for the chosen format."""
+    from ...console.output import Output
+
+    return Output("json" if output == "json" else "text", commands=commands())
+
+
+def look(
+    task: str,
+    operation: Callable[[Session], T],
+    inventory: str,
+    output: str,
+    store: StoreUse = StoreUse.OPTIONAL,
+) -> T:
+    """Run an operation that changes nothing. Unreachable hosts are skipped."""
+    from .open_session import session
+
+    ui = user_interface(screen(output))
+    with session(
+        inventory_path(inventory), looking(task, store=store), ui=ui, meanwhile=lambda: _load(operation)
+    ) as opened:
+        return operation(opened)
+
+
+def change(
+    duties: Duties,
+    operation: Operation,
+    asked: ChangeFlags,
+    done: str,
+    *,
+    noted: Mapping[str, object] | None = None,
+    quiet: bool = False,
+) -> None:
+    """Run an operation that changes something: progress, consent, journal, a closing line.
+
+    With `quiet`, print nothing if there is nothing to do (for cron).
+    """
+    from ...console.progress import progress
+    from ...plan.events import broadcast
+    from .open_session import session
+
+    out = screen(asked.output)
+    path = inventory_path(asked.inventory)
+    with progress(out) as listen, canary_listener(out) as seen:
+        ui = replace(user_interface(out, broadcast(listen, seen)), canary=asked.canary)
+        if quiet:
+            ui = replace(ui, tell=lambda line: None)
+        duties = replace(duties, mode="read") if asked.dry_run else duties
+        arguments = {**asked.noted, **(noted or {})}
+        with session(
+            path,
+            duties,
+            ui=ui,
+            arguments=arguments,
+            meanwhile=lambda: _load(
+                operation, "...operations.connect.perform", "...operations.records.recorder", "jinja2"
+            ),
+        ) as opened:
+            from ...operations.connect.perform import perform
+
+            consent = replace(
+                consent_on(
+                    out, yes=asked.yes, dry_run=asked.dry_run, journal=opened.journal, diffs=asked.diff
+                ),
+                cluster=opened.cluster.name,
+                confirm=asked.confirm,
+                unedited=opened.unedited,
+            )
+            todo = perform(opened, consent, duties, operation)
+            if (todo.incomplete or (seen.report and seen.report.lost_writes)) and opened.journal:
+                opened.journal.exit = 1
+    if quiet and not todo and not todo.incomplete and asked.output != "json":
+        return
+    if asked.dry_run:
+        show_plan(out, todo, diffs=asked.diff or not out.width)
+    else:
+        finish(out, todo, done, seen.report, seen.stopped)
+
+
+class CanaryListener:
+    """Collects the canary's report, and the hosts on which an outage is expected."""
+
+    report: CanaryReport | None = None
+
+    def __init__(self) -> None:
+        self.stopped: set[str] = set()
+        """The hosts whose etcd some step stopped or restarted."""
+
+    def __call__(self, event: Event) -> None:
+        from ...plan.events import StepStarted, Watched
+
+        if isinstance(event, Watched):
+            self.report = event.report
+        if isinstance(event, StepStarted) and event.stops:
+            self.stopped.add(event.host)
+
+
+@contextmanager
+def canary_listener(out: Output) -> Iterator[CanaryListener]:
+    """Listen while a task runs. If the task fails, show the canary's report so far before the error."""
+    seen = CanaryListener()
+    try:
+        yield seen
+    except BaseException:
+        if seen.report:
+            from ...console.canary import summary
+
+            out.note(summary(seen.report, seen.stopped))
+        raise
+
+
+def finish(
+    out: Output, todo: Plan, done: str, seen: CanaryReport | None = None, stopped: Collection[str] = ()
+) -> None:
+    """Show the result and the canary's report. Exit 1 if the plan was incomplete or the canary saw harm."""
+    from ...console import canary
+    from ...console.plans import document
+
+    if todo.left_out or not todo:
+        tell_notes(out, todo.notes)
+    end = done if todo else "nothing to do"
+    if todo.left_out:
+        end = f"{done if todo else 'nothing was started'}; left out: {' '.join(todo.left_out)}"
+    found = canary.document(seen) if seen else {}
+    lines = [f"{todo.title}: {end}", *([canary.summary(seen, stopped)] if seen else [])]
+    out.result("\n".join(lines), {**document(todo), **found})
+    if todo.incomplete or (seen and seen.lost_writes):
+        raise Exit(code=1)
+
+
+def tell_notes(out: Output, notes: Iterable[str]) -> None:
+    """Show each note as a warning, unless it only states a fact."""
+    from ...plan.step import Fact
+
+    for note in notes:
+        (out.note if isinstance(note, Fact) else out.warn)(note)
+
+
+def user_interface(out: Output, listen: Listener | None = None) -> UserInterface:
+    """Connect an operation to the screen. It can ask for a password only if there is a terminal."""
+    from ...console.ask import TerminalAsker
+    from ...operations.user_interface import UserInterface
+
+    asker = TerminalAsker(out)
+    password = asker.password if asker.present else None
+    return UserInterface(
+        tell=out.note, warn=out.warn, password=password, listen=listen or (lambda event: None)
+    )
+
+
+def consent_on(
+    out: Output, *, yes: bool, dry_run: bool, journal: Journal | None = None, diffs: bool = False
+) -> Consent:
+    """Show the plan and record it before asking, so that the journal also has declined plans."""
+    from ...console.ask import TerminalAsker
+    from ...console.plans import PlanView
+    from ...operations.consent import Consent
+
+    def show(todo: Plan) -> None:
+        out.inform(PlanView(todo, diffs))
+        if journal:
+            journal.plan(todo)
+
+    return Consent(show, TerminalAsker(out), yes=yes, dry_run=dry_run)
+
+
+def show_plan(out: Output, todo: Plan, *, diffs: bool = True) -> None:
+    """Show a plan as the result. Exit 1 if the plan would leave a member out or unhealthy."""
+    from ...console.plans import PlanView, document
+
+    out.result(PlanView(todo, diffs), document(todo))
+    if todo.incomplete:
+        raise Exit(code=1)

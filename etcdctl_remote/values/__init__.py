@@ -1,0 +1,1 @@
+"""Values that every layer handles: secrets, sizes, coded sentences and untrusted text."""

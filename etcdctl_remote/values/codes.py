@@ -1,0 +1,46 @@
+"""Sentences with a code for scripts. A sentence may be reworded; its code never changes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import ParamSpec
+
+_P = ParamSpec("_P")
+
+
+class Coded(str):
+    """A sentence whose code stands beside it in JSON. Write the code out: `tests/unit/values/test_codes.py` pins it."""
+
+    code: str
+
+    def __new__(cls, code: str, sentence: str) -> Coded:
+        """Take the code first, so that a long sentence does not hide it."""
+        made = super().__new__(cls, sentence)
+        made.code = code
+        return made
+
+    def __getnewargs__(self) -> tuple[str, str]:  # type: ignore[override]
+        return self.code, str(self)
+
+
+def coded(code: str, sentences: Iterable[str]) -> Iterator[Coded]:
+    """Give several sentences the same code."""
+    return (Coded(code, sentence) for sentence in sentences)
+
+
+def reports(code: str) -> Callable[[Callable[_P, Mapping[str, str]]], Callable[_P, dict[str, str]]]:
+    """Decorate a check that returns a sentence for each host, so that all have this code."""
+    return lambda check: (
+        lambda *args, **named: {host: Coded(code, said) for host, said in check(*args, **named).items()}
+    )
+
+
+def quoting(cause: str, sentence: str) -> str:
+    """Give a sentence the code of the cause that it quotes, if that has one."""
+    return Coded(code, sentence) if (code := code_of(cause)) else sentence
+
+
+def code_of(sentence: str) -> str | None:
+    """Return the code of a sentence; None if there is nothing to say."""
+    code: str | None = getattr(sentence, "code", None)
+    return code

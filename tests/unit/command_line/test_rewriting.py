@@ -1,0 +1,98 @@
+"""The forms that people type, and what the Tab key offers."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+
+from etcdctl_remote.command_line.rewriting import rewritten
+from etcdctl_remote.tasks.completion import FILES, candidates
+from tests.cluster.screen import screen
+from tests.unit.program import CHECKOUT, PROGRAM, run
+
+INVENTORY = 'cluster: prod\nversion: "3.6.18"\nnodes: {alpha: 10.0.0.11, beta: 10.0.0.12, gamma: 10.0.0.13}\n'
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        ("-i a.yaml backup list --check", "backup.list -i a.yaml --check"),
+        ("--inventory=a.yaml -o json status", "status --inventory=a.yaml -o json"),
+        ("overview a.yaml -o json b.yaml", "overview --file=a.yaml -o json --file=b.yaml"),
+        ("-i a.yaml backup -y deploy", "-i a.yaml backup -y deploy"),
+        ("-i a.yaml may --act restart", "may -i a.yaml --act restart"),
+        ("certs backup", "certs backup"),
+        ("health status", "health status"),
+        ("-i a.yaml", "-i a.yaml"),
+    ],
+)
+def test_typed_forms_become_invokes(typed, meant):
+    assert rewritten(typed.split()) == meant.split()
+
+
+@pytest.mark.parametrize("program", [PROGRAM, CHECKOUT])
+def test_a_repeatable_flag_without_a_value_does_not_select_everything(program, tmp_path):
+    done = run(
+        "restore", "--from", "latest", "--prefix", "--confirm", "prod", folder=tmp_path, program=program
+    )
+    assert done.returncode != 0
+    assert "--prefix needed value" in done.stderr
+
+
+@pytest.mark.parametrize("program", [PROGRAM, CHECKOUT])
+def test_both_programs_take_these_forms(program, tmp_path):
+    (tmp_path / "a.yaml").write_text(INVENTORY)
+    done = run("-i", "a.yaml", "backup", "list", folder=tmp_path, program=program)
+    assert (done.returncode, "there is no drilled backup" in done.stdout) == (0, True), done.stderr
+
+
+@pytest.fixture
+def folder(tmp_path, monkeypatch):
+    (tmp_path / "inventory.yaml").write_text(INVENTORY)
+    (tmp_path / "other.yaml").write_text(INVENTORY.replace("alpha", "delta"))
+    (tmp_path / "backups").mkdir()
+    for name in ("prod-20260101T000000Z.db", "prod-20260101T000000Z.db.json", "$(reboot).db"):
+        (tmp_path / "backups" / name).touch()
+    monkeypatch.chdir(tmp_path)
+    return tmp_path
+
+
+@pytest.mark.parametrize(
+    ("typed", "offered"),
+    [
+        ("resta", ["restart"]),
+        ("status --w", ["--watch"]),
+        ("restart --node ", ["alpha", "beta", "gamma"]),
+        ("restart -i other.yaml --node d", ["delta"]),
+        ("restart -i missing.yaml --node ", []),
+        ("restore --from ", ["latest", "prod-20260101T000000Z.db"]),
+        ("restore --from ./", [FILES]),
+        ("upgrade --to ", ["3.7.5"]),
+        ("status -i ", [FILES]),
+        ("help trou", ["troubleshooting"]),
+    ],
+)
+def test_completion_offers(folder, typed, offered):
+    assert candidates(typed.split(" ")) == offered
+
+
+@pytest.mark.parametrize(
+    ("shell", "load"),
+    [
+        ("bash --norc --noprofile", "source <(etcdctl-remote completion bash)"),
+        ("zsh -f", "autoload compinit; compinit -D -u; source <(etcdctl-remote completion zsh)"),
+        ("fish -N", "etcdctl-remote completion fish | source"),
+    ],
+    ids=["bash", "zsh", "fish"],
+)
+def test_the_tab_key_completes_nodes_and_files(folder, shell, load):
+    if not all(map(shutil.which, ("tmux", shell.split()[0]))):
+        pytest.skip("`scripts/setup test` installs tmux and the shells")
+    with screen(folder, 200, shell=shell, HOME=str(folder)) as shown:
+        shown.type(f"{load}; echo load''ed", "Enter")
+        shown.wait_for("loaded")
+        shown.type("etcdctl-remote -i oth", "Tab")
+        shown.wait_for("-i other.yaml")
+        shown.type("restart --node d", "Tab")
+        shown.wait_for("--node delta")

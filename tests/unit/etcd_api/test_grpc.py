@@ -1,0 +1,104 @@
+"""A member that stops or is slow, played from frames on a fake clock."""
+
+from __future__ import annotations
+
+import struct
+
+import hpack
+import pytest
+from hyperframe import frame
+
+from etcdctl_remote.etcd_api import grpc, protobuf
+from etcdctl_remote.etcd_api.gateway import Closing
+from etcdctl_remote.observed.certificates import tls
+from etcdctl_remote.observed.keys import text
+
+RANGE = "/v3/kv/range"
+PING = frame.PingFrame().serialize()
+STOPPING = frame.GoAwayFrame(last_stream_id=2**31 - 1).serialize() + PING
+
+
+class Line:
+    """A tunnel on which each piece takes so many seconds, and its clock."""
+
+    def __init__(self, pieces, seconds):
+        self.pieces, self.seconds, self.now = iter(pieces), seconds, 0
+
+    def monotonic(self):
+        return self.now
+
+    def settimeout(self, seconds):
+        self.timeout = seconds
+
+    def send(self, data):
+        pass
+
+    def recv(self, size):
+        self.now += self.seconds
+        if self.seconds > self.timeout:
+            raise TimeoutError
+        return next(self.pieces, b"")
+
+
+@pytest.fixture
+def member(monkeypatch):
+    def connect(pieces, seconds=0, **options):
+        line = Line(pieces, seconds)
+        for module in (grpc, tls):
+            monkeypatch.setattr(module, "time", line)
+        return grpc.Grpc(line, None, "etcd", 10, **options)
+
+    return connect
+
+
+def cut(data, size):
+    return [data[at : at + size] for at in range(0, len(data), size)]
+
+
+def answer(value):
+    encode, body = hpack.Encoder().encode, protobuf.message({2: protobuf.message({5: value})})
+    frames = [
+        frame.HeadersFrame(1, encode({":status": "200"}), flags=["END_HEADERS"]),
+        *(frame.DataFrame(1, each) for each in cut(struct.pack(">BI", 0, len(body)) + body, 16384)),
+        frame.HeadersFrame(1, encode({"grpc-status": "0"}), flags=["END_HEADERS", "END_STREAM"]),
+    ]
+    return b"".join(each.serialize() for each in frames)
+
+
+def value_from(etcd, key=b"a"):
+    return etcd.ask(RANGE, {"key": text(key)})["kvs"][0]["value"]
+
+
+@pytest.mark.parametrize("size", [1, 20, 1000])
+def test_an_answer_before_a_goaway_counts_and_the_next_request_learns_of_the_stop(member, size):
+    etcd = member(cut(answer(b"x") + STOPPING, size))
+    assert value_from(etcd) == text(b"x")
+    with pytest.raises(Closing):
+        value_from(etcd)
+
+
+def test_an_invalid_frame_is_not_taken_for_a_stop(member):
+    with pytest.raises(ConnectionError, match="not a valid gRPC response"):
+        value_from(member([frame.ContinuationFrame(1).serialize()]))
+
+
+def test_a_large_answer_may_take_minutes(member):
+    value = bytes(1_500_000)
+    assert value_from(member(cut(answer(value), 10_000), seconds=1)) == text(value)
+
+
+def test_a_member_may_be_silent_only_while_a_large_request_travels(member):
+    assert value_from(member([answer(b"x")], seconds=16), bytes(60_000)) == text(b"x")
+    with pytest.raises(TimeoutError):
+        value_from(member([answer(b"x")], seconds=16))
+
+
+@pytest.mark.parametrize("pieces", [cut(answer(bytes(100_000)), 1000), [PING] * 20], ids=["data", "pings"])
+def test_a_trickle_times_out(member, pieces):
+    with pytest.raises(TimeoutError, match="not finished after 15 s"):
+        value_from(member(pieces, seconds=1))
+
+
+def test_an_answer_beyond_the_limit_is_refused(member):
+    with pytest.raises(ConnectionError, match="larger than 1 MiB"):
+        value_from(member(cut(answer(bytes(1 << 20)), 65536), limit=1 << 20))

@@ -1,0 +1,28 @@
+"""What a member sends by gRPC is data: any bytes give an answer or a ValueError."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdctl_remote.etcd_api import protobuf
+from etcdctl_remote.etcd_api.messages import METHODS, decode, encode
+from etcdctl_remote.values.secret import Secret
+
+
+@given(st.dictionaries(st.integers(1, 1000), st.integers(0, 2**64 - 1) | st.binary()))
+def test_fields_are_read_as_they_were_written(values):
+    assert dict(protobuf.fields(protobuf.message(values))) == values
+
+
+@given(st.sampled_from(list(METHODS.values())), st.binary(max_size=200))
+def test_any_bytes_give_only_known_fields_or_a_value_error(method, data):
+    with suppress(ValueError):
+        assert decode(method.answer, data).keys() <= method.answer.keys()
+
+
+def test_a_request_has_the_bytes_that_protobuf_specifies():
+    body = {"name": "a", "password": Secret(b"bc"), "options": {"no_password": True}}
+    assert encode(METHODS["/v3/auth/user/add"].request, body) == b"\x0a\x01a\x12\x02bc\x1a\x02\x08\x01"

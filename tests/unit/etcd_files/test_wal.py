@@ -1,0 +1,185 @@
+"""Where a member's log ends, whatever the last thing was that happened to it."""
+
+from __future__ import annotations
+
+import os
+import struct
+import subprocess
+from copy import copy
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from etcdctl_remote import scripts
+from etcdctl_remote.etcd_files import wal
+from etcdctl_remote.etcd_files.wal import LONGEST, HardState, Reading, Tail, crc32c
+from tests.shells import runs, sh
+from tests.unit.observed.bolt import PAGE, database
+from tests.unit.observed.wal_records import MEMBER, Log
+from tests.waiting import PATIENCE
+
+
+def tail(file: bytes, piece: int = 1 << 20) -> Tail:
+    """Read a file in pieces."""
+    reading = Reading()
+    for at in range(0, len(file), piece):
+        if not reading.ended:
+            reading.take(file[at : at + piece])
+    return reading.tail
+
+
+def filled(entries: int = 5) -> Log:
+    """A log that knows of its first entry only that it is committed."""
+    log = Log().entry(2, 1).state(2, 7, 1)
+    for index in range(2, entries + 1):
+        log.entry(2, index, b"written %d" % index * index)
+    return log
+
+
+def test_crc32c_matches_the_standard_check_value() -> None:
+    """By the example that everybody gives; and it goes on."""
+    assert crc32c(b"123456789") == 0xE3069283
+    assert crc32c(b"6789", crc32c(b"12345")) == 0xE3069283
+
+
+def test_tail_includes_uncommitted_entries() -> None:
+    """The last entry, what is known to be committed, and where to go on."""
+    log = filled()
+    assert tail(log.file) == Tail(2, 5, HardState(2, 7, 1), len(log.text), log.crc, MEMBER, cluster=1 << 63)
+    assert tail(log.text) == tail(log.file), "also where nothing is reserved behind it"
+
+
+def test_appended_commit_records_are_read_back_as_valid_records() -> None:
+    """After it the log ends: whatever stands there already is not read."""
+    log = filled()
+    found = tail(log.file)
+    changed = log.text + found.committing + b"\xff" * 64
+    assert changed.startswith(log.promoted(2, 6).state(2, 7, 6).text)
+    assert tail(changed) == replace(found, index=6, state=HardState(2, 7, 6), end=len(log.text), crc=log.crc)
+
+
+@settings(max_examples=40, deadline=None)
+@given(st.integers(1, 400), st.integers(1, 8))
+def test_tail_is_the_same_for_any_chunk_size(piece: int, entries: int) -> None:
+    """As they come through a connection."""
+    log = filled(entries)
+    assert tail(log.file, piece) == tail(log.file)
+
+
+def test_overwriting_entry_discards_later_entries() -> None:
+    """A new leader had less: what this member had beyond is void."""
+    assert tail(filled(9).entry(3, 4).file).index == 4
+
+
+def test_snapshot_record_beyond_the_entries_sets_the_last_index() -> None:
+    """Who was behind gets it instead of entries: his log goes as far, and in that term."""
+    found = tail(filled().snapshot(34, 3).state(3, 0, 34).file)
+    assert (found.term, found.index, found.state.commit) == (3, 34, 34)
+    own = tail(filled(9).state(2, 7, 9).snapshot(6, 2).file)
+    assert (own.term, own.index) == (2, 9)
+
+
+def test_empty_new_segment_takes_the_last_index_from_the_previous_one() -> None:
+    """That begins with the state; the file before tells how far the log goes."""
+    before = filled()
+    last = Log(before.crc).state(2, 7, 4)
+    found = tail(last.file)
+    assert (found.index, found.entries) == (0, False)
+    joined = found.after(tail(before.file))
+    assert (joined.term, joined.index) == (2, 5)
+    assert (joined.end, joined.crc, joined.state) == (len(last.text), last.crc, HardState(2, 7, 4))
+    own = tail(last.snapshot(3, 2).file)
+    assert own.after(tail(before.file)).index == 5, "a snapshot of its own is no end"
+
+
+@pytest.mark.parametrize("kind", ["entry", "state"])
+def test_partly_written_last_record_is_ignored(kind: str) -> None:
+    """At each byte: all before it counts, and the next record can go in its place."""
+    whole = filled()
+    longer = copy(whole)
+    longer.entry(2, 6, b"written 6" * 9) if kind == "entry" else longer.state(2, 7, 5)
+    for cut in range(len(whole.text), len(longer.text) - 8):
+        assert tail(longer.text[:cut] + bytes(4096)) == tail(whole.file), f"cut at {cut}"
+
+
+def test_records_after_a_torn_sector_are_ignored() -> None:
+    """The power went: a sector is empty, those behind it are not. What etcd would not read does not count."""
+    log = filled(3)
+    whole = copy(log)
+    log.entry(2, 4, b"w" * 2000).entry(2, 5).entry(2, 6)
+    sector = len(whole.text) // 512 * 512 + 1024
+    torn = log.text[:sector] + bytes(512) + log.text[sector + 512 :]
+    assert tail(torn + bytes(4096)) == tail(whole.file)
+    assert tail(log.file).index == 6
+
+
+def test_value_of_zeros_is_not_taken_for_a_torn_write() -> None:
+    """Its sum says so."""
+    assert tail(filled(3).entry(2, 4, bytes(5000)).entry(2, 5).file).index == 5
+
+
+def test_reading_stops_at_the_size_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    """What comes beyond any file of etcd's is not read, and a record that claims to be longer is not waited for."""
+    whole = filled()
+    assert tail(whole.text + struct.pack("<q", LONGEST) + b"x" * 99) == tail(whole.file)
+    monkeypatch.setattr(wal, "LONGEST", len(whole.text))
+    reading = Reading()
+    reading.take(copy(whole).entry(2, 6).text)
+    assert reading.ended
+    assert reading.tail == tail(whole.file)
+
+
+def test_empty_or_preallocated_file_has_no_entries() -> None:
+    """An empty file, or one that is reserved only."""
+    assert tail(b"") == tail(bytes(64)) == Tail(0, 0, HardState(), 0, 0, 0, entries=False)
+
+
+def sent(data: Path, back: int) -> list[bytes]:
+    words = sh(scripts.load("restore/send_log"), data, "", back)
+    return subprocess.run(words, capture_output=True, check=True, timeout=PATIENCE).stdout.split(b"\n", 2)
+
+
+@runs("restore/send_log", "restore/send_log.owner")
+def test_database_size_is_the_used_size_not_the_file_size(tmp_path: Path) -> None:
+    """What it holds counts, not the file, which etcd makes larger; the file's size where that is no database."""
+    for folder in ("wal", "snap"):
+        (tmp_path / "member" / folder).mkdir(parents=True)
+    (tmp_path / "member/wal/0.wal").touch()
+    for content, size in ((database(size=16 << 20), 4 * PAGE), (b"torn" * 4096, 4 * 4096), (b"", 0)):
+        (tmp_path / "member/snap/db").write_bytes(content)
+        words = sh(scripts.load("restore/send_log"), tmp_path, "", 0)
+        done = subprocess.run(words, capture_output=True, check=True)
+        assert done.stdout.split()[1] == b"%d" % size
+        assert not done.stderr
+
+
+def test_newest_wal_file_is_sent_with_its_name(tmp_path: Path) -> None:
+    """With its name and its time; nothing where there are not so many; an error where there is none."""
+    log = tmp_path / "member/wal"
+    log.mkdir(parents=True)
+    for name in ("0.wal", "1.wal", "0.tmp", "1.wal.broken", "zzz.wal"):
+        (log / name).write_text(f"{name}\n")
+    assert [sent(tmp_path, back)[1:] for back in (0, 1)] == [[b"1.wal", b"1.wal\n"], [b"0.wal", b"0.wal\n"]]
+    assert sent(tmp_path, 2) == [b""]
+    (tmp_path / "none").mkdir()
+    with pytest.raises(subprocess.CalledProcessError):
+        sent(tmp_path / "none", 0)
+
+
+@pytest.mark.parametrize("pipe", ["wal/0.wal", "snap/db"])
+@runs()
+def test_named_pipe_in_place_of_a_file_does_not_block(tmp_path: Path, pipe: str) -> None:
+    """In a log's place it is an error, in a database's that has no size."""
+    for folder in ("wal", "snap"):
+        (tmp_path / "member" / folder).mkdir(parents=True)
+    os.mkfifo(tmp_path / "member" / pipe)
+    if pipe == "snap/db":
+        (tmp_path / "member/wal/0.wal").write_text("log")
+        assert sent(tmp_path, 0)[0].split()[1:] == [b"0"]
+        assert sent(tmp_path, 0)[1:] == [b"0.wal", b"log"]
+    else:
+        with pytest.raises(subprocess.CalledProcessError):
+            sent(tmp_path, 0)

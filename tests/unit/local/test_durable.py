@@ -1,0 +1,37 @@
+"""Syncing on this computer. Linux has no F_FULLFSYNC, so these tests play macOS's answers to it."""
+
+from __future__ import annotations
+
+import errno
+import fcntl
+import os
+from contextlib import nullcontext
+
+import pytest
+
+from etcdctl_remote.local import durable
+
+F_FULLFSYNC = 51
+
+
+@pytest.mark.parametrize(
+    ("answer", "calls"),
+    [(0, ["full"]), (errno.ENOTSUP, ["full", "fsync"]), (errno.EIO, ["full"])],
+    ids=["a disk", "a network share", "a failing disk"],
+)
+def test_sync_uses_f_fullfsync_on_macos_and_falls_back_to_fsync(answer, calls, monkeypatch):
+    """A file system without the call gets `fsync`; an error of the disk is not hidden behind it."""
+    seen = []
+
+    def control(descriptor, command):
+        assert (descriptor, command) == (7, F_FULLFSYNC)
+        seen.append("full")
+        if answer:
+            raise OSError(answer, os.strerror(answer))
+
+    monkeypatch.setattr(fcntl, "F_FULLFSYNC", F_FULLFSYNC, raising=False)
+    monkeypatch.setattr(fcntl, "fcntl", control)
+    monkeypatch.setattr(os, "fsync", lambda descriptor: seen.append("fsync"))
+    with pytest.raises(OSError, match="Input/output") if answer == errno.EIO else nullcontext():
+        durable.sync(7)
+    assert seen == calls

@@ -1,0 +1,92 @@
+"""Which keys a restore writes, and what it needs to be confirmed."""
+
+from __future__ import annotations
+
+from hashlib import sha256
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.console.plans import LISTED, PlanView
+from etcdctl_remote.errors import UsageError
+from etcdctl_remote.observed.keys import KeyValue, Selection
+from etcdctl_remote.operations.backups.fetch import FetchedBackup
+from etcdctl_remote.operations.recovery.restore_keys import KeyRequest, patronis_own, plan
+from etcdctl_remote.plan.steps.keys import WriteKeys
+from tests.unit.operations.clients.patroni_keys import PREFIX, keys, member, scopes
+
+FORMER = [
+    KeyValue(b"gone", b"1", modified=3),
+    KeyValue(b"same", b"1"),
+    KeyValue(b"changed", b"1"),
+    KeyValue(b"had-lease", b"1", leased=True),
+    KeyValue(b"has-lease", b"1"),
+]
+PRESENT = [
+    KeyValue(key, sha256(value).digest(), key == b"has-lease", 9)
+    for key, value in {b"same": b"1", b"changed": b"2", b"has-lease": b"2", b"new": b"2"}.items()
+]
+
+
+def planned(former=FORMER, source=5, overwrite=False):
+    both = ({each.key: each for each in some} for some in (former, PRESENT))
+    return plan(KeyRequest(Selection(), source, overwrite), *both, WriteKeys("n1", "", (), None))
+
+
+def test_by_default_only_missing_keys_without_a_lease_are_created():
+    todo = planned()
+    assert [step.keys for step in todo.steps] == [(KeyValue(b"gone", b"1", modified=0),)]
+    assert todo.dangers == ()
+    assert (
+        todo.notes[0] == "missing: 1; with another value: 1; unchanged: 1; only in the cluster, and kept: 1"
+    )
+    assert todo.notes[1].endswith("`--overwrite`: changed")
+    assert todo.notes[2].endswith(": had-lease has-lease")
+
+
+def test_overwriting_needs_the_name_and_compares_the_present_revision():
+    todo = planned(overwrite=True)
+    assert todo.steps[1].keys == (KeyValue(b"changed", b"1", modified=9),)
+    assert [danger.code for danger in todo.dangers] == ["loses-writes"]
+
+
+def test_a_backup_of_unknown_origin_needs_the_name():
+    todo = planned(source=FetchedBackup(Path(), "x.db", doubt="it has no manifest"))
+    assert [danger.code for danger in todo.dangers] == ["unverified-backup"]
+
+
+def test_a_mistyped_key_beside_a_good_one_is_named():
+    request = KeyRequest(Selection((b"go", b"/x/"), (b"gone", b"typo")), 5)
+    todo = plan(request, {b"gone": FORMER[0]}, {}, WriteKeys("n1", "", (), None))
+    assert todo.notes[1] == "revision 5 has nothing for /x/ typo: check the spelling"
+
+
+def test_a_selection_that_matches_nothing_is_an_error():
+    with pytest.raises(UsageError, match="revision 5 has none of these keys"):
+        planned(former=[])
+
+
+@pytest.mark.parametrize("width", [None, 80])
+def test_the_question_lists_the_first_keys(width):
+    todo = planned([KeyValue(b"k%03d" % number, b"") for number in range(100)])
+    shown = PlanView(todo, diffs=False).text(width=width)
+    assert shown.count("+k") == LISTED
+    assert f"and {100 - LISTED} more" in shown
+    assert PlanView(todo, diffs=True).text(width=width).count("+k") == 100
+
+
+@pytest.mark.parametrize(
+    ("running", "config", "restored"),
+    [
+        (True, {"ttl": 60}, {b"config"}),
+        (True, {"standby_cluster": {"host": "far"}}, set()),
+        (False, {"ttl": 60}, {b"config", b"initialize"}),
+    ],
+)
+def test_no_key_comes_back_that_could_change_patronis_primary(running, config, restored):
+    former = {
+        each.key: each for each in keys({}, config=config, sync={"leader": "a"}, failover={"member": "a"})
+    }
+    own = set(patronis_own(former, scopes({"b": member()}) if running else {}))
+    todo = plan(KeyRequest(Selection(), 5), former, {}, WriteKeys("n1", "", (), None), own)
+    assert {each.key.removeprefix(PREFIX) for step in todo.steps for each in step.keys} == restored

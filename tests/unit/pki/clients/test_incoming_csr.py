@@ -1,0 +1,112 @@
+"""Requests for certificates: the key is taken, and nothing else."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+from cryptography.hazmat.primitives.serialization import Encoding
+from cryptography.x509.oid import NameOID
+
+from etcdctl_remote.errors import UsageError
+from etcdctl_remote.pki.authority import Authority
+from etcdctl_remote.pki.clients.applications import IssueOptions, application
+from etcdctl_remote.pki.clients.incoming_csr import requested_key
+from etcdctl_remote.pki.inspect import read_leaf
+from tests.simulation.fake_hosts import cluster_spec
+from tests.unit.pki.stores import NOW
+
+WEAK = 1024
+
+
+def request(key: Any, encoding: Encoding = Encoding.PEM) -> bytes:
+    """A request that asks for far more than a client needs."""
+    subject = x509.Name(
+        [
+            x509.NameAttribute(NameOID.COMMON_NAME, "root"),
+            x509.NameAttribute(NameOID.ORGANIZATION_NAME, "system:masters"),
+        ]
+    )
+    builder = (
+        x509.CertificateSigningRequestBuilder(subject)
+        .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+        .add_extension(x509.SubjectAlternativeName([x509.DNSName("evil.example")]), critical=False)
+    )
+    digest = None if isinstance(key, ed25519.Ed25519PrivateKey) else hashes.SHA256()
+    return builder.sign(key, digest).public_bytes(encoding)
+
+
+@pytest.mark.parametrize("encoding", [Encoding.PEM, Encoding.DER])
+def test_nothing_but_the_key_is_copied(encoding: Encoding) -> None:
+    """Neither the extensions, nor the subject: what was asked for here decides."""
+    key = ec.generate_private_key(ec.SECP256R1())
+    taken = requested_key(request(key, encoding), "f", ("client",))
+    profile = application(cluster_spec(), IssueOptions("app", names="app.example")).profile
+    leaf = read_leaf(Authority.create("ca", "ecdsa-p256", 10, NOW).certify(profile, taken, NOW))
+    assert leaf.certificate.public_key() == key.public_key()
+    assert leaf.certificate.subject.rfc4514_string() == "CN=app"
+    assert leaf.names == {"app.example"}
+    assert leaf.usages == ("client",)
+    basic = leaf.certificate.extensions.get_extension_for_class(x509.BasicConstraints).value
+    assert not basic.ca
+
+
+def test_utf_16_request_is_accepted() -> None:
+    """`openssl req … > app.csr` in Windows PowerShell is UTF-16."""
+    key = ec.generate_private_key(ec.SECP256R1())
+    saved = request(key).decode().replace("\n", "\r\n").encode("utf-16")
+    assert requested_key(saved, "f", ("client",)) == key.public_key()
+
+
+def test_a_request_whose_signature_is_wrong_is_refused() -> None:
+    """Whoever sent it does not prove to have the key."""
+    der = bytearray(request(ec.generate_private_key(ec.SECP256R1()), Encoding.DER))
+    place = der.index(b"evil.example")
+    der[place] ^= 1
+    with pytest.raises(UsageError, match="its signature does not match its key"):
+        requested_key(bytes(der), "f", ("client",))
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        b"",
+        b"garbage",
+        b"-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----\n",
+        b"-----BEGIN PRIVATE KEY-----\nAAAA\n",
+        b"-----BEGIN CERTIFICATE-----\nAAAA\n",
+    ],
+)
+def test_garbage_is_refused(content: bytes) -> None:
+    """With the file's name, and how to make a request."""
+    with pytest.raises(UsageError, match="f is not a certificate signing request") as caught:
+        requested_key(content, "f", ("client",))
+    assert "openssl req -new" in caught.value.hint
+    assert caught.value.message.endswith("(PKCS#10, PEM or DER)")
+    assert "ParseError" not in caught.value.message
+    assert "https:" not in caught.value.message
+
+
+@pytest.mark.parametrize(
+    ("key", "said"),
+    [
+        (rsa.generate_private_key(65537, WEAK), "rsa-1024"),
+        (ec.generate_private_key(ec.SECP521R1()), "ecdsa-secp521r1"),
+        (ec.generate_private_key(ec.SECP256K1()), "ecdsa-secp256k1"),
+    ],
+)
+def test_weak_or_unsupported_keys_are_refused(key: Any, said: str) -> None:
+    """With what it is, and what would do."""
+    with pytest.raises(UsageError, match=said):
+        requested_key(request(key), "f", ("client",))
+
+
+def test_ed25519_is_for_clients_only() -> None:
+    """Go takes such a client; many a client refuses such a server."""
+    content = request(ed25519.Ed25519PrivateKey.generate())
+    assert isinstance(requested_key(content, "f", ("client",)), ed25519.Ed25519PublicKey)
+    with pytest.raises(UsageError, match="its key is ed25519"):
+        requested_key(content, "f", ("server", "client"))

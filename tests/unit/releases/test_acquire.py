@@ -1,0 +1,417 @@
+"""Archives over a loopback server: cut short, damaged, cached, and never unverified."""
+
+from __future__ import annotations
+
+import datetime
+import hashlib
+import ipaddress
+import ssl
+import threading
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from etcdctl_remote.desired.etcd import release as names
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.model import ReleaseSpec
+from etcdctl_remote.errors import Failed, Problem, UsageError
+from etcdctl_remote.releases import acquire as module
+from etcdctl_remote.releases import download
+from etcdctl_remote.releases.acquire import Archive, acquire
+from tests.unit.mirror import Mirror, serve
+from tests.unit.release_archive import CONTENT, NAME, SUM, VERSION
+from tests.waiting import PATIENCE
+
+
+@pytest.fixture(autouse=True)
+def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
+    """The pauses before retries, which are recorded instead of slept."""
+    found: list[float] = []
+    monkeypatch.setattr(download, "sleep", found.append)
+    return found
+
+
+@pytest.fixture
+def tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ssl.SSLContext:
+    """A server certificate for the loopback that this process trusts."""
+    key = ec.generate_private_key(ec.SECP256R1())
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "mirror")])
+    now = datetime.datetime.now(datetime.UTC)
+    certificate = (
+        x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
+        .not_valid_before(now - datetime.timedelta(minutes=5))
+        .not_valid_after(now + datetime.timedelta(hours=1))
+        .add_extension(
+            x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]), False
+        )
+        .add_extension(x509.BasicConstraints(ca=True, path_length=0), True)
+        .sign(key, hashes.SHA256())
+    )
+    pem = tmp_path / "mirror.pem"
+    none = serialization.NoEncryption()
+    pem.write_bytes(
+        certificate.public_bytes(serialization.Encoding.PEM)
+        + key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, none)
+    )
+    monkeypatch.setenv("SSL_CERT_FILE", str(pem))
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(pem)
+    return context
+
+
+@pytest.fixture
+def mirror(monkeypatch: pytest.MonkeyPatch) -> Iterator[Mirror]:
+    """A plain http mirror of one release."""
+    for name in ("http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "all_proxy"):
+        monkeypatch.delenv(name, raising=False)
+    found = Mirror({f"/v3.6.14/{NAME}": CONTENT})
+    server = serve(found)
+    yield found
+    server.shutdown()
+    server.server_close()
+
+
+@pytest.fixture
+def secure(tls: ssl.SSLContext) -> Iterator[Mirror]:
+    """The same over https, with its SHA256SUMS."""
+    sums = f"{SUM}  {NAME}\n".encode()
+    found = Mirror({f"/v3.6.14/{NAME}": CONTENT, "/v3.6.14/SHA256SUMS": sums})
+    server = serve(found, tls)
+    yield found
+    server.shutdown()
+    server.server_close()
+
+
+@pytest.fixture
+def get(tmp_path: Path) -> Callable[[ReleaseSpec], Archive]:
+    """Acquire into an empty cache."""
+    return lambda release: acquire(release, VERSION, "amd64", tmp_path / "cache", lambda line: None)
+
+
+Get = Callable[[ReleaseSpec], Archive]
+
+
+def pinned(mirror: Mirror, sum: str = SUM) -> ReleaseSpec:
+    return ReleaseSpec(mirror.url, sha256={NAME: sum})
+
+
+def look(release: ReleaseSpec, tmp_path: Path) -> str:
+    return module.look(release, VERSION, "amd64", tmp_path / "cache", lambda line: None)
+
+
+def test_availability_check_downloads_only_the_checksums(secure: Mirror, get: Get, tmp_path: Path) -> None:
+    """That the archive could be had is known by the answer's head; once it is there, by its sum."""
+    release = ReleaseSpec(secure.url)
+    assert look(release, tmp_path) == f"{secure.url}/v3.6.14/{NAME} can be downloaded"
+    assert secure.asked == ["SHA256SUMS", NAME]
+    assert list(tmp_path.rglob("*.gz*")) == []
+    path = get(release).path
+    assert look(release, tmp_path) == f"{path} exists and has the right checksum"
+    path.write_bytes(b"x" + CONTENT[1:])
+    assert look(release, tmp_path).endswith("can be downloaded")
+
+
+def test_availability_check_fails_with_the_same_error_as_the_download(
+    mirror: Mirror, secure: Mirror, get: Get, tmp_path: Path
+) -> None:
+    """The same words: sums over plain http, an archive that is not published, nobody answers."""
+    for release in (
+        ReleaseSpec(mirror.url),
+        ReleaseSpec("https://127.0.0.1:9"),
+        pinned(Mirror(url=mirror.url + "/x")),
+    ):
+        with pytest.raises(Problem) as deploys:
+            get(release)
+        with pytest.raises(type(deploys.value)) as looks:
+            look(release, tmp_path)
+        assert str(looks.value) == str(deploys.value)
+
+
+def test_availability_check_skips_checksums_when_the_sum_is_pinned(secure: Mirror, tmp_path: Path) -> None:
+    """The mirror's own sums are not asked for."""
+    assert look(pinned(secure), tmp_path).endswith("can be downloaded")
+    assert secure.asked == [NAME]
+
+
+def test_urls_follow_the_official_release_layout() -> None:
+    """One folder a release, one archive an architecture, one file of sums."""
+    release = ReleaseSpec("https://mirror/etcd/")
+    assert names.archive_url(release, VERSION, "arm64") == (
+        "https://mirror/etcd/v3.6.14/etcd-v3.6.14-linux-arm64.tar.gz"
+    )
+    assert names.sums_url(release, VERSION) == "https://mirror/etcd/v3.6.14/SHA256SUMS"
+    assert [names.arch_of(machine) for machine in ("x86_64", "aarch64", "riscv64")] == [
+        "amd64",
+        "arm64",
+        None,
+    ]
+
+
+def test_checksum_file_is_parsed_in_every_usual_format() -> None:
+    """Text and binary mode, paths, upper case; anything else is skipped."""
+    text = f"{'a' * 64}  one\n{'B' * 64} *dir/two\n# no sum\n{'c' * 63}  short\n\n"
+    assert names.parse_sums(text) == {"one": "a" * 64, "two": "b" * 64}
+
+
+def test_a_download_is_cached_and_verified_again(mirror: Mirror, get: Get) -> None:
+    """The second time nothing is fetched; the archive is the same, and was hashed."""
+    first = get(pinned(mirror))
+    assert (first.path.read_bytes(), first.sha256, first.size) == (CONTENT, SUM, len(CONTENT))
+    assert list(first.path.parent.iterdir()) == [first.path]
+    assert get(pinned(mirror)) == first
+    assert len(mirror.asked) == 1
+
+
+def test_corrupted_cached_archive_is_downloaded_again(mirror: Mirror, get: Get) -> None:
+    """One changed byte in the cache, and it is fetched again."""
+    path = get(pinned(mirror)).path
+    path.write_bytes(b"x" + CONTENT[1:])
+    assert get(pinned(mirror)).path.read_bytes() == CONTENT
+    assert len(mirror.asked) == 2
+
+
+def test_checksum_mismatch_reports_both_sums_and_the_size(mirror: Mirror, get: Get) -> None:
+    """Nothing lands in the cache; the next run starts from nothing."""
+    with pytest.raises(Failed) as caught:
+        get(pinned(mirror, "0" * 64))
+    assert f"expected {'0' * 64}" in caught.value.message
+    assert f"seen     {SUM} ({len(CONTENT)} bytes)" in caught.value.message
+    assert get(pinned(mirror)).sha256 == SUM
+
+
+@pytest.mark.parametrize(("resumes", "starts"), [(True, [0, 200, 500]), (False, [0, 0, 0])])
+def test_a_cut_transfer_is_resumed(mirror: Mirror, secure: Mirror, get: Get, resumes, starts) -> None:
+    """Also behind a redirect, as on GitHub. A server without ranges sends everything again."""
+    mirror.redirect = {f"/v3.6.14/{NAME}": f"{secure.url}/v3.6.14/{NAME}"}
+    secure.cut_at, secure.resumes = [200, 300], resumes
+    assert get(pinned(mirror)).path.read_bytes() == CONTENT
+    assert secure.starts == starts
+
+
+def test_download_keeps_retrying_while_it_makes_progress(mirror: Mirror, get: Get, pauses) -> None:
+    """More cuts than there are retries."""
+    mirror.cut_at = [1000] * 8
+    assert get(pinned(mirror)).sha256 == SUM
+    assert pauses == [1] * 8
+
+
+def test_a_busy_server_is_asked_again(secure: Mirror, tmp_path: Path, pauses) -> None:
+    """For the checksums too, with growing pauses that are announced."""
+    secure.busy = [429, 503, 0, 502]
+    lines: list[str] = []
+    assert acquire(ReleaseSpec(secure.url), VERSION, "amd64", tmp_path, lines.append).sha256 == SUM
+    assert pauses == [1, 2, 4, 8]
+    assert lines[0].endswith("SHA256SUMS: the server answered 429 Too Many Requests; trying again in 1 s")
+
+
+def test_retry_after_is_honoured_unless_it_is_too_long(
+    mirror: Mirror, get: Get, tmp_path: Path, pauses
+) -> None:
+    """One of an hour is reported instead."""
+    mirror.busy, mirror.retry_after = [429], "30"
+    assert look(pinned(mirror), tmp_path).endswith("can be downloaded")
+    mirror.busy, mirror.retry_after = [429], "3600"
+    with pytest.raises(Failed, match="asks to wait 3600 s"):
+        get(pinned(mirror))
+    assert pauses == [30]
+
+
+def test_cut_checksums_are_fetched_again(secure: Mirror, get: Get, pauses) -> None:
+    """With the archive in the cache, the last checksums do, without a pause."""
+    for _ in range(2):
+        secure.cut_at = [70]
+        assert get(ReleaseSpec(secure.url)).sha256 == SUM
+    assert pauses == [1]
+
+
+@pytest.mark.parametrize(
+    ("text", "measures"),
+    [("", True), (f"{SUM}  etcd-v3.6", True), (f"{SUM}  other\n", False), ("<html>Log in</html>\n", True)],
+)
+def test_truncated_checksums_are_not_reported_as_an_unknown_version(
+    secure: Mirror, get: Get, text, measures
+) -> None:
+    """Cut on the mirror, cut without a length, or the page of a proxy: exit 1, not 2."""
+    secure.files["/v3.6.14/SHA256SUMS"], secure.measures = text.encode(), measures
+    with pytest.raises(Failed, match="cut off") as caught:
+        get(ReleaseSpec(secure.url))
+    assert "version exists" not in caught.value.hint
+
+
+@pytest.mark.parametrize("fault", ["refuses", "forbids", "untrusted", "proxy"])
+def test_a_failure_after_a_redirect_names_that_host(
+    mirror: Mirror, secure: Mirror, get: Get, fault, monkeypatch
+):
+    """Without the token in its URL, and with the proxy that is used for that host."""
+    other = "https://127.0.0.1:9" if fault == "refuses" else secure.url
+    mirror.redirect = {f"/v3.6.14/{NAME}": f"{other}/asset?token=secret"}
+    secure.status = mirror.status = 403
+    if fault == "untrusted":
+        monkeypatch.setenv("SSL_CERT_FILE", "/nonexistent")
+    if fault == "proxy":
+        monkeypatch.setenv("https_proxy", mirror.url)
+        monkeypatch.setenv("no_proxy", "")
+    with pytest.raises(Failed) as caught:
+        get(pinned(mirror))
+    host = other.removeprefix("https://")
+    assert f"redirects to {host}" in caught.value.message
+    assert ("through the proxy" in caught.value.message) == (fault == "proxy")
+    assert ("SSL_CERT_FILE" if fault == "untrusted" else f"allow {host}") in caught.value.hint
+    assert "secret" not in str(caught.value)
+
+
+def test_download_that_always_ends_early_fails_and_caches_nothing(
+    mirror: Mirror, get: Get, tmp_path: Path
+) -> None:
+    """The error says how much is missing; nothing is kept, and the next run fetches all of it."""
+    mirror.cut_at, mirror.resumes = [200] * 5, False
+    with pytest.raises(Failed, match=f"ended {len(CONTENT) - 200} bytes early") as caught:
+        get(pinned(mirror))
+    assert caught.value.hint.startswith("run the task again")
+    assert list(tmp_path.glob("cache/*/*/*")) == []
+    assert get(pinned(mirror)).path.read_bytes() == CONTENT
+
+
+@pytest.mark.parametrize(("status", "code"), [(404, 2), (410, 2), (403, 1), (500, 1), (503, 1)])
+def test_http_error_is_reported_and_only_server_errors_are_retried(
+    mirror: Mirror, get: Get, status: int, code: int
+) -> None:
+    """Only a server error is retried. A release that is not there is bad input, exit 2; all else may pass, exit 1."""
+    mirror.status = status
+    with pytest.raises(Problem, match=f"the server answered {status}") as caught:
+        get(pinned(mirror))
+    assert caught.value.exit_code == code
+    assert ("nothing was changed" in caught.value.message) == (code == 2)
+    assert len(mirror.asked) == (5 if status >= 500 else 1)
+    assert download.BY_HAND in caught.value.hint
+
+
+def test_inventory_line_in_the_hint_loads_as_printed(tmp_path: Path) -> None:
+    line = download.BY_HAND.split("`")[1].replace("FOLDER", str(tmp_path))
+    cluster = reader.parse(
+        f"cluster: demo\nversion: {VERSION}\nnodes: {{n1: 10.0.0.1}}\n{line}\n", tmp_path / "i.yaml"
+    )
+    assert str(cluster.release.archive) == f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz"
+
+
+def test_release_missing_from_the_mirror_is_a_usage_error_unless_cached(secure: Mirror, get: Get) -> None:
+    """Bad input: its sums are not there. What was fetched before will still do."""
+    release = ReleaseSpec(secure.url)
+    path = get(release).path
+    del secure.files["/v3.6.14/SHA256SUMS"]
+    assert get(release).sha256 == SUM
+    path.unlink()
+    with pytest.raises(UsageError, match=r"SHA256SUMS: the server answered 404 .*; nothing was changed"):
+        get(release)
+
+
+def test_refused_connection_names_the_url_and_gives_a_hint(get: Get) -> None:
+    """A refused connection names the address and the way out."""
+    with pytest.raises(Failed, match=r"http://127\.0\.0\.1:9/.*[Rr]efused") as caught:
+        get(ReleaseSpec("http://127.0.0.1:9", sha256={NAME: SUM}))
+    assert "SHA256SUMS by hand" in caught.value.hint
+
+
+def test_plain_http_needs_the_pinned_sum(mirror: Mirror, get: Get) -> None:
+    """A sum over the same forgeable way proves nothing; nothing is fetched."""
+    with pytest.raises(UsageError, match="plain http can be forged"):
+        get(ReleaseSpec(mirror.url))
+    assert mirror.asked == []
+
+
+def test_checksums_are_fetched_over_https_on_every_run(secure: Mirror, get: Get) -> None:
+    """Without a pinned sum SHA256SUMS decides; it is asked for anew each time."""
+    release = ReleaseSpec(secure.url)
+    assert get(release).sha256 == SUM
+    assert secure.asked == ["SHA256SUMS", NAME]
+    assert get(release).sha256 == SUM
+    assert secure.asked == ["SHA256SUMS", NAME, "SHA256SUMS"]
+
+
+def test_forged_cache_with_matching_local_checksums_is_replaced(secure: Mirror, get: Get) -> None:
+    """The mirror's sums decide, not the ones beside the archive."""
+    release = ReleaseSpec(secure.url)
+    path = get(release).path
+    path.write_bytes(b"forged")
+    forged = hashlib.sha256(b"forged").hexdigest()
+    path.with_name("SHA256SUMS").write_text(f"{forged}  {NAME}\n")
+    assert get(release).sha256 == SUM
+
+
+def test_cached_archive_is_used_when_the_mirror_is_down(secure: Mirror, get: Get) -> None:
+    """What was fetched before will do; without an archive it is an error."""
+    release = ReleaseSpec(secure.url)
+    path = get(release).path
+    secure.status = 503
+    assert get(release).sha256 == SUM
+    path.unlink()
+    with pytest.raises(Failed, match="503"):
+        get(release)
+
+
+def test_damaged_cache_is_verified_against_fresh_checksums(secure: Mirror, get: Get) -> None:
+    """A damaged cache is judged by fresh sums, not by the old ones."""
+    release = ReleaseSpec(secure.url)
+    get(release).path.write_bytes(b"rot")
+    fresh = b"another build"
+    digest = hashlib.sha256(fresh).hexdigest()
+    secure.files = {f"/v3.6.14/{NAME}": fresh, "/v3.6.14/SHA256SUMS": f"{digest}  {NAME}\n".encode()}
+    assert get(release).sha256 == digest
+
+
+def test_checksums_redirected_to_plain_http_are_refused(secure: Mirror, mirror: Mirror, get: Get) -> None:
+    """Sums that come over plain http after a redirect are not believed."""
+    mirror.files["/v3.6.14/SHA256SUMS"] = secure.files["/v3.6.14/SHA256SUMS"]
+    secure.redirect["/v3.6.14/SHA256SUMS"] = f"{mirror.url}/v3.6.14/SHA256SUMS"
+    with pytest.raises(Failed, match="where the checksum can be forged"):
+        get(ReleaseSpec(secure.url))
+
+
+def test_untrusted_mirror_certificate_fails_with_a_hint(
+    secure: Mirror, get: Get, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """https that cannot be verified is no https."""
+    monkeypatch.setenv("SSL_CERT_FILE", "/nonexistent")
+    with pytest.raises(Failed, match="certificate verify failed") as caught:
+        get(ReleaseSpec(secure.url))
+    assert "export SSL_CERT_FILE=" in caught.value.hint
+
+
+def test_checksum_file_without_the_archive_is_a_usage_error(secure: Mirror, get: Get) -> None:
+    """An architecture that this release was not made for is said so: bad input."""
+    secure.files["/v3.6.14/SHA256SUMS"] = f"{SUM}  other.tar.gz\n".encode()
+    with pytest.raises(UsageError, match=f"has no checksum for {NAME}; nothing was changed"):
+        get(ReleaseSpec(secure.url))
+
+
+def test_concurrent_downloads_all_get_the_whole_archive(mirror: Mirror, tmp_path: Path) -> None:
+    """Each ends with the whole archive."""
+    found: list[Archive] = []
+
+    def run() -> None:
+        found.append(acquire(pinned(mirror), VERSION, "amd64", tmp_path / "cache", lambda line: None))
+
+    threads = [threading.Thread(target=run) for _ in range(4)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join(PATIENCE)
+    assert len(found) == 4
+    assert all(archive == found[0] for archive in found)
+    assert found[0].path.read_bytes() == CONTENT
+
+
+def test_only_a_long_download_prints_progress(
+    mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """How much of how much, up to the end; a short download says nothing of it."""
+    for news, expected in ((3600.0, False), (0.0, True)):
+        monkeypatch.setattr(download, "PROGRESS_GAP", news)
+        lines: list[str] = []
+        acquire(pinned(mirror), VERSION, "amd64", tmp_path / str(news), lines.append)
+        assert lines[0] == f"downloading {mirror.url}/v3.6.14/{NAME}"
+        assert (lines[-1] == f"{NAME}: 1.2 MiB of 1.2 MiB") == expected

@@ -1,0 +1,157 @@
+"""A mirror that wants a login gets it, and nobody else does: no other host, no screen, no file."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
+from etcdctl_remote.errors import Problem, UsageError
+from etcdctl_remote.releases.acquire import acquire, look
+from tests.unit.mirror import Mirror, serve
+
+VERSION = Version(3, 6, 14)
+NAME = "etcd-v3.6.14-linux-amd64.tar.gz"
+CONTENT = b"an archive"
+PINNED = {NAME: hashlib.sha256(CONTENT).hexdigest()}
+PASSWORD = "pä:ss@w/rd"
+TYPED = "me:p%C3%A4:ss%40w%2Frd@"
+
+Served = Callable[[], Mirror]
+
+
+@pytest.fixture
+def served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Served]:
+    """Make mirrors of one archive; the home has no `.netrc` yet, and no proxy is set."""
+    for name in ("http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY", "no_proxy", "NO_PROXY"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    servers = []
+
+    def make() -> Mirror:
+        mirror = Mirror({f"/v3.6.14/{NAME}": CONTENT})
+        servers.append(serve(mirror))
+        return mirror
+
+    yield make
+    for server in servers:
+        server.shutdown()
+        server.server_close()
+
+
+def got(url: str, folder: Path) -> bytes:
+    """Acquire the archive, told to nobody."""
+    return acquire(
+        ReleaseSpec(url, sha256=PINNED), VERSION, "amd64", folder / "cache", print
+    ).path.read_bytes()
+
+
+def with_login(mirror: Mirror, login: str = TYPED) -> str:
+    return mirror.url.replace("://", f"://{login}")
+
+
+def netrc(folder: Path, text: str) -> None:
+    (folder / ".netrc").write_text(text, "utf-8")
+    (folder / ".netrc").chmod(0o600)
+
+
+def test_login_in_the_url_is_used_and_never_printed(
+    served: Served, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """As it is typed, with what has to be escaped; the progress does not tell it."""
+    mirror = served()
+    mirror.login = f"me:{PASSWORD}"
+    assert got(with_login(mirror), tmp_path) == CONTENT
+    said = capsys.readouterr().out
+    assert f"downloading {mirror.url}/" in said
+    release = ReleaseSpec(with_login(mirror), sha256=PINNED)
+    assert (release.url, PASSWORD in repr(release)) == (mirror.url, False)
+
+
+@pytest.mark.parametrize("denial", [401, 403, 404])
+def test_netrc_login_is_sent_only_to_its_host_and_on_demand(
+    denial: int, served: Served, tmp_path: Path
+) -> None:
+    """For who asks for it, or hides what is there, and whose entry it is."""
+    open_, closed = served(), served()
+    closed.login, closed.denial = "me:secret", denial
+    netrc(tmp_path, "machine 127.0.0.1 login me password secret")
+    assert got(closed.url, tmp_path) == CONTENT
+    assert got(open_.url, tmp_path) == CONTENT
+    assert open_.logins == [None]
+    netrc(tmp_path, "machine elsewhere login me password secret\ndefault login me password secret")
+    with pytest.raises(Problem, match=str(denial)):
+        got(closed.url + "/", tmp_path / "anew")
+
+
+def test_login_is_not_forwarded_on_a_redirect_to_another_host(served: Served, tmp_path: Path) -> None:
+    """To which the mirror sends us on; on the mirror itself it is told again."""
+    mirror, store = served(), served()
+    mirror.login = "me:secret"
+    path = f"/v3.6.14/{NAME}"
+    mirror.files["/moved"] = CONTENT
+    mirror.redirect = {path: "/moved"}
+    assert got(with_login(mirror, "me:secret@"), tmp_path / "one") == CONTENT
+    mirror.redirect = {path: f"{store.url}{path}"}
+    assert got(with_login(mirror, "me:secret@"), tmp_path / "two") == CONTENT
+    assert store.logins == [None]
+
+
+@pytest.mark.parametrize("known", [True, False])
+def test_proxy_login_is_used_and_never_printed(
+    known: bool, served: Served, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It is used, and a wrong one is not repeated."""
+    proxy = served()
+    proxy.proxy, proxy.login = True, "me:secret" if known else "me:another"
+    proxy.files = {f"http://mirror.test/v3.6.14/{NAME}": CONTENT}
+    monkeypatch.setenv("http_proxy", with_login(proxy, "me:secret@"))
+    if known:
+        assert got("http://mirror.test", tmp_path) == CONTENT
+        return
+    with pytest.raises(UsageError, match="407") as caught:
+        got("http://mirror.test", tmp_path)
+    assert "secret" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("proxy", "expected"),
+    [
+        ("http://me:secret@127.0.0.1:1/", "(through the proxy 127.0.0.1:1 from $http_proxy): "),
+        ("socks5://me:secret@127.0.0.1:1", "the address in $https_proxy or $http_proxy is not valid"),
+        ("'http://me:secret@127.0.0.1:1'", "the address in $https_proxy or $http_proxy is not valid"),
+    ],
+)
+def test_unusable_proxy_is_named_without_its_password(
+    proxy: str, expected: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It is named in the place of the mirror, which was not asked, and its login is not."""
+    monkeypatch.setenv("http_proxy", proxy)
+    with pytest.raises(Problem) as caught:
+        look(ReleaseSpec("http://mirror.test", sha256=PINNED), VERSION, "amd64", tmp_path / "cache", print)
+    assert expected in str(caught.value)
+    assert "secret" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("machine 127.0.0.1 login me password wrong", "the server answered 401"),
+        ("machine 127.0.0.1 login me pasword wrong", "~/.netrc, line 1 cannot be read"),
+    ],
+)
+def test_bad_mirror_login_is_a_usage_error_without_the_password(
+    text: str, expected: str, served: Served, tmp_path: Path
+) -> None:
+    """Exit 2 with what helps, and no password in it."""
+    mirror = served()
+    mirror.login = "me:secret"
+    netrc(tmp_path, text)
+    with pytest.raises(Problem) as caught:
+        look(ReleaseSpec(mirror.url, sha256=PINNED), VERSION, "amd64", tmp_path / "cache", print)
+    assert expected in str(caught.value)
+    assert "wrong" not in str(caught.value)
+    assert caught.value.exit_code == 2

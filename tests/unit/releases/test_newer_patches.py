@@ -1,0 +1,114 @@
+"""Asking a release site, here a server on loopback, for versions that the table lacks."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterator
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.desired.etcd import release, versions
+from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
+from etcdctl_remote.releases import newer_patches
+from etcdctl_remote.releases.newer_patches import Published
+from tests.ports import free_port
+from tests.unit.mirror import Mirror, serve
+from tests.waiting import PATIENCE
+
+
+@pytest.fixture(autouse=True)
+def no_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("http_proxy", "no_proxy", "HTTP_PROXY", "NO_PROXY"):
+        monkeypatch.delenv(name, raising=False)
+
+
+@pytest.fixture
+def site() -> Iterator[Mirror]:
+    mirror = Mirror()
+    server = serve(mirror)
+    yield mirror
+    server.shutdown()
+    server.server_close()
+
+
+def later(line: str, patches: int) -> Version:
+    return replace(versions.newest(line), patch=versions.newest(line).patch + patches)
+
+
+def publish(site: Mirror, *new: Version) -> None:
+    for version in new:
+        site.files[f"/v{version}/SHA256SUMS"] = (
+            f"{'0' * 64}  {release.archive_name(version, 'arm64')}\n".encode()
+        )
+
+
+def ask(url: str, *in_use: Version) -> Published:
+    return newer_patches.ask(ReleaseSpec(url), in_use, PATIENCE)
+
+
+def test_site_without_newer_releases_gets_few_requests(site: Mirror) -> None:
+    publish(site, *map(versions.newest, versions.lines()))
+    assert ask(site.url) == Published(site.url)
+    assert site.asked == ["SHA256SUMS"] * 12
+
+
+def test_newer_patches_past_gaps_and_the_next_minor_version_are_found(site: Mirror) -> None:
+    following = Version(3, versions.newest().minor + 1, 0)
+    publish(site, later("3.6", 1), later("3.6", 2), later("3.6", 5), later("3.7", 1), following)
+    assert ask(site.url) == Published(site.url, (later("3.6", 5), later("3.7", 1), following))
+
+
+def test_the_search_starts_after_the_version_in_use(site: Mirror) -> None:
+    """A mirror may hold only what its users run."""
+    publish(site, later("3.6", 20), later("3.6", 21))
+    assert ask(site.url, later("3.6", 20), Version(4, 0, 0)).newer == (later("3.6", 21),)
+
+
+def test_the_login_is_sent_and_never_shown(site: Mirror) -> None:
+    site.login = "ops:hunter2"
+    publish(site, later("3.6", 1))
+    assert ask(site.url.replace("//", "//ops:hunter2@")) == Published(site.url, (later("3.6", 1),))
+    denied = ask(site.url.replace("//", "//ops:hunter3@"))
+    assert "the server answered 401" in denied.error
+    assert "hunter" not in str(denied)
+
+
+@pytest.mark.parametrize("status", [403, 429, 503])
+def test_an_error_does_not_mean_that_nothing_is_newer(site: Mirror, status: int) -> None:
+    site.status = status
+    assert f"the server answered {status}" in ask(site.url).error
+    assert len(site.asked) == 4, "nothing is tried again"
+
+
+def test_a_login_page_is_not_taken_for_a_release(site: Mirror) -> None:
+    site.files[f"/v{later('3.6', 1)}/SHA256SUMS"] = b"<html>Welcome to our wireless network</html>"
+    found = ask(site.url)
+    assert found.newer == ()
+    assert "has no checksums of that version" in found.error
+
+
+def test_a_refused_connection_is_named() -> None:
+    assert "Connection refused" in ask(f"http://127.0.0.1:{free_port()}").error
+
+
+def test_a_silent_site_is_given_up() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        found = newer_patches.ask(ReleaseSpec(f"http://127.0.0.1:{silent.getsockname()[1]}"), (), 0.1)
+    assert found.error.endswith(": no complete answer in 0.1 s")
+
+
+def test_a_bad_proxy_address_does_not_show_its_password(
+    site: Mirror, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("http_proxy", "http:/ops:hunter2@127.0.0.1:1")
+    error = ask(site.url).error
+    assert "is not valid" in error
+    assert "hunter2" not in error
+
+
+def test_with_local_archives_nothing_is_asked(site: Mirror) -> None:
+    """Such a cluster is run without the site. So is every lab, which keeps the tests off the network."""
+    found = newer_patches.ask(ReleaseSpec(site.url, archive="etcd-{version}.tar.gz"), ())
+    assert "`release.archive`" in found.error
+    assert site.asked == []

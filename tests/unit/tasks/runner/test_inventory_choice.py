@@ -1,0 +1,129 @@
+"""Which inventory a task takes: what was named, never a folder, and never an example."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+from invoke.context import Context
+
+from etcdctl_remote.errors import UsageError
+from etcdctl_remote.tasks.deploy import init
+from etcdctl_remote.tasks.runner.inventory_choice import inventory_path
+from tests.unit.program import ROOT
+
+OWN = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
+
+
+@pytest.fixture(autouse=True)
+def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A folder of one's own, and nothing in the environment."""
+    monkeypatch.chdir(tmp_path)
+    for name in ("ETCDCTLREMOTE_INVENTORY", "ETCDCTL_REMOTE_INVENTORY"):
+        monkeypatch.delenv(name, raising=False)
+    return tmp_path
+
+
+def refused(given: str = "") -> str:
+    with pytest.raises(UsageError) as caught:
+        inventory_path(given)
+    return str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("", ""),
+        ("cluster: demo ", "cluster: mine "),
+        ("jump: [ops@bastion.example:22]", "jump: none"),
+        ("host: bastion-node2.example", "host: 10.0.0.12"),
+    ],
+)
+def test_example_inventory_is_refused(old: str, new: str, here: Path) -> None:
+    """That of a checkout lies where a task looks first; a copy of which too little was changed is one, too."""
+    text = (ROOT / "inventory.yaml").read_text("utf-8")
+    assert old in text
+    Path("inventory.yaml").write_text(text.replace(old, new) if old else text, "utf-8")
+    message = refused()
+    assert "inventory.yaml is an example, not a real inventory: bastion" in message
+    assert ".lab" not in message
+    (here / ".lab/demo").mkdir(parents=True)
+    (here / ".lab/demo/inventory.yaml").write_text(OWN)
+    assert "-i .lab/demo/inventory.yaml" in refused()
+    assert inventory_path(".lab/demo/inventory.yaml").is_file()
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        OWN,
+        OWN.replace(
+            "10.0.0.11", "{host: db.example-hosting.de, address: 10.0.0.11, names: [etcd.example.org]}"
+        ),
+        "nodes: 7\nssh: []\n",
+        "nodes: [",
+    ],
+)
+def test_inventory_that_is_not_the_example_is_accepted(text: str) -> None:
+    """Names in certificates may be any; what is wrong with it is told by who reads it."""
+    Path("inventory.yaml").write_text(text)
+    assert inventory_path("") == Path("inventory.yaml")
+
+
+def test_folder_given_as_inventory_is_refused(here: Path) -> None:
+    """The usual name of the file in it is given."""
+    (here / "mine").mkdir()
+    assert "mine is a folder\n  → give a file, for example -i mine/inventory.yaml" in refused("mine/")
+
+
+def test_missing_inventory_is_refused_with_a_hint() -> None:
+    """Both ways out are named."""
+    assert "no such file\n  → go to the folder of your inventory, or give its path" in refused(
+        "/nonexistent/inventory.yaml"
+    )
+
+
+def test_unreadable_inventory_path_is_refused() -> None:
+    """One line, and no bug."""
+    assert "cannot be read: File name too long" in refused("x" * 300)
+    assert "~nobody-of-this-name" in refused("~nobody-of-this-name/x")
+
+
+def test_the_older_variable_goes_on_working(monkeypatch: pytest.MonkeyPatch, here: Path) -> None:
+    """Both may be set, to the same: which of two clusters was meant is not guessed."""
+    for name in ("old", "new"):
+        (here / name).write_text(OWN)
+    monkeypatch.setenv("ETCDCTL_REMOTE_INVENTORY", "old")
+    assert inventory_path("") == Path("old")
+    monkeypatch.setenv("ETCDCTLREMOTE_INVENTORY", "new")
+    with pytest.raises(UsageError, match="name different inventories: new and old"):
+        inventory_path("")
+    assert inventory_path("new") == Path("new")
+    monkeypatch.setenv("ETCDCTL_REMOTE_INVENTORY", "new")
+    assert inventory_path("") == Path("new")
+
+
+def test_inventory_given_as_a_pipe_is_not_read_early(here: Path) -> None:
+    """`-i <(sops -d inventory.yaml)`: whoever looked into it would take it away."""
+    os.mkfifo(here / "pipe")
+    assert inventory_path("pipe") == Path("pipe")
+
+
+@pytest.mark.parametrize(
+    ("given", "variable", "flag"),
+    [
+        ("", "", ""),
+        ("./inventory.yaml", "", ""),
+        ("my prod.yaml", "", " -i 'my prod.yaml'"),
+        ("", "other.yaml", " -i inventory.yaml"),
+        ("other.yaml", "other.yaml", " -i other.yaml"),
+    ],
+)
+def test_init_suggests_commands_that_use_the_new_inventory(
+    given: str, variable: str, flag: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """Without -i, they could deploy another cluster."""
+    monkeypatch.setenv("ETCDCTLREMOTE_INVENTORY", variable)
+    init(Context(), cluster="demo", node=["n1=10.0.0.11"], inventory=given)
+    assert capsys.readouterr().out.endswith(f"Next: `check{flag}`, then `deploy{flag}`.\n")

@@ -1,0 +1,342 @@
+"""The composition root: what is journaled, what is refused, before and without any host."""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import os
+import re
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote import scripts
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.errors import Failed, LoginFailed, Problem, Refused, Unreachable, UsageError
+from etcdctl_remote.operations.connect import interface_addresses
+from etcdctl_remote.operations.connect.interface_addresses import candidates
+from etcdctl_remote.operations.duties import Duties, Mode, looking, upkeep
+from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.plan.journal import beside
+from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.remote.host import Command
+from etcdctl_remote.tasks.runner.open_session import recorded, session
+from tests.journals import read
+from tests.shells import runs, sh
+from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result
+
+# Port 1 of the loopback: nobody listens, so a connection is refused at once.
+INVENTORY = """
+cluster: demo
+version: "3.6.14"
+ssh: {user: nobody, port: 1, known_hosts: nobody}
+nodes:
+  n1: {address: 10.0.0.1, host: 127.0.0.1}
+  n2: {address: 10.0.0.2, host: 127.0.0.2}
+  n3: {address: 10.0.0.3, host: 127.0.0.3}
+"""
+
+
+@pytest.fixture
+def inventory(tmp_path: Path) -> Path:
+    path = tmp_path / "inventory.yaml"
+    path.write_text(INVENTORY)
+    return path
+
+
+def entries(path: Path) -> list[dict[str, Any]]:
+    return [json.loads(line) for line in read(beside(path))]
+
+
+@pytest.mark.parametrize("mode", ["command", "change"])
+def test_unreachable_hosts_are_journaled(inventory: Path, mode: Mode) -> None:
+    """Who tried what, and how it ended; every host is named."""
+    with (
+        pytest.raises(Unreachable) as caught,
+        session(inventory, Duties("deploy", mode), arguments={"yes": True}),
+    ):
+        pytest.fail("no host is there")
+    assert set(caught.value.hosts) == {"n1", "n2", "n3"}
+    start, end = entries(inventory)
+    assert (start["event"], start["task"], start["cluster"], start["arguments"]) == (
+        "start", "deploy", "demo", {"yes": True},
+    )  # fmt: skip
+    assert (end["event"], end["exit"]) == ("end", 3)
+
+
+def test_reading_leaves_no_trace(inventory: Path) -> None:
+    """Neither a journal nor certificates."""
+    before = {path.name for path in inventory.parent.iterdir()}
+    with pytest.raises(Unreachable), session(inventory, Duties("plan", "read")):
+        pytest.fail("no host is there")
+    assert {path.name for path in inventory.parent.iterdir()} == before
+
+
+def test_partial_sessions_go_on(inventory: Path) -> None:
+    """Health and status must tell of unreachable hosts, not end at them."""
+    with session(inventory, looking("health")) as opened:
+        assert set(opened.unreachable) == {"n1", "n2", "n3"}
+        assert not opened.fleet.hosts
+
+
+def test_descriptors_of_the_program_are_no_passphrase(
+    inventory: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """`3<` was forgotten, and a connection got the number."""
+    number = fcntl.fcntl(0, fcntl.F_DUPFD, 100)
+    os.close(number)
+    text = INVENTORY + f"pki: {{ca_key: {{protect: passphrase, passphrase: 'fd:{number}'}}}}\n"
+    inventory.write_text(text)
+
+    def connect(*args: object, **options: object) -> tuple[Fleet, dict[str, Problem]]:
+        os.dup2(0, number)
+        return fleet(CannedHost("n1"), CannedHost("n2"), CannedHost("n3")), {}
+
+    monkeypatch.setattr(Fleet, "connect", connect)
+    with session(inventory, Duties("rotate-certs", "read")) as opened:
+        assert opened.keys is not None
+        with pytest.raises(UsageError, match=f"file descriptor {number}: Bad file descriptor"):
+            opened.keys.passphrase.get("of the CA")
+    os.close(number)
+
+
+class Lockable(CannedHost):
+    """A host that gives its lock, if it does not answer otherwise."""
+
+    first_line = "1"
+
+    def hold(self, command: Command, stdin: bytes = b"") -> Lockable:
+        self.run(command)
+        return self
+
+    def ended(self) -> str:
+        return ""
+
+    def beat(self) -> None:
+        """It gives its lock for as long as we want."""
+
+    def close(self, patience: float = 2.0) -> None:
+        self.asked.clear()
+
+
+def test_partial_change_leaves_out_hosts_that_cannot_be_locked(
+    inventory: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It is named among the unreachable, no task asks it, and without `partial` it ends the task."""
+    unhealthy = Lockable("n1", {"take the lock": LoginFailed("n1: sudo does not let ops")})
+    connected = fleet(unhealthy, Lockable("n2"), Lockable("n3"))
+    monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
+    with pytest.raises(LoginFailed), session(inventory, Duties("stop")):
+        pytest.fail("a stop needs every node")
+    with session(inventory, upkeep("start")) as opened:
+        assert list(opened.fleet.hosts) == ["n2", "n3"]
+        assert {name: str(why) for name, why in opened.unreachable.items()} == {
+            "n1": "n1: sudo does not let ops"
+        }
+    assert [entry["exit"] for entry in entries(inventory) if entry["event"] == "end"] == [3, 0]
+
+
+def test_inventory_edited_before_the_lock_was_taken_is_refused(
+    inventory: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """That run held the lock, and ended before this one took it; a comment is no change."""
+
+    def connect(spec: ClusterSpec, **options: Any) -> Any:
+        inventory.write_text(new)
+        return fleet(*(Lockable(node.name) for node in spec.nodes)), {}
+
+    monkeypatch.setattr(Fleet, "connect", connect)
+    new = INVENTORY.replace("  n3: {address: 10.0.0.3, host: 127.0.0.3}\n", "")
+    with (
+        pytest.raises(Refused, match="was edited while"),
+        session(inventory, Duties("add-node")),
+    ):
+        pytest.fail("it would add the node that was just removed")
+    new = f"{new}# mine\n"
+    with session(inventory, Duties("deploy")):
+        pass
+
+
+def test_a_broken_inventory_is_not_journaled(tmp_path: Path) -> None:
+    """Nothing was begun."""
+    path = tmp_path / "inventory.yaml"
+    path.write_text("cluster: 7\n")
+    with pytest.raises(UsageError), session(path, Duties("deploy")):
+        pytest.fail("it is broken")
+    assert not beside(path).exists()
+
+
+@pytest.mark.parametrize(
+    ("error", "code", "message"),
+    [
+        (Unreachable("gone", "", {"n1": "a"}), 3, "gone\n  n1: a"),
+        (KeyboardInterrupt(), 130, "interrupted"),
+        (ZeroDivisionError("x"), 1, "ZeroDivisionError: x"),
+        (SystemExit(4), 1, "SystemExit: 4"),
+    ],
+)
+def test_exception_is_journaled_with_exit_code_and_message(
+    inventory: Path, error: BaseException, code: int, message: str
+) -> None:
+    """Whatever it was; and it is raised all the same."""
+    with pytest.raises(type(error)), recorded(inventory, "task", {}, UserInterface()):
+        raise error
+    _, end = entries(inventory)
+    assert (end["exit"], end["message"]) == (code, message)
+
+
+def test_success_is_journaled_with_exit_0_and_no_message(inventory: Path) -> None:
+    """Exit 0, without a message."""
+    with recorded(inventory, "task", {}, UserInterface()):
+        pass
+    _, end = entries(inventory)
+    assert (end["exit"], "message" in end) == (0, False)
+
+
+def test_exit_code_set_without_an_exception_is_journaled(inventory: Path) -> None:
+    """A check that found failures shows them, and ends with 1."""
+    with recorded(inventory, "task", {}, UserInterface()) as (_, journal):
+        journal.exit = 1
+    assert entries(inventory)[-1]["exit"] == 1
+
+
+# -- addresses of interfaces -----------------------------------------------------------------
+
+IP = """#!/bin/sh
+[ "$5" = wg0 ] || { echo "Device does not exist" >&2; exit 1; }
+cat "${0%/*}/addresses"
+"""
+LASTS = "\\       valid_lft forever preferred_lft forever"
+FIRST = f"3: wg0    inet 10.8.0.11/24 brd 10.8.0.255 scope global wg0{LASTS}"
+SECOND = f"3: wg0    inet 10.8.0.10/24 scope global secondary wg0{LASTS}"
+OTHER = f"3: wg0    inet 10.9.0.1/24 scope global wg0{LASTS}"
+FLOATING = f"3: wg0    inet 10.8.0.100/32 scope global wg0{LASTS}"
+TUNNEL = f"3: wg0    inet 10.8.0.7 peer 10.8.0.1/32 scope global wg0{LASTS}"
+SIX = f"3: wg0    inet6 fd00::2/64 scope global {LASTS}"
+PRIVATE = f"3: wg0    inet6 fd00::1/64 scope global temporary dynamic {LASTS}"
+OLD = f"3: wg0    inet6 fd00::3/64 scope global deprecated mngtmpaddr {LASTS}"
+SINGLE = f"3: wg0    inet6 fd00::4/128 scope global {LASTS}"
+
+
+@pytest.mark.parametrize(
+    ("lines", "found"),
+    [
+        ((FIRST,), ["10.8.0.11"]),
+        ((SIX,), ["fd00::2"]),
+        ((SIX, FIRST), ["10.8.0.11"]),
+        ((FIRST, SECOND), ["10.8.0.11"]),
+        ((FLOATING, FIRST), ["10.8.0.11"]),
+        ((FLOATING,), ["10.8.0.100"]),
+        ((TUNNEL,), ["10.8.0.7"]),
+        ((PRIVATE, OLD, SINGLE, SIX), ["fd00::2"]),
+        ((FIRST, OTHER), ["10.8.0.11", "10.9.0.1"]),
+        ((OTHER, FIRST), ["10.9.0.1", "10.8.0.11"]),
+        ((), []),
+    ],
+)
+@runs("observe/addresses")
+def test_interface_address_prefers_stable_ipv4(
+    tmp_path: Path, lines: tuple[str, ...], found: list[str]
+) -> None:
+    """IPv4 before IPv6, in the kernel's order; none that floats or passes while another stays."""
+    assert candidates(listed(tmp_path, lines, "wg0")) == found
+    assert candidates(listed(tmp_path, lines, "wg1")) == []
+
+
+def listed(folder: Path, lines: tuple[str, ...], interface: str) -> str:
+    """Run the script with an `ip` that prints these lines."""
+    stub = folder / "ip"
+    stub.write_text(IP)
+    stub.chmod(0o755)
+    (folder / "addresses").write_text("".join(f"{line}\n" for line in lines))
+    done = subprocess.run(
+        sh(scripts.load("observe/addresses"), interface),
+        env={"PATH": f"{folder}:/usr/bin:/bin"}, capture_output=True, text=True, check=True,
+    )  # fmt: skip
+    return done.stdout
+
+
+def fleet(*hosts: CannedHost) -> Any:
+    return Fleet({host.name: host for host in hosts})  # type: ignore[misc]
+
+
+def by_interface(*names: str) -> ClusterSpec:
+    """A cluster of two, of which these nodes name an interface."""
+    spec = cluster_spec(2)
+    nodes = [replace(n, address=None, interface="wg0") if n.name in names else n for n in spec.nodes]
+    return replace(spec, nodes=tuple(nodes))
+
+
+def prints(name: str, *lines: str) -> CannedHost:
+    return CannedHost(
+        name, {"read the address of wg0": command_result("".join(f"{line}\n" for line in lines))}
+    )
+
+
+def test_only_nodes_with_an_interface_are_asked() -> None:
+    """The others have an address."""
+    hosts = prints("n1", FIRST), CannedHost("n2")
+    assert interface_addresses.read(by_interface("n1"), fleet(*hosts)) == ({"n1": "10.8.0.11"}, {})
+    assert not hosts[1].asked
+    assert interface_addresses.read(by_interface("n1"), fleet(hosts[1])) == ({}, {})
+
+
+@pytest.mark.parametrize(
+    ("lines", "message"),
+    [
+        ((), "n1: the interface wg0 does not exist or has no permanent global address"),
+        ((FIRST, OTHER), "n1: the interface wg0 has several addresses: 10.8.0.11, 10.9.0.1"),
+    ],
+)
+def test_interface_without_one_clear_address_is_an_error(lines: tuple[str, ...], message: str) -> None:
+    """Nothing is guessed: a member keeps its address for ever."""
+    addresses, problems = interface_addresses.read(by_interface("n1"), fleet(prints("n1", *lines)))
+    assert (addresses, type(problems["n1"]), problems["n1"].message) == ({}, UsageError, message)
+
+
+def test_hint_about_missing_interfaces_appears_once(inventory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A name that is wrong everywhere is one mistake."""
+    inventory.write_text(re.sub(r"address: 10.0.0.[12]", "interface: wg0", INVENTORY))
+    connected = fleet(prints("n1"), prints("n2"), CannedHost("n3"))
+    monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
+    with pytest.raises(UsageError) as caught, session(inventory, Duties("deploy", "read")):
+        pytest.fail("a deploy needs every node")
+    assert set(caught.value.hosts) == {"n1", "n2"}
+    assert caught.value.hint.count("`ip addr`") == 1
+
+
+@pytest.mark.parametrize("theirs", ["10.0.0.1", "n3"])
+def test_a_host_cannot_take_the_address_of_another(
+    inventory: Path, monkeypatch: pytest.MonkeyPatch, theirs: str
+) -> None:
+    """It would stand in its certificates: whether the inventory gives that one its address, or its host does."""
+    text = INVENTORY.replace("n2: {address: 10.0.0.2,", "n2: {interface: wg0,")
+    text = text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,")
+    inventory.write_text(text)
+    same = FIRST if theirs == "n3" else FIRST.replace("10.8.0.11", theirs)
+    connected = fleet(CannedHost("n1"), prints("n2", same), prints("n3", FIRST))
+    monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
+    with session(inventory, looking("health")) as opened:
+        assert list(opened.fleet.hosts) == (["n1"] if theirs == "n3" else ["n1", "n3"])
+        assert f"which belongs to {'n3' if theirs == 'n3' else 'n1'}" in opened.unreachable["n2"].message
+    with pytest.raises(Failed, match="reports the address"), session(inventory, Duties("deploy", "read")):
+        pytest.fail("a deploy needs every node")
+
+
+def test_a_node_without_its_interface_is_left_out(inventory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It is named among the unreachable, and no task asks it."""
+    text = INVENTORY.replace("n2: {address: 10.0.0.2,", "n2: {interface: wg0,")
+    inventory.write_text(text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,"))
+    connected = fleet(CannedHost("n1"), prints("n2"), prints("n3", FIRST))
+    monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
+    with session(inventory, looking("health")) as opened:
+        assert list(opened.fleet.hosts) == ["n1", "n3"]
+        assert list(opened.unreachable) == ["n2"]
+        assert isinstance(opened.unreachable["n2"], Failed), "an interface that is down is no wrong argument"
+        assert "wg0 does not exist" in opened.unreachable["n2"].message
+        assert [node.address for node in opened.cluster.nodes] == ["10.0.0.1", None, "10.8.0.11"]
+    with pytest.raises(UsageError), session(inventory, Duties("deploy", "read")):
+        pytest.fail("a deploy needs every node")

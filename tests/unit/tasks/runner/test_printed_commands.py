@@ -1,0 +1,214 @@
+"""Every command in every message runs as printed, and on the cluster that the message is about."""
+
+import ast
+import json
+import re
+import shlex
+from functools import cache
+from pathlib import Path
+
+import pyrage
+import pytest
+from invoke.context import Context
+from invoke.exceptions import Exit
+from invoke.parser import Parser
+
+from etcdctl_remote.command_line.rewriting import rewritten
+from etcdctl_remote.console.commands import Commands
+from etcdctl_remote.errors import Unreachable
+from etcdctl_remote.operations.backups import fetch
+from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.tasks import lab, namespace
+from etcdctl_remote.tasks.runner import open_session
+from tests.unit import program
+
+CONTEXTS = {name: each for each in namespace.to_contexts() for name in (each.name, *each.aliases)}
+TASKS = set(CONTEXTS)
+VALUE = "…"
+"""Stands for what a message fills in."""
+SAMPLES = {
+    "--budget": "30",
+    "--cluster": "demo",
+    "--confirm": "demo",
+    "--crl": "inventory.yaml",
+    "--date": "20261121T062927",
+    "--free": "25",
+    "--from": "inventory.yaml",
+    "--identity": "inventory.yaml",
+    "--keep": "7",
+    "--name": "n2",
+    "--node": "n2",
+    "--older-than": "24h",
+    "--out": "folder",
+    "--revision": "7",
+    "--serial": "1f",
+    "--to": "3.6.14",
+    "--with": "n3",
+    "--within": "30d",
+    "-c": "get key",
+    "-i": "inventory.yaml",
+}
+OWN_SAMPLES = {
+    "init": {"--node": "n1=10.0.0.1", "-i": "new.yaml", "--inventory": "new.yaml"},
+    "adopt": {"--host": "n1", "-i": "new.yaml", "demo": "--host=n1"},
+    "move-leader": {"--to": "n2"},
+    "certs.issue": {"--name": "billing"},
+}
+RECIPIENT = pyrage.x25519.Identity.generate().to_public()
+INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}\n'
+
+
+def texts(source):
+    """Yield each string of a module with its line, an f-string as one text; no docstrings."""
+    nodes = list(ast.walk(ast.parse(source)))
+    docstrings = {id(node.value) for node in nodes if isinstance(node, ast.Expr)}
+    skipped = docstrings | {
+        id(part) for node in nodes if isinstance(node, ast.JoinedStr) for part in node.values
+    }
+    for node in nodes:
+        if isinstance(node, ast.JoinedStr):
+            yield node.lineno, "".join(p.value if isinstance(p, ast.Constant) else VALUE for p in node.values)
+        elif isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in skipped:
+            yield node.lineno, re.sub(r"\{\w*\}", VALUE, node.value)
+
+
+@cache
+def messages():
+    paths = sorted((program.ROOT / "etcdctl_remote").rglob("*.py"))
+    return [
+        (f"{path.relative_to(program.ROOT)}:{line}", text)
+        for path in paths
+        for line, text in texts(path.read_text("utf-8"))
+    ]
+
+
+def printed_commands():
+    """Return the places of each command: in backticks, or as a text of its own that a message puts into them."""
+    found = {}
+    for place, text in messages():
+        whole = [text] if re.fullmatch(r"[a-z.-]+ --[^`,:]*", text) else []
+        for span in (*re.findall(r"`([^`]+)`", text), *whole):
+            task, *rest = span.split() or [""]
+            if task in TASKS and (task != "etcdctl" or "".join(rest).startswith("-")):
+                found.setdefault(span, []).append(place)
+    return found
+
+
+def filled_in(command):
+    """Put a sample in place of each value that the message or the operator fills in; `init` has a list of nodes."""
+    task, *words = shlex.split(command)
+    samples = SAMPLES | OWN_SAMPLES.get(task, {})
+    for number, word in enumerate(words):
+        if number and (VALUE in word or word.isupper()):
+            words[number] = samples.get(words[number - 1], "--node=n1=10.0.0.1")
+    return rewritten([task, *words]) if command != f"help {VALUE}" else ["help"]
+
+
+@pytest.fixture
+def offline(tmp_path, monkeypatch):
+    """An inventory in the current folder, and tasks that end with exit code 3 once their arguments are accepted."""
+
+    def end(*_, **__):
+        raise Unreachable("the arguments were accepted")
+
+    monkeypatch.chdir(tmp_path)
+    Path("inventory.yaml").write_text(f"{INVENTORY}backup: {{encrypt: [{RECIPIENT}]}}\n")
+    for module, name in (
+        (open_session, "_run"),
+        (Fleet, "connect"),
+        (fetch, "located"),
+        (lab, "_lab_nodes"),
+    ):
+        monkeypatch.setattr(module, name, end)
+
+
+def exit_code(words):
+    (call,) = Parser([CONTEXTS[words[0]]]).parse_argv(words)
+    try:
+        namespace[call.name](Context(), **call.as_kwargs)
+    except Exit as ended:
+        return ended.code
+    return 0
+
+
+@pytest.mark.usefixtures("offline")
+def test_every_printed_command_passes_the_parser_and_its_tasks_checks(capsys):
+    found, wrong = printed_commands(), []
+    assert {"deploy", f"replace-node --name {VALUE}", "restore --from latest"} <= found.keys()
+    for command, places in found.items():
+        try:
+            words = filled_in(command)
+            if (words[0] == "init" or "--cluster" in words) and "new.yaml" not in words:
+                words += ["-i", "new.yaml"]
+            said = capsys.readouterr().err if exit_code(words) == 2 else ""
+        except Exception as error:
+            said = repr(error)
+        if said:
+            wrong.append(f"`{command}` ({' '.join(places)}): {said.strip()}")
+        capsys.readouterr()
+        Path("new.yaml").unlink(missing_ok=True)
+    assert not wrong, "\n".join(wrong)
+
+
+@pytest.mark.usefixtures("offline")
+def test_command_without_its_required_flag_exits_2():
+    assert (exit_code(["compact"]), exit_code(["compact", "--older-than", "24h"])) == (2, 3)
+
+
+def test_no_message_has_a_command_outside_backticks():
+    """There it would get no inventory, and no check."""
+    names = "|".join(map(re.escape, TASKS))
+    bare = re.compile(rf"[ (]({names}) --[a-z]|\b(?:run|use) ({names})(?: and|[,.;]|$)|\bdeploy again\b")
+    found = [f"{place}: {text}" for place, text in messages() if bare.search(re.sub("`[^`]*`", "", text))]
+    assert not found, "\n".join(found)
+
+
+STAGING = Commands(" -i staging.yaml", TASKS)
+
+
+@pytest.mark.parametrize(
+    ("written", "printed"),
+    [
+        ("run `start`", "run `start -i staging.yaml`"),
+        ("`stop`, then `restore --from latest`.", "`stop -i staging.yaml`, then `restore --from latest -i staging.yaml`."),
+        ("`etcdctl -c 'alarm list'`", "`etcdctl -c 'alarm list' -i staging.yaml`"),
+        ("a stray ` and `start`", "a stray ` and `start -i staging.yaml`"),
+        ("`logs\x1b[0m\n   \x1b[31m--node n2`", "`logs\x1b[0m\n   \x1b[31m--node n2 -i staging.yaml`"),
+    ],
+)  # fmt: skip
+def test_printed_command_gets_the_inventory_flag(written, printed):
+    assert STAGING.completed(written) == printed
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["`deploy -i lab.yaml`", "`sudo systemctl start etcd`", "`etcdctl endpoint health`", "`nodes`", "start"],
+)
+def test_other_text_stays_as_it_is(text):
+    assert STAGING.completed(text) == text
+
+
+@pytest.mark.parametrize(
+    ("words", "env", "flag"),
+    [
+        ((), {}, ""),
+        (("-i", "./inventory.yaml"), {}, ""),
+        (("-i", "my staging.yaml"), {}, " -i 'my staging.yaml'"),
+        ((), {"ETCDCTLREMOTE_INVENTORY": "my staging.yaml"}, " -i 'my staging.yaml'"),
+        (("-i", "inventory.yaml"), {"ETCDCTLREMOTE_INVENTORY": "my staging.yaml"}, " -i inventory.yaml"),
+    ],
+)
+def test_advice_names_any_inventory_but_the_default(tmp_path, words, env, flag):
+    """In the text, and in the JSON document."""
+    for name in ("inventory.yaml", "my staging.yaml"):
+        (tmp_path / name).write_text(INVENTORY)
+    done = program.run("certs.restore", "-o", "json", *words, folder=tmp_path, env=env)
+    assert f"`certs.restore --from-hosts{flag}`" in done.stderr
+    assert f"`certs.restore --from-hosts{flag}`" in json.loads(done.stdout)["hint"]
+
+
+def test_a_key_of_the_inventory_is_not_taken_for_a_task(tmp_path):
+    (tmp_path / "staging.yaml").write_text(f"{INVENTORY}bakup: {{}}\n")
+    assert "did you mean `backup`" in (
+        program.run("certs.export", "--name", "a", "--out", "a", "-i", "staging.yaml", folder=tmp_path).stderr
+    )

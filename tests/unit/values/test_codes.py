@@ -1,0 +1,176 @@
+"""Scripts act on the codes in JSON. A code may be added here, but never changed or removed."""
+
+from __future__ import annotations
+
+import ast
+import copy
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+import etcdctl_remote
+from etcdctl_remote.console import failures, reports
+from etcdctl_remote.errors import HostKeyRefused, Refused, SudoFailed, gather, none_reached
+from etcdctl_remote.observed.certificates.verdicts import Validity
+from etcdctl_remote.observed.state import Data
+from etcdctl_remote.operations.rollout.checks.safety import refuse_unsafe
+from etcdctl_remote.plan.permit import permit
+from etcdctl_remote.plan.quorum_gate import Act, Intent
+from etcdctl_remote.plan.step import Stage
+from etcdctl_remote.values.codes import Coded, code_of
+from tests.simulation.builders import deployed_world, desired_cluster
+from tests.unit.observed.host_states import HANGING_HOST, healthy_hosts, serving_host, status_of, stopped_host
+from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.executor_harness import ExecutorHarness
+
+PACKAGE = Path(etcdctl_remote.__file__).parent
+MODULES = [ast.parse(path.read_text("utf-8")) for path in PACKAGE.rglob("*.py")]
+
+ERRORS = """
+command-failed, compacted, connection-lost, failed, host-key, interrupted, inventory, locked, login,
+no-terminal, not-ours, overdue, refused, sudo, timed-out, unreachable, usage
+"""
+SENTENCES = """
+adoption-unfinished, alarm, already-voter, apiserver, auth-denied, backup-damaged, backup-differs,
+backup-not-stored, backup-unconfirmed, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished,
+certificate-expired, certificate-expiring, client-port-closed,
+cloned-host, corrupt, data-differs,
+data-lost, destroyed, destroys, disk-unmounted,
+downgrade-unfinished, etcd-error, even-voters, existing-user, few-inodes, frozen, healthy-voter, host-busy, hosts-blank,
+inventory-outdated,
+just-booted, known-bugs, learner, locks-out, loses-writes, masked, member-change-unfinished, members-differ,
+mixed-versions, needs-repair, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
+no-quorum, no-response, no-spare, no-tls, not-a-member, not-adoptable, not-compared, not-in-inventory, not-in-plan,
+not-installed, not-ours, not-running, only-voter, other-version, outage, patroni-paused, plain-clients, quorum-unknown,
+quota-nearly-full, rebuilds, replaceable, restarting, restore-unfinished, revisions-go-back, security-holes,
+schedule-failed, schedule-incomplete, several-clusters, spare-in-use, start-unguarded, store-missing,
+store-not-shared, store-outdated, tls-differs, too-few-voters, too-slow,
+unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreachable, unsigned-backup, unverified-backup,
+wrong-certificate, wrong-data, wrong-name
+"""
+CHECKS = """
+access, address, architecture, certificates, client, clock, commands, config, data, disk, facts, firewall, fsync,
+inventory, latency, limits, member, memory, mounts, names, network, os, owner, package, ports, programs,
+proxy, release, sandbox, selinux, service, ssh, store, sudo, sudo log, systemd, unit
+"""
+CERTIFICATES = """
+differs from disk, differs from laptop, expired, expiring, missing, not loaded, not seen, not yet valid, ok,
+open key, refused, retired, revoked, unreadable, wrong issuer, wrong key, wrong names, wrong usages
+"""
+
+
+def listed(codes: str) -> set[str]:
+    return {code.strip() for code in codes.split(",")}
+
+
+def arguments(function: str, position: int) -> Iterator[str]:
+    """Yield the texts that the package gives a function at that position."""
+    for module in MODULES:
+        for call in ast.walk(module):
+            if isinstance(call, ast.Call) and ast.unparse(call.func).rpartition(".")[2] == function:
+                yield from texts(call.args[position], module)
+
+
+def texts(value: ast.expr, module: ast.Module) -> Iterator[str]:
+    """Yield what an expression can be. A parameter, or the code of an error, is written out elsewhere."""
+    match value:
+        case ast.Constant(value=str(text)):
+            yield text
+        case ast.IfExp():
+            yield from (*texts(value.body, module), *texts(value.orelse, module))
+        case ast.Name(id=name):
+            yield from (text for each in assigned(name, ast.walk(module)) for text in texts(each, module))
+        case _:
+            assert ast.unparse(value) == "problem.code", "write the code out"
+
+
+def assigned(name: str, nodes: Iterator[ast.AST]) -> Iterator[ast.expr]:
+    return (n.value for n in nodes if isinstance(n, ast.Assign) and ast.unparse(n.targets[0]) == name)
+
+
+def test_the_codes_of_errors_are_unchanged() -> None:
+    """Each is an attribute of a class."""
+    classes = (node for module in MODULES for node in module.body if isinstance(node, ast.ClassDef))
+    found = assigned("code", (statement for each in classes for statement in each.body))
+    assert set(map(ast.literal_eval, found)) == listed(ERRORS)
+
+
+def test_the_codes_of_risks_refusals_and_advice_are_unchanged() -> None:
+    """Also those of a member's error, and of a backup's problem."""
+    assert {*arguments("Coded", 0), *arguments("coded", 0), *arguments("reports", 0)} == listed(SENTENCES)
+
+
+def test_the_names_of_checks_are_unchanged() -> None:
+    """They are the codes of findings."""
+    assert {*arguments("Finding", 1), *arguments("says", 0)} == listed(CHECKS)
+
+
+def test_the_verdicts_on_certificates_are_unchanged() -> None:
+    """They are the codes of `certs`."""
+    assert set(Validity) == listed(CERTIFICATES)
+
+
+def test_the_manual_lists_only_codes_that_exist() -> None:
+    """In the last column of its table."""
+    section = (PACKAGE.parent / "docs/tasks.md").read_text("utf-8").split("\n### Codes in JSON\n")[1]
+    cells = re.findall(r"\| ([^|]*) \|$", section.split("\n#")[0], re.M)
+    named = set(re.findall("`(.+?)`", " ".join(cells)))
+    assert "outage" in named
+    assert named <= listed(ERRORS) | listed(SENTENCES)
+
+
+@pytest.mark.parametrize(
+    ("n3", "advice", "error"),
+    [
+        (serving_host("n3"), [], None),
+        (stopped_host("n3"), ["unhealthy"], "not-running"),
+        (HANGING_HOST, ["unhealthy"], "no-response"),
+        (replace(serving_host("n3"), missing=("/usr/local/bin/etcd",)), ["needs-repair"], None),
+        (replace(stopped_host("n3"), missing=("/usr/local/bin/etcd",)), ["needs-repair"], "not-running"),
+        (None, ["unreachable"], "unreachable"),
+    ],
+    ids=["healthy", "stopped", "hanging", "without its binary", "stopped without its binary", "unreachable"],
+)
+def test_status_gives_the_code_of_a_members_fault(n3, advice, error) -> None:
+    """Beside the advice, and beside the member's error."""
+    others = {name: host for name, host in healthy_hosts().items() if name != "n3"}
+    found = reports.status_document(
+        status_of({**others, "n3": n3}) if n3 else status_of(others, n3="timed out")
+    )
+    assert (found["advice_codes"], found["members"][2]["error_code"]) == (advice, error)
+
+
+def test_each_host_of_an_error_keeps_its_own_code() -> None:
+    """The error's own code says only what they have in common."""
+    problems = {"n1": HostKeyRefused("n1: its key has changed"), "n2": SudoFailed("n2: no sudo")}
+    for error in (gather(problems, "connect"), none_reached(problems)):
+        found = failures.document(error)
+        assert (found["error_code"], found["host_codes"]) == ("unreachable", {"n1": "host-key", "n2": "sudo"})
+
+
+def test_a_gate_that_closes_during_a_run_gives_its_code_to_the_error() -> None:
+    """The same code as `may` gives."""
+    harness = ExecutorHarness(state=lambda _: observed([Voter(), Voter(), Voter(alive=False)]))
+    stage = Stage("Restart n1", (), gate=permit(Intent(Act.RESTART, "n1")))
+    with pytest.raises(Refused) as refused:
+        harness.run(stage)
+    assert failures.document(refused.value)["error_code"] == "too-few-voters"
+
+
+def test_a_refused_deploy_gives_the_code_of_each_hosts_fault(tmp_path) -> None:
+    """Here, one member lost its data."""
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
+    now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], data=Data.ABSENT)})
+    with pytest.raises(Refused) as refused:
+        refuse_unsafe(want, now)
+    assert failures.document(refused.value)["host_codes"] == {"n2": "data-lost"}
+
+
+def test_a_copy_of_a_sentence_keeps_its_code() -> None:
+    """`dataclasses.asdict` copies every field."""
+    sentence = copy.deepcopy(Coded("behind", "n2 is behind"))
+    assert (sentence, code_of(sentence)) == ("n2 is behind", "behind")
