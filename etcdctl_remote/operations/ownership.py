@@ -18,7 +18,7 @@ from ..observed.foreign import STAYS
 from ..observed.matching import advise_name
 from ..observed.state import ClusterState, Data, HostState
 from ..pki.generation import Generation
-from ..pki.other_nodes import refuse_other_nodes
+from ..pki.renewal import refuse_other_nodes
 
 
 def has_our_name(cluster: ClusterSpec, host: HostState) -> bool:

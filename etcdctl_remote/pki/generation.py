@@ -1,4 +1,4 @@
-"""One state of all certificates of a cluster, and how the next one follows from it.
+"""One state of all certificates of a cluster.
 
 In memory only, so that a plan can show what would be issued without touching the disk.
 """
@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import enum
 import secrets
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
@@ -17,16 +17,13 @@ from ..values.secret import Login, Secret
 from . import external_roots, shared_secrets
 from .authority import Authority, Credential
 from .crl import Port, Revocations
-from .inspect import Leaf, read_leaf, why_renew
-from .other_nodes import refuse_other_nodes
+from .inspect import Leaf
 from .outgoing_csr import Request
-from .profiles import Kind, Profile, node_profiles
-from .reasons import Change, Reason, Renewal, Trigger
+from .profiles import Kind
+from .reasons import Change, Renewal
 
 Slot = tuple[str, Kind]
 """A node's name and the kind of leaf."""
-
-_NEW, _ASKED = Reason(Trigger.NEW, "new"), Reason(Trigger.ASKED, "requested")
 
 
 @dataclass(frozen=True)
@@ -238,111 +235,6 @@ def new_authorities(cluster: ClusterSpec, now: datetime) -> Authorities:
 def from_cas(authorities: Authorities) -> Generation:
     """Start from CAs that exist, with a token and no leaf yet."""
     return Generation(_token(), authorities, authorities.client.trust, authorities.peer.trust, {}, {})
-
-
-def renewed(
-    held: Generation, cluster: ClusterSpec, now: datetime, due: Due = EXPIRED, *, moving: bool = False
-) -> Generation:
-    """Issue what `cluster` needs and `held` lacks; leaves that are fine stay as they are.
-
-    Nodes that left the inventory are dropped with the next change; their removal alone is not a change. With
-    `moving`, the cluster goes to other hosts, so the inventory need not share an address with `held`.
-    """
-    if held.authorities.own_peer:
-        _refuse_other_peer_ca([held.authorities], cluster)
-    if not moving:
-        refuse_other_nodes(held, cluster)
-    credentials, leaves, changes = dict(held.credentials), dict(held.leaves), list(held.issued)
-    pending = dict(held.pending)
-    placeholders: dict[Authority, Authority] = {}
-    for slot, profile in _slots(cluster, due):
-        signer = held.authorities.signer(slot[1])
-        if slot in pending and pending[slot].authority == signer:
-            continue
-        leaf = held.leaves.get(slot)
-        reasons = why_renew(leaf, profile, signer, now, due.within) if leaf else [_NEW]
-        if reasons or due.force:
-            if signer.signs_after_consent:
-                pending[slot] = Request(slot[0], slot[1].value, profile, signer)
-                placeholders[signer] = placeholders.get(signer) or signer.placeholder(now)
-            credentials[slot] = placeholders.get(signer, signer).issue(profile, now)
-            leaves[slot] = read_leaf(credentials[slot].certificate_pem)
-            cut = _cut_short(leaves[slot], signer, profile, now)
-            changes.append(Renewal(*slot, tuple(reasons or [_ASKED]), cut))
-    if changes:
-        stay = {node.name for node in cluster.nodes}
-        credentials = {slot: value for slot, value in credentials.items() if slot[0] in stay}
-        leaves = {slot: leaves[slot] for slot in credentials}
-    return replace(
-        held,
-        credentials=credentials,
-        leaves=leaves,
-        issued=tuple(changes),
-        pending=pending,
-        present={slot: held.credentials[slot] for slot in pending if slot in held.credentials}
-        | dict(held.present),
-        placeholder_trust=held.placeholder_trust + b"".join(ca.certificate for ca in placeholders.values()),
-    )
-
-
-def completed(held: Generation, signed: Mapping[Slot, Credential]) -> Generation:
-    """Replace the placeholders with the real certificates."""
-    leaves = {slot: read_leaf(credential.certificate_pem) for slot, credential in signed.items()}
-    return replace(
-        held,
-        credentials={**held.credentials, **signed},
-        leaves={**held.leaves, **leaves},
-        pending={slot: request for slot, request in held.pending.items() if slot not in signed},
-        present={},
-        placeholder_trust=b"",
-    )
-
-
-def _slots(cluster: ClusterSpec, due: Due) -> Iterator[tuple[Slot, Profile]]:
-    for node in cluster.nodes:
-        if due.only is None or node.name in due.only:
-            profiles = node_profiles(cluster, node)
-            yield from (((node.name, kind), profiles[kind]) for kind in Kind if kind in due.kinds)
-
-
-def _cut_short(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -> str:
-    if signer.outside:
-        return "to be signed by the external CA"
-    if leaf.not_after < signer.not_after or now + timedelta(days=profile.days) <= signer.not_after:
-        return ""
-    return f"valid only until {leaf.not_after:%Y-%m-%d}, when its CA expires"
-
-
-def _refuse_other_peer_ca(known: Collection[Authorities], cluster: ClusterSpec) -> None:
-    has = {"separate" if each.own_peer else "same" for each in known}
-    if cluster.pki.peer_ca not in has:
-        (was,) = has
-        split = ". Or run `rotate-certs --ca`, which gives peers their own CA" if was == "same" else ""
-        raise Refused(
-            f"the inventory says `peer_ca: {cluster.pki.peer_ca}`, but the certificates of "
-            f"{cluster.name} were created with `peer_ca: {was}`",
-            f"set `peer_ca: {was}` again: the running members would not trust another CA{split}",
-        )
-
-
-def refuse_other_signer(held: Generation, cluster: ClusterSpec) -> None:
-    """Refuse CAs that differ from the inventory's: replacing them is a separate task."""
-    spec, known = cluster.pki.external, [held.authorities]
-    if held.rotation:
-        known.append(held.rotation.other)
-    _refuse_other_peer_ca(known, cluster)
-    if all(each.client.outside != bool(spec) for each in known):
-        says, has = ("asks", "does not use") if spec else ("does not ask", "uses")
-        raise Refused(
-            f"the inventory {says} for an external CA (`pki.external`), but {cluster.name} {has} one",
-            "undo your change to `pki.external`, or replace the CAs with `rotate-certs --ca`",
-        )
-    if spec and Authorities(*external_roots.read(spec)) not in known:
-        raise Refused(
-            f"{spec.trust} does not contain the CA that {cluster.name} trusts, "
-            f"{held.authorities.client.common_name!r}",
-            "restore the previous file, or replace the CAs with `rotate-certs --ca`",
-        )
 
 
 def _new_ca(ca: Authority) -> str:

@@ -81,7 +81,7 @@ def _with_new_secrets(held: Generation) -> Generation:
 def advanced(held: Generation) -> Generation:
     """Return the state after this one, none after the last; ValueError where no CA is being replaced.
 
-    The leaves of the new CAs are issued by `generation.renewed`, as those of any changed issuer.
+    The leaves of the new CAs are issued by `renewal.renewed`, as those of any changed issuer.
     """
     state, (old, new) = of(held).state, old_and_new(held)
     if state is State.TRUST_BOTH:

@@ -38,20 +38,11 @@ from ..values.secret import Secret
 from . import backup_key, external, reading, shared_secrets
 from .authority import Authority, Credential
 from .clients import issued
-from .generation import (
-    EXPIRED,
-    Authorities,
-    Due,
-    Formed,
-    Generation,
-    begin,
-    completed,
-    refuse_other_signer,
-    renewed,
-)
+from .generation import EXPIRED, Authorities, Due, Formed, Generation, begin
 from .keyring import Keyring, Sealed, by_passphrase
 from .outgoing_csr import Request
 from .reasons import Reversal
+from .renewal import completed, refuse_other_signer, renewed
 
 _ELSEWHERE = b"The key of this CA is not on this computer: see pki.external in the inventory.\n"
 

@@ -15,9 +15,10 @@ from ...pki import from_nodes
 from ...pki.archive import StoreArchive, write
 from ...pki.authority import Authority, Credential, key_pem, load_key
 from ...pki.crl import Port
-from ...pki.generation import Authorities, Generation, from_cas, renewed
+from ...pki.generation import Authorities, Generation, from_cas
 from ...pki.inspect import read_leaf
 from ...pki.profiles import Kind
+from ...pki.renewal import renewed
 from ...remote.host import Host
 from ...values.secret import Secret
 from ..certificates import from_hosts

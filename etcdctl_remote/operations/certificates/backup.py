@@ -18,7 +18,7 @@ from ...local.disk import PARTIAL, exclusive, writing
 from ...pki.archive import LARGEST, StoreArchive, Tree, pack, tree, unpack, write
 from ...pki.backup_key import FILE
 from ...pki.keyring import Keyring, Passphrase, encrypt
-from ...pki.other_nodes import refuse_other_nodes
+from ...pki.renewal import refuse_other_nodes
 from ...pki.store import Store
 
 ASIDE = ".moved-aside."

@@ -12,7 +12,8 @@ from datetime import UTC, datetime
 from ...errors import Failed
 from ...observed.state import ClusterState
 from ...pki import rotation
-from ...pki.generation import Generation, State, renewed
+from ...pki.generation import Generation, State
+from ...pki.renewal import renewed
 from ...plan import conditions
 from ...plan.permit import permit
 from ...plan.quorum_gate import Act, Intent, Risk

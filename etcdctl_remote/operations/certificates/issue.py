@@ -24,11 +24,11 @@ from ...pki.clients import incoming_csr, issued
 from ...pki.clients.applications import Application, IssueOptions, application
 from ...pki.clients.bundle import Bundle, bundle
 from ...pki.clients.issued import Issued
-from ...pki.generation import Generation, State, refuse_other_signer
+from ...pki.generation import Generation, State
 from ...pki.inspect import read_leaf
 from ...pki.keyring import Keyring
-from ...pki.other_nodes import refuse_other_nodes
 from ...pki.outgoing_csr import Request, describe_subject
+from ...pki.renewal import refuse_other_nodes, refuse_other_signer
 from ...pki.store import Store
 from ..rollout import lost_certificates
 from .application_files import deliver

@@ -24,7 +24,8 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused, UsageError
 from ...observed.state import ClusterState
 from ...pki import rotation
-from ...pki.generation import Generation, State, renewed
+from ...pki.generation import Generation, State
+from ...pki.renewal import renewed
 from ...pki.rotation import Which
 from ...plan.step import Plan, Stage
 from ..auth import node_users

@@ -29,7 +29,7 @@ from ...backups.drill import Restored
 from ...backups.manifest import Content
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...pki.other_nodes import refuse_other_nodes
+from ...pki.renewal import refuse_other_nodes
 from ...plan.step import Plan, Stage
 from ...values.codes import Coded
 from ..auth import tokens

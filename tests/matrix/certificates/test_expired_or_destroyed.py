@@ -12,7 +12,8 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from etcdctl_remote.pki.generation import Due, renewed
+from etcdctl_remote.pki.generation import Due
+from etcdctl_remote.pki.renewal import renewed
 from etcdctl_remote.pki.store import Store
 from tests.cluster import drive, saved_cluster
 

@@ -14,7 +14,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec, Version
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.pki.generation import Formed, Generation
-from etcdctl_remote.pki.other_nodes import refuse_other_nodes
+from etcdctl_remote.pki.renewal import refuse_other_nodes
 from etcdctl_remote.pki.store import Store
 
 from .stores import NOW, killed_at

@@ -13,8 +13,9 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, ExternalSpec, Pk
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.certificates.tls import contexts
 from etcdctl_remote.pki import external_roots, rotation
-from etcdctl_remote.pki.generation import Due, renewed
+from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind
+from etcdctl_remote.pki.renewal import renewed
 from etcdctl_remote.pki.store import Store
 from tests.unit.observed.certificates.tls_servers import connect_tls
 

@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec, Version
-from etcdctl_remote.pki.generation import Generation, begin, renewed
+from etcdctl_remote.pki.generation import Generation, begin
 from etcdctl_remote.pki.profiles import Kind
+from etcdctl_remote.pki.renewal import renewed
 
 from . import handshakes
 

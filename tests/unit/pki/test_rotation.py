@@ -15,8 +15,9 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.pki import rotation
-from etcdctl_remote.pki.generation import Generation, State, renewed
+from etcdctl_remote.pki.generation import Generation, State
 from etcdctl_remote.pki.profiles import Kind
+from etcdctl_remote.pki.renewal import renewed
 from etcdctl_remote.pki.rotation import Which
 from etcdctl_remote.pki.store import Store
 

@@ -22,8 +22,9 @@ from etcdctl_remote.observed.member_state import Served
 from etcdctl_remote.operations.certificates import metrics
 from etcdctl_remote.pki import chain
 from etcdctl_remote.pki.authority import Authority
-from etcdctl_remote.pki.generation import Generation, renewed
+from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind
+from etcdctl_remote.pki.renewal import renewed
 from tests.unit.observed.certificates.certificate_states import (
     BORN,
     CLUSTER,

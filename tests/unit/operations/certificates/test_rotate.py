@@ -9,8 +9,9 @@ import pytest
 
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.pki import rotation
-from etcdctl_remote.pki.generation import Due, renewed
+from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind
+from etcdctl_remote.pki.renewal import renewed
 from etcdctl_remote.plan.step import Fact, Plan
 from etcdctl_remote.plan.steps.node import WriteFiles
 from tests.simulation.cluster import Crash, Machine

@@ -1,0 +1,150 @@
+"""Work out the next generation of certificates, and refuse an inventory that the present one does not fit."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
+from datetime import datetime, timedelta
+
+from ..desired.inventory.model import ClusterSpec
+from ..errors import Refused
+from . import external_roots
+from .authority import Authority, Credential
+from .generation import EXPIRED, Authorities, Due, Generation, Slot
+from .inspect import Leaf, read_leaf, why_renew
+from .outgoing_csr import Request
+from .profiles import Kind, Profile, node_profiles, split_names
+from .reasons import Reason, Renewal, Trigger
+
+IF_MOVING = "if you are moving the same cluster to new, empty hosts, run `restore --from latest`"
+_NEW, _ASKED = Reason(Trigger.NEW, "new"), Reason(Trigger.ASKED, "requested")
+
+
+def renewed(
+    held: Generation, cluster: ClusterSpec, now: datetime, due: Due = EXPIRED, *, moving: bool = False
+) -> Generation:
+    """Issue what `cluster` needs and `held` lacks; leaves that are fine stay as they are.
+
+    Nodes that left the inventory are dropped with the next change; their removal alone is not a change. With
+    `moving`, the cluster goes to other hosts, so the inventory need not share an address with `held`.
+    """
+    if held.authorities.own_peer:
+        _refuse_other_peer_ca([held.authorities], cluster)
+    if not moving:
+        refuse_other_nodes(held, cluster)
+    credentials, leaves, changes = dict(held.credentials), dict(held.leaves), list(held.issued)
+    pending = dict(held.pending)
+    placeholders: dict[Authority, Authority] = {}
+    for slot, profile in _slots(cluster, due):
+        signer = held.authorities.signer(slot[1])
+        if slot in pending and pending[slot].authority == signer:
+            continue
+        leaf = held.leaves.get(slot)
+        reasons = why_renew(leaf, profile, signer, now, due.within) if leaf else [_NEW]
+        if reasons or due.force:
+            if signer.signs_after_consent:
+                pending[slot] = Request(slot[0], slot[1].value, profile, signer)
+                placeholders[signer] = placeholders.get(signer) or signer.placeholder(now)
+            credentials[slot] = placeholders.get(signer, signer).issue(profile, now)
+            leaves[slot] = read_leaf(credentials[slot].certificate_pem)
+            cut = _cut_short(leaves[slot], signer, profile, now)
+            changes.append(Renewal(*slot, tuple(reasons or [_ASKED]), cut))
+    if changes:
+        stay = {node.name for node in cluster.nodes}
+        credentials = {slot: value for slot, value in credentials.items() if slot[0] in stay}
+        leaves = {slot: leaves[slot] for slot in credentials}
+    return replace(
+        held,
+        credentials=credentials,
+        leaves=leaves,
+        issued=tuple(changes),
+        pending=pending,
+        present={slot: held.credentials[slot] for slot in pending if slot in held.credentials}
+        | dict(held.present),
+        placeholder_trust=held.placeholder_trust + b"".join(ca.certificate for ca in placeholders.values()),
+    )
+
+
+def completed(held: Generation, signed: Mapping[Slot, Credential]) -> Generation:
+    """Replace the placeholders with the real certificates."""
+    leaves = {slot: read_leaf(credential.certificate_pem) for slot, credential in signed.items()}
+    return replace(
+        held,
+        credentials={**held.credentials, **signed},
+        leaves={**held.leaves, **leaves},
+        pending={slot: request for slot, request in held.pending.items() if slot not in signed},
+        present={},
+        placeholder_trust=b"",
+    )
+
+
+def _slots(cluster: ClusterSpec, due: Due) -> Iterator[tuple[Slot, Profile]]:
+    for node in cluster.nodes:
+        if due.only is None or node.name in due.only:
+            profiles = node_profiles(cluster, node)
+            yield from (((node.name, kind), profiles[kind]) for kind in Kind if kind in due.kinds)
+
+
+def _cut_short(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -> str:
+    if signer.outside:
+        return "to be signed by the external CA"
+    if leaf.not_after < signer.not_after or now + timedelta(days=profile.days) <= signer.not_after:
+        return ""
+    return f"valid only until {leaf.not_after:%Y-%m-%d}, when its CA expires"
+
+
+def _refuse_other_peer_ca(known: Collection[Authorities], cluster: ClusterSpec) -> None:
+    has = {"separate" if each.own_peer else "same" for each in known}
+    if cluster.pki.peer_ca not in has:
+        (was,) = has
+        split = ". Or run `rotate-certs --ca`, which gives peers their own CA" if was == "same" else ""
+        raise Refused(
+            f"the inventory says `peer_ca: {cluster.pki.peer_ca}`, but the certificates of "
+            f"{cluster.name} were created with `peer_ca: {was}`",
+            f"set `peer_ca: {was}` again: the running members would not trust another CA{split}",
+        )
+
+
+def refuse_other_signer(held: Generation, cluster: ClusterSpec) -> None:
+    """Refuse CAs that differ from the inventory's: replacing them is a separate task."""
+    spec, known = cluster.pki.external, [held.authorities]
+    if held.rotation:
+        known.append(held.rotation.other)
+    _refuse_other_peer_ca(known, cluster)
+    if all(each.client.outside != bool(spec) for each in known):
+        says, has = ("asks", "does not use") if spec else ("does not ask", "uses")
+        raise Refused(
+            f"the inventory {says} for an external CA (`pki.external`), but {cluster.name} {has} one",
+            "undo your change to `pki.external`, or replace the CAs with `rotate-certs --ca`",
+        )
+    if spec and Authorities(*external_roots.read(spec)) not in known:
+        raise Refused(
+            f"{spec.trust} does not contain the CA that {cluster.name} trusts, "
+            f"{held.authorities.client.common_name!r}",
+            "restore the previous file, or replace the CAs with `rotate-certs --ca`",
+        )
+
+
+def refuse_other_nodes(held: Generation, cluster: ClusterSpec, same: str = IF_MOVING) -> None:
+    """Refuse the certificates of a cluster on other nodes: its token and CAs do not belong to this one.
+
+    Nodes are added, removed and readdressed, so one peer address in common is enough. The store's addresses
+    come from its peer certificates; addresses that are not known yet do not count. `same` is the advice for
+    the case that it is the same cluster after all.
+    """
+    here = {node.name: node.advertised for node in cluster.nodes if node.advertise or node.address}
+    peers = {node: leaf.names for (node, kind), leaf in held.leaves.items() if kind is Kind.PEER}
+    # Every certificate contains its node's name, but the name counts as an address only if it is advertised.
+    known = {node: names if here.get(node) == node else names - {node} for node, names in peers.items()}
+    names, addresses = split_names(here.values())
+    if not known or not here or {*names, *map(str, addresses)} & frozenset().union(*known.values()):
+        return
+    there = ", ".join(f"{node} ({', '.join(sorted(names))})" for node, names in sorted(known.items()))
+    raise Refused(
+        f"certs/{cluster.name} belongs to a cluster on {there}, "
+        f"but {cluster.source} has none of these addresses. "
+        f"It lists {', '.join(f'{node} ({address})' for node, address in here.items())}; nothing was changed",
+        f"{same}. For a different cluster, "
+        "use another `cluster:` name or put its inventory in its own folder. "
+        f"If the old cluster is gone for good, move certs/{cluster.name} aside",
+    )
