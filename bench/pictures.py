@@ -44,8 +44,8 @@ def _pieces(line: Text) -> Iterator[str]:
     column = 0
     for text, style, _ in line.render(Console()):
         look = f' fill="{style.color.get_truecolor(THEME).hex}"' if style and style.color else ""
-        look += ' font-weight="bold"' * bool(style and style.bold) + ' opacity=".6"' * bool(
-            style and style.dim
+        look += (' font-weight="bold"' if style and style.bold else "") + (
+            ' opacity=".6"' if style and style.dim else ""
         )
         for words in re.finditer(r"\S+( \S+)*", text):
             place = (

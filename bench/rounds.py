@@ -216,7 +216,7 @@ class Bench:
     def _measure(self, name: str, argv: tuple[str, ...]) -> Sample:
         sample = self.watch.run(argv)
         self.samples.add(name, sample)
-        self.say(f"{name}{', far' * bool(self.watch.line)}: {sample.seconds:.2f} s")
+        self.say(f"{name}{', far' if self.watch.line else ''}: {sample.seconds:.2f} s")
         return sample
 
 

@@ -92,7 +92,7 @@ def text(samples: Mapping[str, Samples]) -> str:
     lines.append("")
     for where, target, value in judged(samples):
         unit = target.of if target.of in UNITS else f"× {target.of}"
-        missed = "   MISSED" * (value > target.most)
+        missed = "   MISSED" if value > target.most else ""
         lines.append(f"{where:5}{target.task:30}{value:7.2f} {unit}, target {target.most:g}{missed}")
     return "\n".join(lines)
 

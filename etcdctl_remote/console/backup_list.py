@@ -41,7 +41,9 @@ class BackupsView:
         shown = [each for each in place.verdicts if not (self.going and each.why)]
         rows = tuple((*_facts(each, now), "" if self.going else _kept(each)) for each in shown)
         after = (
-            (Cell(VERSIONED, "yellow"),) * place.versioned if self.going else tuple(_said(self.report, place))
+            ((Cell(VERSIONED, "yellow"),) if place.versioned else ())
+            if self.going
+            else tuple(_said(self.report, place))
         )
         return Table(HEADINGS, rows, (Cell(place.url, "bold"),), after)
 
@@ -115,8 +117,8 @@ def _doubted(place: StoreListing) -> str:
     if not place.unproven:
         return text
     newer = place.drilled and max(place.unproven) > place.drilled.name
-    refused = "; `latest` is refused while such a backup is the newest"
-    return f"does not count: {text}{refused * bool(newer)}"
+    refused = "; `latest` is refused while such a backup is the newest" if newer else ""
+    return f"does not count: {text}{refused}"
 
 
 def verdict(report: Listings, place: StoreListing) -> str:
@@ -188,7 +190,7 @@ def pruned(report: Listings, done: Pruned, *, dry_run: bool) -> tuple[str, dict[
     versioned = {place.url for place in report.places if place.versioned}
     freed, hidden = ([each for each in gone if (each[0] in versioned) == stays] for stays in (False, True))
     ends = ((freed, "deleted"), (hidden, "hidden by delete markers, which frees no space"))
-    text = "; ".join(f"{_many(some)} {'would be ' * dry_run}{end}" for some, end in ends if some)
+    text = "; ".join(f"{_many(some)} {'would be ' if dry_run else ''}{end}" for some, end in ends if some)
     return f"prune backups of {report.cluster}: {text or 'nothing to delete'}", {
         "dry_run": dry_run,
         "deleted": [

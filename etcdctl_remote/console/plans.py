@@ -113,7 +113,7 @@ def counts(diff: str) -> str:
     lines = _changed(diff)
     added = sum(line.startswith("+") for line in lines)
     removed = len(lines) - added
-    return " ".join(part for part in (f"+{added}" * bool(added), f"−{removed}" * bool(removed)) if part)
+    return " ".join(f"{sign}{count}" for sign, count in (("+", added), ("−", removed)) if count)
 
 
 def _changed(diff: str) -> list[str]:

@@ -42,7 +42,7 @@ def command(cluster: ClusterSpec, question: Question, *, packed: bool = False) -
     """Build the one command that observes a host."""
     node = question.node
     endpoint = cluster.endpoint(node.address or "127.0.0.1")
-    ask = ("yes" if question.etcdctl else "no") + ",gzip" * packed
+    ask = ("yes" if question.etcdctl else "no") + (",gzip" if packed else "")
     values = (*cluster.paths.arguments, ask, cluster.user, endpoint, f"{ETCDCTL_TIMEOUT:g}s")
     return Command(
         scripts.load("observe/host"), (*values, *question.paths), about="observe", writes=False, timeout=30

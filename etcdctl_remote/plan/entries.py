@@ -61,7 +61,7 @@ def entries(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Entry]:
                 damaged.append(line[:SHOWN])
     finally:
         if damaged:
-            more = f", and {len(damaged) - 1} more" * (len(damaged) > 1)
+            more = f", and {len(damaged) - 1} more" if len(damaged) > 1 else ""
             tell(f"skipped a damaged line of the journal: {damaged[0]!r}{more}")
 
 

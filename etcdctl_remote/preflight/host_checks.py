@@ -192,9 +192,8 @@ def listeners(host: CheckedHost) -> Iterator[Finding]:
     if not taken:
         held = [str(port) for port in ports(host.cluster).values() if facts.on(port)]
         free = [str(port) for port in ports(host.cluster).values() if not facts.on(port)]
-        said = [f"{', '.join(held)} in use by this member"] * bool(held) + [f"{', '.join(free)} free"] * bool(
-            free
-        )
+        groups = {"in use by this member": held, "free": free}
+        said = [f"{', '.join(numbers)} {state}" for state, numbers in groups.items() if numbers]
         yield host.says("ports", Grade.PASS, "; ".join(said))
 
 

@@ -35,9 +35,9 @@ class Package:
     """Directories of ours, and `the user NAME`."""
 
     def __str__(self) -> str:
-        does = [
-            "updating it restarts etcd without a safety check, and removing it stops etcd"
-        ] * self.restarts
+        does = []
+        if self.restarts:
+            does.append("updating it restarts etcd without a safety check, and removing it stops etcd")
         if self.deletes:
             does.append(
                 f"{'purging' if self.manager == 'dpkg' else 'removing'} it deletes {' and '.join(self.deletes)}"

@@ -50,14 +50,13 @@ class Offer:
     def __str__(self) -> str:
         if not self.build:
             return f"offers no etcd: {self.trouble}"
-        return (
-            f"offers etcd {self.version} (etcd-server {self.build}){f'; {self.trouble}' * bool(self.trouble)}"
-        )
+        offer = f"offers etcd {self.version} (etcd-server {self.build})"
+        return f"{offer}; {self.trouble}" if self.trouble else offer
 
 
 def offer(host: Host, has: str = "", *, refresh: bool = False) -> Offer:
     """Ask a host that `has` a build, or none. With `refresh` it first updates its package lists."""
-    words = (has, "refresh" * refresh)
+    words = (has, "refresh" if refresh else "")
     about = "ask the package manager for etcd"
     command = Command(scripts.load("install/offer"), words, about=about, writes=refresh, timeout=300)
     return read_offer(host.run(command).text)

@@ -59,7 +59,7 @@ class Fence:
         if not (command.writes and command.root):
             return command
         what = _described(command.about, now) + (f", for {command.timeout:g} s at most" if ends else "")
-        own = (self.busy, self.lock, self.holder, what, "ends" * ends)
+        own = (self.busy, self.lock, self.holder, what, "ends" if ends else "")
         return command.after(scripts.load("lock/under"), *own)
 
 

@@ -56,7 +56,9 @@ def replace_unit(may_be_ignored: Sequence[str] = (), unit: str = UNIT, *, lint: 
     value) as an error, but we do. The only exceptions are the lines in `may_be_ignored`, which
     an older systemd may not know.
     """
-    return Command(scripts.load("systemd/write_unit"), ("lint" * lint, "\n".join(may_be_ignored), unit))
+    return Command(
+        scripts.load("systemd/write_unit"), ("lint" if lint else "", "\n".join(may_be_ignored), unit)
+    )
 
 
 def replace_timer(timer: str, may_be_ignored: Sequence[str] = ()) -> Command:

@@ -94,7 +94,7 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
     if backup:
         from ..backups.open import local_names
 
-        return [*["latest"] * (task == "restore"), *local_names(cluster)]
+        return ["latest", *local_names(cluster)] if task == "restore" else list(local_names(cluster))
     if flag == "to" and task in ("upgrade", "downgrade"):
         from ..desired.etcd.versions import lines, newest
 

@@ -78,12 +78,14 @@ def monitoring(context: Context, out: str = "", inventory: str = "", output: str
     shown, path = screen(output), inventory_path(inventory)
     found = write(addressed(load(path), path, user_interface(shown)), Path(out).expanduser())
     folder = shlex.quote(str(found.folder))
-    lines = [
-        f"wrote {', '.join(found.names)} to {found.folder}",
-        *[f"→ Prometheus needs a certificate there: run `certs.issue --kind prometheus --out {folder}`"]
-        * found.lacks_certificate,
-        "→ copy the folder to Prometheus, or add job and rules to its configuration; import the dashboard in Grafana",
-    ]
+    lines = [f"wrote {', '.join(found.names)} to {found.folder}"]
+    if found.lacks_certificate:
+        lines.append(
+            f"→ Prometheus needs a certificate there: run `certs.issue --kind prometheus --out {folder}`"
+        )
+    lines.append(
+        "→ copy the folder to Prometheus, or add job and rules to its configuration; import the dashboard in Grafana"
+    )
     shown.result("\n".join(lines), {"folder": str(found.folder), "files": list(found.names)})
 
 

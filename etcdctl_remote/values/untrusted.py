@@ -119,7 +119,7 @@ def clean(value: object, most: int = LINE) -> str:
 def key(name: bytes, most: int = 200) -> str:
     r"""Write the name of an etcd key as one word that is safe to show. Odd bytes become `\xNN`."""
     text = name[:most].decode("utf-8", "surrogateescape")
-    return "".join(map(_in_key, text)) + "…" * (len(name) > most)
+    return "".join(map(_in_key, text)) + ("…" if len(name) > most else "")
 
 
 def _in_key(character: str) -> str:

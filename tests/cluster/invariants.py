@@ -27,7 +27,10 @@ def ask_member(node: LabNode, *words: str) -> Any:
 def member_list(node: LabNode) -> dict[str, str]:
     """Return the member list by name, with the peer URL of each; a learner's name ends in a star."""
     found = ask_member(node, "member", "list")["members"]
-    return {m.get("name", f"{m['ID']:x}") + "*" * m.get("isLearner", False): m["peerURLs"][0] for m in found}
+    return {
+        m.get("name", f"{m['ID']:x}") + ("*" if m.get("isLearner", False) else ""): m["peerURLs"][0]
+        for m in found
+    }
 
 
 def assert_consistent(nodes: Iterable[LabNode]) -> None:

@@ -224,7 +224,7 @@ def cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = N
         seen, steps = _seen(lab, done), sum(entry["event"] == "done" for entry in last_run(lab))
         if fault is NONE:  # the canary's word to the operator
             losses = [entry["lost"] for entry in last_run(lab) if entry["event"] == "canary"]
-            assert losses == [0] * task.disturbs
+            assert losses == ([0] if task.disturbs else [])
         if not task.thin or struck in ("", task.subject):
             serves(lab, but=(struck, task.subject, task.leaves))
         fault.heal(lab, lab.node(struck or task.other))

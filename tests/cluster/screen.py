@@ -24,7 +24,7 @@ class Screen:
         self.tmux("send-keys", *keys)
 
     def text(self, *, colours=False):
-        return self.tmux("capture-pane", "-p", *["-e"] * colours).rstrip()
+        return self.tmux("capture-pane", "-p", *(["-e"] if colours else [])).rstrip()
 
     def wait_for(self, text):
         until(lambda: text in self.text(), self.text, pause=0.1)

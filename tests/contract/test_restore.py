@@ -78,7 +78,7 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
         with running_etcd(release, data) as (process, client):
             assert wait_for_leader(process, client)
             tool = (str(release / "etcdctl"), f"--endpoints=http://{client}")
-            for words in (*["put a 1"] * (number == 0), f"snapshot save {number}.db"):
+            for words in (*(["put a 1"] if number == 0 else []), f"snapshot save {number}.db"):
                 subprocess.run([*tool, *words.split()], cwd=tmp_path, check=True, capture_output=True)
             result = subprocess.run(
                 [*tool, "endpoint", "status", "-w", "json"], check=True, capture_output=True

@@ -155,7 +155,7 @@ class DatabaseHost:
             )
         if "--prefix" in words:
             return command_result(
-                json.dumps({"header": {}, "kvs": [{"key": "L3JlZ2lzdHJ5L3g="}] * self.registry})
+                json.dumps({"header": {}, "kvs": [{"key": "L3JlZ2lzdHJ5L3g="}] if self.registry else []})
             )
         value = base64.b64encode(self.owner.encode()).decode()
         return command_result(

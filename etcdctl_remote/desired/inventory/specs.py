@@ -138,7 +138,7 @@ def _client(model: schema.Inventory, name: str, home: Path) -> ClientSpec:
         kind=client.kind,
         hosts=tuple(_client_host(model, *each, home) for each in client.hosts.items()),
         group=client.group,
-        prefixes=tuple(client.prefix or [PATRONI_PREFIX] * (client.kind == "patroni")),
+        prefixes=tuple(client.prefix or ([PATRONI_PREFIX] if client.kind == "patroni" else [])),
         access=client.access,
         reload=client.reload or "",
         ready=client.ready or "",

@@ -74,7 +74,7 @@ def _from_installations(
                 ]
                 cas[port] = _with_key(port, from_nodes.authority_of(signed, trusted[port]), known, given)
             else:
-                name = f"{cluster.name} etcd{' peer' * (port == 'peer')} CA"
+                name = f"{cluster.name} etcd peer CA" if port == "peer" else f"{cluster.name} etcd CA"
                 cas[port] = given.get(port) or Authority.create(
                     name, cluster.pki.key, cluster.pki.ca_days, clock
                 )

@@ -77,7 +77,8 @@ def _text(name: str, value: object) -> str:
     items = value if isinstance(value, list) else [value]
     if not all(isinstance(item, str | int | float) for item in items):
         raise ValueError(f"`{name}` in its config file is not a plain value")
-    return settings.as_text(value) + "ns" * (type(value) is int and settings.flags()[name].kind == "duration")
+    unit = "ns" if type(value) is int and settings.flags()[name].kind == "duration" else ""
+    return settings.as_text(value) + unit
 
 
 def _checked(found: Flags) -> dict[str, str]:

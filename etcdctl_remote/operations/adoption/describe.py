@@ -196,7 +196,7 @@ def merged(members: Mapping[str, Installation]) -> Data:
         ((name, node),) = data["nodes"].items()
         own = {key: value for key, value in data.get("settings", {}).items() if key not in shared}
         more = {
-            "host": host * (host != node["address"]),
+            "host": "" if host == node["address"] else host,
             "names": sorted(names[host] - {*everywhere}),
             "settings": own,
         }

@@ -52,7 +52,7 @@ def additions(want: DesiredState) -> Iterator[str]:
     """Say what an adoption creates on this computer and in etcd, and replaces on the hosts."""
     cluster = want.cluster
     if want.generation.issued:
-        new = ", and new CAs for the ports without TLS" * (cluster.tls != TlsSpec())
+        new = ", and new CAs for the ports without TLS" if cluster.tls != TlsSpec() else ""
         yield f"certs/{cluster.name} gets the members' certificates{new}; older copies of that folder no longer work"
     if login := want.generation.login:
         yield f"our tasks get the etcd user {login.user}, with the role root"
@@ -78,6 +78,6 @@ def next_steps(cluster: ClusterSpec, held: Generation) -> Iterator[str]:
         yield "a user of its own instead of root: set `user: etcd`, then run `deploy`"
     line = cluster.version.line if cluster.version.line in versions.SAFE else min(versions.SAFE)
     if (newest := versions.newest(line)) > cluster.version:
-        first = "remove `release` from the inventory, then " * cluster.release.distribution
+        first = "remove `release` from the inventory, then " if cluster.release.distribution else ""
         yield f"a newer version: {first}run `upgrade --to {newest}`"
     yield "`adopt --undo` works until settings, TLS, CAs or version change. When you no longer want it: run `adopt --finish`"

@@ -71,9 +71,8 @@ def refuse_unhealthy(now: ClusterState) -> None:
             raise ValueError(f"the hosts belong to different clusters: {groups}")
         for name, host in silent.items():
             why = host.endpoint_error or host.members_error or "it has no leader"
-            raise ValueError(
-                f"the member on {name} does not serve{', and there is no quorum' * (not now.has_quorum)}: {why}"
-            )
+            quorum = "" if now.has_quorum else ", and there is no quorum"
+            raise ValueError(f"the member on {name} does not serve{quorum}: {why}")
         for member in now.members:
             if member.learner or not member.started:
                 state = "is a learner" if member.learner else "has never started"

@@ -64,7 +64,9 @@ def take_over(
     refuse_forced_start(session.fleet, first, found)
 
     auth = any(each.auth for each in found.values())
-    held = certificates.certificates(session, first, found, imports).with_shared(*[Layout.LOGIN] * auth)
+    held = certificates.certificates(session, first, found, imports)
+    if auth:
+        held = held.with_shared(Layout.LOGIN)
     want = DesiredState(cluster, held)
     now = _with_old_members(session, state.observe(session, want), found)
     refusals.refuse_shared_directories(want, now)

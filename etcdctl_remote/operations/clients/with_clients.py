@@ -53,7 +53,7 @@ def new_passwords(session: Session, consent: Consent) -> Plan:
         )
     note = "each client gets a new user with its new password; the old user is deleted once all its hosts are reloaded"
     return Plan(
-        f"change the passwords of the clients of {want.cluster.name}", notes=(note,) * bool(want.logins)
+        f"change the passwords of the clients of {want.cluster.name}", notes=(note,) if want.logins else ()
     )
 
 
@@ -99,5 +99,5 @@ def _with_result(todo: Plan, shown: Plan, behind: Mapping[Place, str], job: Job)
     """Add the places that turned out to stay behind. The task then exits with 1."""
     more = {str(place): why for place, why in behind.items() if str(place) not in shown.left_out}
     notes = [f"{place} is left out: {why}" for place, why in more.items()]
-    again = [f"when that is fixed, {_again(job)}"] * bool(behind)
+    again = [f"when that is fixed, {_again(job)}"] if behind else []
     return todo.then(Plan("", notes=(*notes, *again), left_out=tuple(more), incomplete=bool(behind)))

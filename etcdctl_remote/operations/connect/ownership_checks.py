@@ -71,9 +71,10 @@ def refuse_others(session: Session, duties: Duties) -> Session:
             installed,
         )
     adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else look_command(cluster)
-    hint = "; ".join(
-        [LEAVE.replace("{}", adopt, 1)] * bool(installed) + [OTHER] * (others.keys() != installed.keys())
-    )
+    hints = [LEAVE.replace("{}", adopt, 1)] if installed else []
+    if others.keys() != installed.keys():
+        hints.append(OTHER)
+    hint = "; ".join(hints)
     if not duties.needs_all_hosts and others.keys() != seen.keys():
         return session.without({name: NotOurs(f"{name}: {what}", hint) for name, what in others.items()})
     rest = {

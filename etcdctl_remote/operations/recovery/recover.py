@@ -112,7 +112,10 @@ def plan(job: Rebuild, logs: Mapping[str, Survivor], best: Survivor, cost: str) 
     """Show every log and which one is used."""
     hosts = job.now.hosts.items()
     notes = (
-        *(f"{name}: {_has(host, logs.get(name))}{', chosen' * (name == best.node)}" for name, host in hosts),
+        *(
+            f"{name}: {_has(host, logs.get(name))}{', chosen' if name == best.node else ''}"
+            for name, host in hosts
+        ),
         cost,
         *other_members.notes(job.cluster, job.now),
         *revisions.implausible_notes(job.now, job.at),
@@ -180,7 +183,7 @@ def _what_is_left(session: Session, now: ClusterState) -> Plan:
 
 def _has(host: HostState, log: Survivor | None) -> str:
     if log:
-        return f"{log}{', but its data is damaged' * bool(data_loss.describe_damage(host))}"
+        return f"{log}, but its data is damaged" if data_loss.describe_damage(host) else str(log)
     return "its log could not be read" if host.data is Data.MEMBER else f"no data ({host.data})"
 
 

@@ -116,7 +116,9 @@ def _write_note(cluster: ClusterSpec, node: str, note: RestoreNote) -> WriteFile
     """Record on a host where the old data is kept, and whether the run has succeeded."""
     path = cluster.paths.restore_note
     title = f"record in {path} {'that the task has finished' if note.done else 'where the old data is kept'}"
-    text = f"{note.stamp} {note.task}{' done' * note.done}{f' {_UNDONE}{note.undone:x}' if note.undone else ''}\n"
+    done = " done" if note.done else ""
+    undone = f" {_UNDONE}{note.undone:x}" if note.undone else ""
+    text = f"{note.stamp} {note.task}{done}{undone}\n"
     return WriteFiles(node, title, (FileSpec(path, text.encode()),))
 
 

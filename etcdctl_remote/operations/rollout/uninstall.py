@@ -52,7 +52,7 @@ def uninstall_steps(
         if data in OURS:
             link = is_link(host, path)
             what = f"the data in {host.paths[path].target}" if link else path
-            delete = Remove(host.node, f"delete {what}", (path + "/" * link,))
+            delete = Remove(host.node, f"delete {what}", (f"{path}/" if link else path,))
             aside = MoveAside(host.node, path, stamp, identity_of(cluster, host), link)
             steps.append(delete if delete_data else aside)
     releases = tuple(map(Layout.release, sorted(host.releases)))

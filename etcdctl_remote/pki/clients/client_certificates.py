@@ -42,7 +42,7 @@ def due(
         if one.leaf.subject != profile.common_name:
             return "its kind changed"
         reasons = why_renew(one.leaf, profile, signers(held).client, now, asked.within)
-        return "; ".join(map(str, reasons)) or "requested" * asked.force
+        return "; ".join(map(str, reasons)) or ("requested" if asked.force else "")
 
     return {client.name: reason for client in cluster.clients if (reason := why(client))}
 

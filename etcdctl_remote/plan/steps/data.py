@@ -33,7 +33,8 @@ class MoveAside:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"move {self.path} aside to {self.path}{f'/{ASIDE}' * self.link}.{self.stamp}"
+        aside = f"{self.path}/{ASIDE}" if self.link else self.path
+        return f"move {self.path} aside to {aside}.{self.stamp}"
 
     def run(self, host: Host, progress: Progress) -> None:
         whose = self.whose.encode().decode() if self.whose else ""

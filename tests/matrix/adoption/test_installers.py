@@ -81,7 +81,7 @@ def finish(lab, installer):
     left = execute(
         lab.nodes[0], 'ls -d "$@" 2>/dev/null; :', installer.config, "/var/lib/etcdctl-remote/adoption"
     )
-    assert left.split() == [installer.config] * (installer.style == "package")
+    assert left.split() == ([installer.config] if installer.style == "package" else [])
     assert installers.etcdctl(lab.nodes[0], installer, "get", "precious").split() == ["precious", "kept"]
     assert drive.run(lab, "adopt", "--undo", "-y").code == 4
 

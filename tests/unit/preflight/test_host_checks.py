@@ -357,7 +357,9 @@ def test_free_space_below_the_quota_is_a_warning() -> None:
 @pytest.mark.parametrize(("free", "fails"), [(1279, True), (1280, False)])
 def test_a_new_member_needs_room_for_the_database_and_its_log(free: int, fails: bool) -> None:
     facts = replace(fresh_facts(), places=place("/var/lib/etcd", free=free * MIB))
-    assert [each.result for each in room_to_join(cluster(), facts, 1 << 30)] == [Grade.FAIL] * fails
+    assert [each.result for each in room_to_join(cluster(), facts, 1 << 30)] == (
+        [Grade.FAIL] if fails else []
+    )
 
 
 def test_the_wal_directory_is_judged_like_the_data() -> None:

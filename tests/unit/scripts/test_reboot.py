@@ -38,7 +38,7 @@ def test_etcd_is_stopped_only_once_its_start_is_arranged(host, code):
     assert host.calls[0].endswith(
         "flock /run/a.lock true && flock /run/a.busy systemctl start --no-block etcd.service"
     )
-    assert host.calls[1:] == ["systemctl stop etcd.service"] * (code == 0)
+    assert host.calls[1:] == (["systemctl stop etcd.service"] if code == 0 else [])
 
 
 @runs("reboot/reboot")

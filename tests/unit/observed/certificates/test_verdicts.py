@@ -69,7 +69,7 @@ def test_leaf_is_ok_expiring_or_expired_by_its_remaining_days(
         row = judged_rows(sight)["n2", "peer", place]
         assert str(row.verdict) == verdict
         assert row.days == 365 - days
-        assert [fault.do for fault in row.faults] == ["`rotate-certs`"] * (verdict != "ok")
+        assert [fault.do for fault in row.faults] == (["`rotate-certs`"] if verdict != "ok" else [])
 
 
 def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:

@@ -23,7 +23,7 @@ from etcdctl_remote.operations.clients.patroni import failures
 )
 def test_a_pair_that_fails_is_named(patroni, etcd, said):
     found = list(failures(Version.parse(patroni), Version.parse(etcd)))
-    assert [said in each for each in found] == [True] * bool(said)
+    assert [said in each for each in found] == ([True] if said else [])
 
 
 def test_debians_build_of_etcd_counts_as_a_later_version():

@@ -186,7 +186,7 @@ def test_a_learner_without_identity_gets_it_only_from_its_own_log(tmp_path: Path
         file for step in plan(want, now, ["n4"]).stages[0].steps for file in getattr(step, "files", ())
     ]
     identity = Identity("demo", f"{ids[0]:x}", f"{ids[1]:x}", "n4").encode()
-    assert [(file.path, file.content) for file in written] == [(path, identity)] * own_log
+    assert [(file.path, file.content) for file in written] == ([(path, identity)] if own_log else [])
 
 
 def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:

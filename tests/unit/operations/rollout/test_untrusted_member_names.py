@@ -80,8 +80,8 @@ def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: lis
         [systemd.arguments(value) for _, key, value in lines if key == "ExecStart"]
         for lines in (before, after)
     )
-    assert [word for word in now[0] if word not in was] == [f"--initial-cluster={wanted}"] * (
-        wanted not in str(was)
+    assert [word for word in now[0] if word not in was] == (
+        [f"--initial-cluster={wanted}"] if wanted not in str(was) else []
     )
     pairs = [pair.partition("=") for pair in wanted.split(",")]
     assert {(who, url) for who, _, url in pairs} >= {

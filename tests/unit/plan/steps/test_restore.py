@@ -55,7 +55,7 @@ echo >>{calls}
 [ "$(wc -l <{calls})" != {at} ] || {{ {does}; kill -9 "$PPID"; exit 1; }}
 exec {program} "$@"
 """
-CUTS = (("before", "mv"), ("after", "mv"), *[("before", "setpriv")] * (os.geteuid() == 0))
+CUTS = (("before", "mv"), ("after", "mv"), *([("before", "setpriv")] if os.geteuid() == 0 else []))
 """At which calls it is killed: at renames, and wherever it goes from root to the owner of the data."""
 
 

@@ -172,7 +172,7 @@ def test_alarms_are_disarmed(
 ) -> None:
     """All at once; where none is raised nothing is asked for."""
     run(DisarmAlarms("n1", etcdctl(f'[ "$3" = disarm ] || printf "%s" "{raised}"'), agreed))
-    assert calls(tmp_path) == ["alarm list", *["alarm disarm"] * disarmed]
+    assert calls(tmp_path) == ["alarm list", *(["alarm disarm"] if disarmed else [])]
 
 
 @runs("etcdctl/disarm")
