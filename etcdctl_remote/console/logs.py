@@ -5,13 +5,13 @@ from __future__ import annotations
 import heapq
 import queue
 import re
-import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from ..local.background import start_thread
 from ..observed.log_entry import LogEntry
 from ..values.quantities import counted
 from .clean import clean, one_line
@@ -76,7 +76,7 @@ def follow(
     """
     arrived: queue.Queue[_Item] = queue.Queue()
     for node, stream in streams.items():
-        threading.Thread(target=_read, args=(node, stream, arrived), daemon=True).start()
+        start_thread(f"logs-{node}", _read, node, stream, arrived)
     running = len(streams)
     while running:
         sleep(WINDOW)

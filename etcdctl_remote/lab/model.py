@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, TypeVar
 
+from ..local.background import in_parallel
 from .engine import connect
 
 if TYPE_CHECKING:
@@ -91,7 +91,4 @@ class Lab:
 
 def each(things: Sequence[T], do: Callable[[T], R]) -> list[R]:
     """Run `do` on all things in parallel, and return the results in order. The first failure is raised at the end."""
-    if not things:
-        return []
-    with ThreadPoolExecutor(max_workers=min(8, len(things))) as pool:
-        return [future.result() for future in [pool.submit(do, thing) for thing in things]]
+    return in_parallel(do, things, 8)

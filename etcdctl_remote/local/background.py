@@ -1,18 +1,26 @@
-"""Start work that waits for the network, and take its result later."""
+"""Every thread of the program starts here."""
 
 from __future__ import annotations
 
-import threading
-from collections.abc import Callable
-from concurrent.futures import Future
+from collections.abc import Callable, Iterable
+from concurrent.futures import Future, ThreadPoolExecutor
+from threading import Thread
 from typing import ParamSpec, TypeVar
 
 P = ParamSpec("P")
 T = TypeVar("T")
+U = TypeVar("U")
+
+
+def start_thread(name: str, work: Callable[P, object], /, *args: P.args, **options: P.kwargs) -> Thread:
+    """Run a function that handles its own errors. Its thread never delays the end of the program."""
+    thread = Thread(target=work, args=args, kwargs=options, name=name, daemon=True)
+    thread.start()
+    return thread
 
 
 def started(work: Callable[P, T], *args: P.args, **options: P.kwargs) -> Future[T]:
-    """Run a function in a daemon thread: unlike an executor's, it never delays the end of the program."""
+    """Start a function that waits for the network, to take its result or its error later."""
     future: Future[T] = Future()
 
     def run() -> None:
@@ -21,5 +29,12 @@ def started(work: Callable[P, T], *args: P.args, **options: P.kwargs) -> Future[
         except BaseException as error:
             future.set_exception(error)
 
-    threading.Thread(target=run, daemon=True).start()
+    start_thread("background", run)
     return future
+
+
+def in_parallel(work: Callable[[T], U], items: Iterable[T], workers: int) -> list[U]:
+    """Do local work on all items, and return the results in order. The first error is raised when all have ended."""
+    with ThreadPoolExecutor(workers) as pool:
+        futures = [pool.submit(work, item) for item in items]
+    return [future.result() for future in futures]

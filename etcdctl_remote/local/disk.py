@@ -9,12 +9,12 @@ import fcntl
 import os
 import shutil
 from collections.abc import Iterator, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from ..errors import Failed, Refused
 from . import durable
+from .background import in_parallel
 
 PARTIAL = ".partial-"
 """The prefix of unfinished files and directories. Readers ignore them."""
@@ -40,8 +40,7 @@ def tree(path: Path, files: Mapping[str, bytes]) -> None:
     for folder in folders:
         folder.mkdir(mode=0o700)
         folder.chmod(0o700)
-    with ThreadPoolExecutor(_WRITERS) as writers:
-        list(writers.map(lambda name: file(partial / name, files[name]), files))
+    in_parallel(lambda name: file(partial / name, files[name]), files, _WRITERS)
     for folder in reversed(folders):
         sync(folder)
     partial.rename(path)

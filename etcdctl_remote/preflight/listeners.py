@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 
 from .. import scripts
 from ..errors import Problem
+from ..local.background import start_thread
 from ..observed.certificates.tls import Contexts, answer
 from ..observed.ports import running_tls
 from ..remote.host import Command, Held, Host, Listener, Tunnel
@@ -124,7 +125,6 @@ def _serve(listeners: Listeners, listener: Listener, contexts: Contexts, kind: s
             with suppress(TimeoutError):
                 tunnel = listener.accept(0.2)
                 listeners._held.append(tunnel)
-                work = (tunnel, contexts.serve[kind], TLS_SECONDS)
-                threading.Thread(target=answer, args=work, daemon=True, name="probe-serve").start()
+                start_thread("probe-serve", answer, tunnel, contexts.serve[kind], TLS_SECONDS)
 
-    threading.Thread(target=accept, daemon=True, name=f"probe-{listeners.node}-{kind}").start()
+    start_thread(f"probe-{listeners.node}-{kind}", accept)

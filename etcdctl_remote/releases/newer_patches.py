@@ -6,7 +6,6 @@ A release site has no index that all mirrors share, so the checksums of the next
 from __future__ import annotations
 
 import io
-import threading
 import time
 from collections.abc import Collection
 from dataclasses import dataclass, replace
@@ -16,6 +15,7 @@ from ..desired.etcd import release as names
 from ..desired.etcd import versions
 from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed, Problem
+from ..local.background import start_thread
 from .download import ABSENT, CHUNK, Download
 
 SECONDS = 3.0
@@ -65,9 +65,7 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
             errors[first] = problem.message
 
     # No timeout covers a name lookup or a trickling answer, so the threads may be left behind.
-    threads = [threading.Thread(target=search, args=(first,), daemon=True) for first in firsts]
-    for thread in threads:
-        thread.start()
+    threads = [start_thread("releases", search, first) for first in firsts]
     for thread in threads:
         thread.join(end - time.monotonic())
     return Published(release.url, tuple(sorted(found.values())), next(filter(None, errors.values()), ""))

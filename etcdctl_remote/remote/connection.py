@@ -14,6 +14,7 @@ from typing import Any
 import paramiko
 
 from ..errors import ConnectionLost, Failed, Unreachable
+from ..local.background import start_thread
 from .exchange import Channel
 from .privilege import waiting_line
 from .sftp import Sftp
@@ -90,8 +91,7 @@ class Link:
                 self.lost = "the host sent more data than was requested"
                 self.close()
             elif silent >= self.patience.ask_after and not (asking and asking.is_alive()):
-                asking = threading.Thread(target=self.ask, daemon=True, name=f"ssh-ask-{self.host}")
-                asking.start()
+                asking = start_thread(f"ssh-ask-{self.host}", self.ask)
 
     @property
     def unread(self) -> int:

@@ -15,6 +15,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import BinaryIO, Protocol
 
+from ..local.background import start_thread
+
 LARGEST = 16 << 20
 """The most bytes kept of each output. No real answer is that long, and a compromised host may never stop sending."""
 PIECE = 1 << 18
@@ -164,8 +166,7 @@ class Feed:
 
     def start(self) -> None:
         """Send from a thread of its own, so that outputs are read meanwhile."""
-        self.thread = threading.Thread(target=self.run, daemon=True, name="ssh-stdin")
-        self.thread.start()
+        self.thread = start_thread("ssh-stdin", self.run)
 
     def end(self) -> None:
         """Stop using the input, so that its owner may close it. The channel is closed already."""

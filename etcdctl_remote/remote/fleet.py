@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..errors import Failed, Problem, gather
+from ..local.background import start_thread
 from ..values.quantities import counted
 from ..values.secret import Secret
 from .host import Host
@@ -146,13 +147,10 @@ class Fleet:
                     results[name] = INTERRUPTED if self.stopping.is_set() else _attempt(do, item)
                     done.release()
 
-        threads = [
-            threading.Thread(target=work, daemon=True, name=f"fleet-{n}")
-            for n in range(min(len(items), workers))
-        ]
+        threads: list[threading.Thread] = []
         with self._interruptible(threads):
-            for thread in threads:
-                thread.start()
+            for number in range(min(len(items), workers)):
+                threads.append(start_thread(f"fleet-{number}", work))
             meanwhile()
             for _ in items:
                 while not done.acquire(timeout=WAKE):

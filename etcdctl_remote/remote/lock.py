@@ -29,6 +29,7 @@ from functools import partial
 from .. import scripts
 from ..desired.layout import Layout
 from ..errors import CommandFailed, ConnectionLost, Locked, Problem, Unreachable, UsageError, gather
+from ..local.background import start_thread
 from .fence import BUSY, TAKEN, Beside, Fence, Fenced, Terms, listed, still_busy, taken
 from .fleet import Fleet
 from .host import Command, Held, Host
@@ -135,7 +136,7 @@ def _lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str) ->
     holder = json.dumps({"who": who, "task": task, "since": since, "run": secrets.token_hex(8)})
     lock = Lock(Fence(path, _busy(path), holder))
     patience, over = RELEASE, threading.Event()
-    threading.Thread(target=lock.beat, args=(over,), daemon=True, name="lock-beat").start()
+    start_thread("lock-beat", lock.beat, over)
     try:
         yield lock
     except KeyboardInterrupt:

@@ -19,6 +19,7 @@ import paramiko
 from fabric import Config, Connection
 
 from ..errors import HostKeyRefused, LoginFailed, Unreachable
+from ..local.background import start_thread
 from .connection import Link, pause
 from .host_keys import OfferedKey, verify
 from .keys import may_exist, public_blob, wants_touch
@@ -164,7 +165,7 @@ def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
 
 
 def _watched(link: Link) -> Link:
-    threading.Thread(target=link.watch, daemon=True, name=f"ssh-watch-{link.host}").start()
+    start_thread(f"ssh-watch-{link.host}", link.watch)
     return link
 
 

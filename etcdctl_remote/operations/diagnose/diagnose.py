@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future
 from contextlib import closing
 from dataclasses import dataclass, replace
 from typing import TypeVar
@@ -14,6 +14,7 @@ from ... import scripts
 from ...desired.etcd.logs import only_files
 from ...errors import bare, in_full
 from ...etcd_api.gateway import Gateway
+from ...local.background import started
 from ...observed import answers, log_events, metrics
 from ...observed.certificates.tls import HTTP1
 from ...observed.certificates.wire import reached
@@ -67,10 +68,9 @@ def diagnose(session: Session, since: int) -> Findings:
     session.require_a_host()
     hosts, end = session.fleet.hosts, time.monotonic() + DEADLINE
     gaps = [f"{name}: {bare(name, problem)}" for name, problem in session.unreachable.items()]
-    pool = ThreadPoolExecutor(1 + 4 * len(hosts))
 
     def start(what: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
-        return {name: (f"{name}: {what}", pool.submit(read, host)) for name, host in hosts.items()}
+        return {name: (f"{name}: {what}", started(read, host)) for name, host in hosts.items()}
 
     def result(what: str, asked: Future[T], otherwise: T) -> T:
         try:
@@ -79,14 +79,13 @@ def diagnose(session: Session, since: int) -> Findings:
             gaps.append(f"{what}: {in_full(what.partition(':')[0], error) or 'no answer in time'}")
             return otherwise
 
-    observing: Future[ClusterState | None] = pool.submit(
+    observing: Future[ClusterState | None] = started(
         lambda: session.examined(settled(session, within=SHORT_SETTLE))
     )
     counters = start("the host's counters", lambda host: _host_samples(session, host))
     pages = start("etcd's metrics", lambda host: _metric_samples(session, host))
     logs = start("etcd's log", lambda host: log_events.read(host, since))
     wals = start("the size of its write-ahead log", lambda host: measure(session.cluster.paths, host))
-    pool.shutdown(wait=False)
 
     now = result("the members' state", observing, None) or _last_seen(session)
     down = tuple(name for name, seen in now.hosts.items() if not seen.unit.running)

@@ -21,6 +21,7 @@ from typing import Any, Literal
 from ...desired.host.listeners import loopback
 from ...errors import ConnectionLost, in_full
 from ...etcd_api.gateway import ERRORS, STATUS, Closing, MemberApi, decoded, encoded
+from ...local.background import start_thread
 from ...observed.answers import MemberConnections
 from ...observed.state import clock
 from ...pki.profiles import Kind
@@ -116,7 +117,7 @@ class Canary:
         self._lease, self._kept = str(secrets.randbits(62) | 1), 0.0
         self._lost: int | None = None
         self._why, self._expired = "", False
-        self._writer = threading.Thread(target=self._write, daemon=True, name="canary-write")
+        self._writer: threading.Thread | None = None
         self.report: CanaryReport | None = None
         """The result after `stop`; None if the canary never ran."""
 
@@ -132,11 +133,10 @@ class Canary:
 
     def start(self) -> None:
         """Start the threads, and wait briefly for the first results."""
-        self._writer.start()
-        threading.Thread(target=self._read, daemon=True, name="canary-read").start()
+        self._writer = start_thread("canary-write", self._write)
+        start_thread("canary-read", self._read)
         for member in self._members:
-            name = f"canary-{member.name}"
-            threading.Thread(target=self._look, args=(member,), daemon=True, name=name).start()
+            start_thread(f"canary-{member.name}", self._look, member)
         end = time.monotonic() + FIRST
         while time.monotonic() < end and not self._has_results():
             time.sleep(PAUSE / 5)
@@ -149,7 +149,7 @@ class Canary:
     def stop(self) -> None:
         """Stop, read back and clean up. An interrupted run has no connections left, so it skips the last two."""
         self._over.set()
-        if not self._session.fleet.stopping.is_set():
+        if self._writer and not self._session.fleet.stopping.is_set():
             self._writer.join(END + 1)
         self._done.set()
         why = "" if self._lost is not None else self._why or "there was no time to read them back"

@@ -12,6 +12,7 @@ from dataclasses import replace
 from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, bare, in_full
 from ...etcd_api.gateway import Gateway
 from ...etcd_api.responses import DIAL_SECONDS
+from ...local.background import start_thread
 from ...observed import answers
 from ...observed.certificates import on_node
 from ...observed.certificates.tls import HTTP1
@@ -103,7 +104,7 @@ class NodeReader:
                 self.latest = MemberReading(time.monotonic(), said.endpoint, said.members or (), counters)
                 if time.monotonic() - self._certificates_at > CERTIFICATES:
                     self._certificates_at = time.monotonic()
-                    threading.Thread(target=self._read_certificates, args=(host,), daemon=True).start()
+                    start_thread("watch-certificates", self._read_certificates, host)
                 self._stop.wait(
                     PERIOD - time.monotonic() % PERIOD
                 )  # all at once, so that their indexes compare

@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from ...backups.open import opened
 from ...backups.store import BackupStore
 from ...errors import Failed, Problem
+from ...local.background import start_thread
 from ...values.secret import Secret
 from ..backups.list import Listings, StoreListing, listed
 from ..session import Session
@@ -94,7 +95,7 @@ def watching(session: Session, password: Callable[[str], Secret]) -> Iterator[Wa
             watch.crash = error
 
     for work in (read_backups, *(reader.run for reader in watch.readers.values())):
-        threading.Thread(target=run, args=(work,), daemon=True).start()
+        start_thread("watch", run, work)
     try:
         end = time.monotonic() + 2 * STALE
         while time.monotonic() < end and not all(reader.latest for reader in watch.readers.values()):

@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from types import CodeType, FrameType
 
+from ...local.background import start_thread
+
 SAME_SIGNAL = 0.5
 """A second SIGTERM within this many seconds counts as the same signal."""
 AGAIN = 0.02
@@ -32,6 +34,7 @@ def terminable() -> Iterator[None]:
     main, report = threading.get_ident(), sys.unraisablehook
     ours = signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
     first: list[float] = []
+    ended = threading.Event()
 
     def end(number: int, frame: FrameType | None) -> None:
         now = time.monotonic()
@@ -42,6 +45,8 @@ def terminable() -> Iterator[None]:
         (pressed if callable(pressed) else signal.default_int_handler)(number, frame)
 
     def again() -> None:
+        if ended.wait(AGAIN):
+            return
         while _is_in(main, dropped.__code__):  # it would be dropped there too
             time.sleep(AGAIN)
         first.clear()
@@ -51,10 +56,8 @@ def terminable() -> Iterator[None]:
         if lost.exc_type is not KeyboardInterrupt:
             report(lost)
             return
-        later = threading.Timer(AGAIN, again)
-        later.start()
-        stack.callback(later.join)
-        stack.callback(later.cancel)
+        stack.callback(start_thread("interrupt-again", again).join)
+        stack.callback(ended.set)
 
     if ours:
         signal.signal(signal.SIGTERM, end)
