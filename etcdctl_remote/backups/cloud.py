@@ -27,9 +27,9 @@ from ..desired.inventory.places import StoreAddress
 from ..errors import Failed, Problem, UsageError
 from ..local.installed import adding
 from ..remote.fleet import Fleet
-from .atomic_file import piece_writer, taken, writing
 from .cloud_errors import CREDENTIALS, Missing, describe, wants_sums
 from .credentials import S3_ENDPOINT, drop_empty_variables, options
+from .local_files import piece_writer, taken, writing
 from .store import Sent, listed
 
 if TYPE_CHECKING:

@@ -9,8 +9,8 @@ from io import BufferedRandom
 from pathlib import Path
 
 from ..errors import Failed
-from ..local import disk, durable, gitignore
-from .atomic_file import PIECE, explain_errors, failed, piece_writer, sweep, taken, writing
+from ..local import durable, gitignore
+from .local_files import PIECE, explain_errors, failed, piece_writer, sweep, taken, writing
 from .store import Sent, listed
 
 _READING = os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK
@@ -79,13 +79,13 @@ class Folder:
             f"{self.url}: {name} cannot be deleted", "check the owner and permissions of the folder"
         ):
             (self.path / name).unlink(missing_ok=True)
-            disk.sync(self.path)
+            durable.sync_folder(self.path)
 
     def _make(self) -> None:
         if not self.path.is_dir():
             self.path.mkdir(mode=0o700)
             self.made = True
-            disk.sync(self.path.parent)
+            durable.sync_folder(self.path.parent)
             if not self.for_git:
                 gitignore.ignore(self.path)
 

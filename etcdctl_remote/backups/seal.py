@@ -13,7 +13,7 @@ from pathlib import Path
 
 from ..errors import Failed, UsageError
 from ..pki.keyring import identities, recipient
-from .atomic_file import writing
+from .local_files import writing
 from .store import Sent
 
 SUFFIX = ".age"

@@ -19,9 +19,10 @@ from typing import TYPE_CHECKING, BinaryIO, TypeVar
 from ..desired.inventory.model import SshSpec
 from ..desired.inventory.places import StoreAddress
 from ..errors import Failed, HostKeyRefused, LoginFailed, Unreachable
+from ..local.durable import PART
 from ..remote.ssh_config import route
 from ..values.secret import Secret
-from .atomic_file import PART, PIECE, explain_errors, is_abandoned, piece_writer, taken, writing
+from .local_files import PIECE, explain_errors, is_abandoned, piece_writer, taken, writing
 from .store import Sent, listed
 
 if TYPE_CHECKING:

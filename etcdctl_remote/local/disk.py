@@ -29,7 +29,7 @@ def directory(path: Path) -> None:
     directory(path.parent)
     path.mkdir(mode=0o700, exist_ok=True)
     path.chmod(0o700)
-    sync(path.parent)
+    durable.sync_folder(path.parent)
 
 
 def tree(path: Path, files: Mapping[str, bytes]) -> None:
@@ -42,40 +42,30 @@ def tree(path: Path, files: Mapping[str, bytes]) -> None:
         folder.chmod(0o700)
     in_parallel(lambda name: file(partial / name, files[name]), files, _WRITERS)
     for folder in reversed(folders):
-        sync(folder)
+        durable.sync_folder(folder)
     partial.rename(path)
-    sync(path.parent)
+    durable.sync_folder(path.parent)
 
 
 def file(path: Path, content: bytes) -> None:
     """Write a new file of mode 0600 and sync it."""
-    number = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600)
-    with os.fdopen(number, "wb") as file:
-        os.fchmod(number, 0o600)
-        file.write(content)
-        file.flush()
-        durable.sync(number)
+    with durable.new_file(path) as new:
+        new.write(content)
 
 
 def put(path: Path, content: bytes) -> None:
     """Write a file of mode 0600 in one rename, durably, over one that may be there."""
     partial = path.with_name(f"{PARTIAL}{path.name}")
     partial.unlink(missing_ok=True)
-    try:
-        file(partial, content)
-        partial.replace(path)
-    except OSError:
-        with suppress(OSError):
-            partial.unlink(missing_ok=True)
-        raise
-    sync(path.parent)
+    with durable.atomic(path, partial=partial) as new:
+        new.write(content)
 
 
 def forget(path: Path) -> None:
     """Delete a file, durably; nothing to do if there is none."""
     if path.exists():
         path.unlink()
-        sync(path.parent)
+        durable.sync_folder(path.parent)
 
 
 def link(path: Path, target: str) -> None:
@@ -84,7 +74,7 @@ def link(path: Path, target: str) -> None:
     partial.unlink(missing_ok=True)
     partial.symlink_to(target)
     partial.replace(path)
-    sync(path.parent)
+    durable.sync_folder(path.parent)
 
 
 def remove(path: Path) -> None:
@@ -92,15 +82,6 @@ def remove(path: Path) -> None:
     if not path.name.startswith(PARTIAL):
         path = path.rename(path.with_name(f"{PARTIAL}old-{path.name}"))
     shutil.rmtree(path)
-
-
-def sync(folder: Path) -> None:
-    """Sync the entries of a directory."""
-    number = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        durable.sync(number)
-    finally:
-        os.close(number)
 
 
 @contextmanager

@@ -1,12 +1,60 @@
-"""Make what was written on this computer survive a power failure."""
+"""Write files on this computer so that they survive a crash or a power failure: whole, or not at all."""
 
 from __future__ import annotations
 
 import errno
 import fcntl
 import os
+import secrets
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from io import BufferedRandom
+from pathlib import Path
 
+PART = ".part"
 _UNSUPPORTED = (errno.ENOTSUP, errno.EOPNOTSUPP, errno.EINVAL, errno.ENOTTY, errno.ENODEV)
+
+
+@contextmanager
+def atomic(
+    path: Path,
+    mode: int = 0o600,
+    *,
+    partial: Path | None = None,
+    rename: Callable[[Path, Path], object] = Path.replace,
+) -> Iterator[BufferedRandom]:
+    """Open a file under the name `partial`. If the block succeeds, sync it, rename it to `path`, and sync its folder."""
+    partial = partial or path.with_name(f".{path.name}.{secrets.token_hex(4)}{PART}")
+    try:
+        with new_file(partial, mode) as file:
+            yield file
+        rename(partial, path)
+    finally:
+        with suppress(OSError):
+            partial.unlink()
+    with suppress(PermissionError):  # a folder may accept files, but not be readable
+        sync_folder(path.parent)
+
+
+@contextmanager
+def new_file(path: Path | str, mode: int = 0o600, folder: int | None = None) -> Iterator[BufferedRandom]:
+    """Create a file with this mode, whatever the umask, and sync it after the block. `folder` is a descriptor."""
+    descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600, dir_fd=folder)
+    with os.fdopen(descriptor, "r+b") as file:
+        if mode & ~os.fstat(descriptor).st_mode:  # a USB stick may refuse any change of a mode
+            os.fchmod(descriptor, mode)
+        yield file
+        file.flush()
+        sync(descriptor)
+
+
+def sync_folder(folder: Path) -> None:
+    """Sync the entries of a directory."""
+    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        sync(descriptor)
+    finally:
+        os.close(descriptor)
 
 
 def sync(descriptor: int) -> None:

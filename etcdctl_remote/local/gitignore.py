@@ -29,9 +29,6 @@ def ignore(folder: Path, ours: Sequence[str] = EVERYTHING) -> None:
             os.unlink(FILE, dir_fd=opened)  # a killed run left it empty
         only_ours = all(any(fnmatchcase(name, each) for each in (*ours, FILE)) for name in names)
         lines = EVERYTHING if only_ours else [f"/{each}" for each in ours]
-        number = os.open(FILE, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=opened)
-        with os.fdopen(number, "w", encoding="utf-8") as file:
-            os.fchmod(number, os.fstat(opened).st_mode & 0o644)  # git ignores a list that it cannot read
-            file.writelines(f"{line}\n" for line in lines)
-            file.flush()
-            durable.sync(number)
+        mode = os.fstat(opened).st_mode & 0o644  # git ignores a list that it cannot read
+        with durable.new_file(FILE, mode, opened) as file:
+            file.writelines(f"{line}\n".encode() for line in lines)

@@ -134,15 +134,11 @@ def put(folder: int, files: Mapping[str, bytes], before: Mapping[str, ExistingFi
 
 
 def _write(folder: int, name: str, content: bytes, like: ExistingFile | None) -> None:
-    number = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600, dir_fd=folder)
-    with os.fdopen(number, "wb") as file:
+    private = like or name.rpartition(".")[0].endswith(".key")
+    with durable.new_file(name, 0o600 if private else 0o644, folder) as file:
         if like:
-            _copy_permissions(number, like)
-        else:
-            os.fchmod(number, 0o600 if name.rpartition(".")[0].endswith(".key") else 0o644)
+            _copy_permissions(file.fileno(), like)
         file.write(content)
-        file.flush()
-        durable.sync(number)
 
 
 def _copy_permissions(number: int, like: ExistingFile) -> None:

@@ -6,9 +6,7 @@ The format: https://prometheus.io/docs/instrumenting/exposition_formats/
 from __future__ import annotations
 
 import os
-import tempfile
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from pathlib import Path
 
 from ..errors import UsageError
@@ -34,19 +32,10 @@ def writable(path: Path) -> None:
 
 def write(path: Path, text: str) -> None:
     """Replace the file atomically, so a collector sees either the old or the new one."""
-    partial = None
     try:
-        descriptor, partial = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
-        with os.fdopen(descriptor, "w", encoding="utf-8") as stream:
-            stream.write(text)
-            stream.flush()
-            os.fchmod(stream.fileno(), MODE)
-            durable.sync(stream.fileno())
-        Path(partial).replace(path)
+        with durable.atomic(path, MODE) as file:
+            file.write(text.encode())
     except OSError as error:
-        if partial:
-            with suppress(OSError):
-                Path(partial).unlink(missing_ok=True)
         raise _unwritable(path, error.strerror or str(error)) from error
 
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from ..errors import UsageError
-from ..local import disk, gitignore
+from ..local import disk, durable, gitignore
 from ..local.disk import PARTIAL
 from ..values.secret import Secret
 
@@ -137,4 +137,4 @@ def write(archive: StoreArchive, root: Path) -> None:
         else:
             disk.file(path, content)
     for folder in (*(path for path in root.rglob("*") if path.is_dir() and not path.is_symlink()), root):
-        disk.sync(folder)
+        durable.sync_folder(folder)

@@ -10,8 +10,6 @@ from __future__ import annotations
 import functools
 import hashlib
 import io
-import os
-import tempfile
 import threading
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -20,7 +18,7 @@ from ..desired.etcd import release as names
 from ..desired.inventory.encoding import as_ascii
 from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed, Problem, UsageError
-from ..local import disk
+from ..local import disk, durable
 from ..local.background import started
 from ..plan.steps.install import Origin
 from .download import BY_HAND, CHUNK, Download, Say, host_of
@@ -222,11 +220,10 @@ def _fetched_sum(sums: Download, path: Path) -> str:
 def _download(archive: Download, path: Path, sha256: str) -> Archive:
     """Download to a temporary file and rename it once the checksum is right, so parallel runs do not collide."""
     archive.say(f"downloading {archive.url}")
-    with tempfile.TemporaryDirectory(prefix=".fetching-", dir=path.parent) as folder:
-        part = Path(folder) / path.name
-        with disk.writing("the archive", path.parent, NO_ROOM), part.open("wb") as file:
-            archive.into(file)
-        found = _hashed(part)
+    with disk.writing("the archive", path.parent, NO_ROOM), durable.atomic(path, 0o644) as file:
+        archive.into(file)
+        file.seek(0)
+        found = Archive(path, hashlib.file_digest(file, "sha256").hexdigest(), file.tell())
         if found.sha256 != sha256:
             origin = "from the inventory or SHA256SUMS"
             cut = (
@@ -235,8 +232,7 @@ def _download(archive: Download, path: Path, sha256: str) -> Archive:
                 else "the transfer may have been cut, so run the task again; otherwise "
             )
             raise Failed(f"{archive.url}: wrong checksum\n{_compare(sha256, origin, found)}", cut + WRONG_SUM)
-        part.replace(path)
-    return Archive(path, found.sha256, found.size)
+    return found
 
 
 def _hashed(path: Path) -> Archive:
@@ -246,6 +242,5 @@ def _hashed(path: Path) -> Archive:
 
 
 def _replace(path: Path, content: bytes) -> None:
-    temporary = path.with_name(f"{path.name}.{os.getpid()}.tmp")
-    temporary.write_bytes(content)
-    temporary.replace(path)
+    with durable.atomic(path, 0o644) as file:
+        file.write(content)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import copy
 import os
-import tempfile
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -276,23 +275,13 @@ def _replace(document: Document, text: str) -> None:
     """Replace the file in one rename. If it is a symbolic link, replace its target."""
     target = document.path.resolve()
     before = target.stat()
-    descriptor, partial = tempfile.mkstemp(prefix=f".{target.name}.", dir=target.parent)
-    try:
-        with os.fdopen(descriptor, "wb") as stream:
-            stream.write(document.encoding.encode(text))
-            stream.flush()
-            _given(descriptor, before)
-            os.fchmod(descriptor, before.st_mode & 0o7777)
-            durable.sync(descriptor)
-        if target.read_bytes() != document.encoding.encode(document.text):
+
+    def unless_changed(partial: Path, path: Path) -> None:
+        if path.read_bytes() != document.encoding.encode(document.text):
             raise OSError("another process is changing the file")
-        Path(partial).replace(target)
-    except OSError:
-        with suppress(OSError):
-            Path(partial).unlink()
-        raise
-    number = os.open(target.parent, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        durable.sync(number)
-    finally:
-        os.close(number)
+        partial.replace(path)
+
+    with durable.atomic(target, rename=unless_changed) as file:
+        file.write(document.encoding.encode(text))
+        _given(file.fileno(), before)
+        os.fchmod(file.fileno(), before.st_mode & 0o7777)

@@ -13,7 +13,7 @@ from pathlib import Path
 from ...desired.inventory.encoding import whole
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
-from ...local import disk, gitignore
+from ...local import disk, durable, gitignore
 from ...local.disk import PARTIAL, exclusive, writing
 from ...pki.archive import LARGEST, StoreArchive, Tree, pack, tree, unpack, write
 from ...pki.backup_key import FILE
@@ -126,7 +126,7 @@ def swap_in(store: Store, partial: Path, now: datetime) -> str:
     root = store.root
     if not root.exists():
         partial.rename(root)
-        disk.sync(root.parent)
+        durable.sync_folder(root.parent)
         return f"{root} restored"
     aside = root.with_name(f"{root.name}{ASIDE}{now:%Y%m%dT%H%M%S}")
     while aside.exists():  # a second one within a second
@@ -135,5 +135,5 @@ def swap_in(store: Store, partial: Path, now: datetime) -> str:
         gitignore.ignore(root)
         root.rename(aside)
         partial.rename(root)
-        disk.sync(root.parent)
+        durable.sync_folder(root.parent)
     return f"{root} restored; the previous folder was moved to {aside.name}"

@@ -1,11 +1,10 @@
-"""Write a file completely or not at all: under a temporary name, synced to disk, then given its final name."""
+"""Write a backup's files on this computer: never over another file, and with errors that say what to do."""
 
 from __future__ import annotations
 
 import errno
 import os
 import re
-import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -13,11 +12,10 @@ from io import BufferedRandom
 from pathlib import Path
 
 from ..errors import Failed, Refused
-from ..local import disk, durable
+from ..local import durable
 
 PIECE = 1 << 20
 """Bytes that are read and written at a time."""
-PART = ".part"
 ABANDONED = 86400.0
 """Seconds after which an unchanged partial file counts as abandoned."""
 FORBIDDEN = (errno.EACCES, errno.EPERM, errno.EROFS)
@@ -37,17 +35,8 @@ def writing(path: Path) -> Iterator[BufferedRandom]:
     Refused if the name is taken. Failed if the write fails: then no file has that name.
     """
     try:
-        number, name = tempfile.mkstemp(PART, f".{path.name}.", path.parent)
-        part = Path(name)
-        with os.fdopen(number, "r+b") as file:
-            try:
-                yield file
-                file.flush()
-                durable.sync(file.fileno())
-                _name(part, path)
-            finally:
-                part.unlink(missing_ok=True)
-        disk.sync(path.parent)
+        with durable.atomic(path, rename=_name) as file:
+            yield file
     except FileExistsError as error:
         raise taken(str(path.parent), path.name) from error
     except OSError as error:
