@@ -2,16 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Any
 
-from ..values.untrusted import MEMBER, line
-from . import fields
-
-LONGEST = 500
-"""Characters kept of a reason."""
+from ..values.untrusted import line
+from .fields import SAID, Message, NodeName
 
 
 class Confirmation(StrEnum):
@@ -32,11 +27,11 @@ class Agreement:
     """The result of comparing a backup's member with the others."""
 
     verdict: Confirmation
-    members: tuple[str, ...]
+    members: tuple[NodeName, ...]
     """The nodes that held this data, including the one that it came from."""
-    others: tuple[str, ...] = ()
+    others: tuple[NodeName, ...] = ()
     """The nodes that held other data."""
-    why: str = ""
+    why: Message = ""
     """Why it is not confirmed."""
 
     @property
@@ -51,14 +46,5 @@ class Agreement:
             "verdict": self.verdict.value,
             "members": list(self.members),
             "others": list(self.others),
-            "why": line(self.why, LONGEST),
+            "why": line(self.why, SAID),
         }
-
-    @classmethod
-    def read(cls, found: Mapping[str, Any]) -> Agreement:
-        """Validate each value; ValueError, TypeError or LookupError if one is invalid."""
-        members, others = (
-            tuple(fields.text(key, name, MEMBER) for name in fields.several(found[key]))
-            for key in ("members", "others")
-        )
-        return cls(Confirmation(found["verdict"]), members, others, line(found["why"], LONGEST))

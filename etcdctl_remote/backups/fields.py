@@ -1,66 +1,56 @@
-"""Validate the values of a manifest. Each function returns the value, or raises ValueError or TypeError. Pure."""
+"""The types of a manifest's values, as pydantic validates them. Pure."""
 
 from __future__ import annotations
 
 import re
 from datetime import UTC, datetime
-from typing import Any, TypeVar
+from typing import Annotated, Any
 
-from ..values.untrusted import matching
+from pydantic import AfterValidator, AwareDatetime, BeforeValidator, Field, StringConstraints
 
-T = TypeVar("T", str, bool)
+from ..values import untrusted
 
+SAID = 500
+"""Characters kept of a message, so that a manifest with all its drills stays small enough to be read."""
 YEARS = range(2000, 9000)
 """Years that are safe for date arithmetic: adding an hour at the end of the calendar would overflow."""
-LONGEST = 1e9
-"""The longest plausible duration, in seconds."""
 
 
-def text(key: str, value: object, pattern: re.Pattern[str], *, empty: bool = False) -> str:
-    """Return a text that matches a pattern in full."""
-    found = matching(pattern, value)
-    if not found and not (empty and value == ""):
-        raise ValueError(f"its {key} cannot be {value!r}")
-    return found
+def matching(pattern: str) -> StringConstraints:
+    """Accept a text that matches in full."""
+    return StringConstraints(pattern=re.compile(rf"\A(?:{pattern})\Z"))
 
 
-def hex(key: str, value: object, digits: int) -> int:
-    """Read a hex number of at most `digits` digits, as etcdctl writes ids."""
-    return int(text(key, value, re.compile(f"[0-9a-f]{{1,{digits}}}")), 16)
+def having(*keys: str) -> BeforeValidator:
+    """Require these keys in a document, although its class has defaults for some."""
+
+    def check(found: Any) -> Any:
+        if not isinstance(found, dict):
+            raise ValueError("it is not a JSON object")
+        if missing := [key for key in keys if key not in found]:
+            raise ValueError(f"it has no {' and no '.join(missing)}")
+        return found
+
+    return BeforeValidator(check)
 
 
-def either(value: object, *may: T) -> T:
-    """Return one of these."""
-    for each in may:
-        if type(value) is type(each) and value == each:
-            return each
-    raise ValueError(f"{value!r} is not one of {', '.join(map(repr, may))}")
+def _in_utc(time: datetime) -> datetime:
+    if time.year not in YEARS:
+        raise ValueError("it is not a plausible time for a backup")
+    return time.astimezone(UTC)
 
 
-def several(value: object) -> list[Any]:
-    """Return a list."""
-    if not isinstance(value, list):
-        raise TypeError(f"{value!r} is not a list")
-    return value
-
-
-def seconds(value: object) -> float:
-    """Return how long something took."""
-    if isinstance(value, bool) or not isinstance(value, int | float) or not 0 <= value <= LONGEST:
-        raise ValueError(f"{value!r} is not a valid duration")
-    return float(value)
-
-
-def time(value: object) -> datetime:
-    """Read a time. It must have a time zone."""
-    found = datetime.fromisoformat(value) if isinstance(value, str) else None
-    if found is None or found.tzinfo is None:
-        raise ValueError(f"{value!r} is not a time with a time zone")
-    if found.year not in YEARS:
-        raise ValueError(f"{value!r} is not a plausible time for a backup")
-    return found.astimezone(UTC)
+Count = Annotated[int, Field(strict=True, ge=0, le=untrusted.SIGNED)]
+Seconds = Annotated[float, Field(strict=True, ge=0, le=1e9)]
+Hex = Annotated[int, BeforeValidator(lambda text: int(untrusted.matching(untrusted.HEX, text), 16))]
+Time = Annotated[
+    AwareDatetime, BeforeValidator(lambda text: datetime.fromisoformat(str(text))), AfterValidator(_in_utc)
+]
+NodeName = Annotated[str, matching(untrusted.MEMBER.pattern)]
+Sha256 = Annotated[str, matching(untrusted.SHA256.pattern)]
+Message = Annotated[str, BeforeValidator(lambda text: untrusted.line(text, SAID))]
 
 
 def written(time: datetime) -> str:
-    """Write an instant as `time` reads it."""
+    """Write an instant as `Time` reads it."""
     return time.astimezone(UTC).isoformat()

@@ -9,21 +9,22 @@ its format, so that its signature stays valid; an older one is read as not compa
 
 from __future__ import annotations
 
-import dataclasses
 import hashlib
 import json
-import re
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime, timedelta
-from typing import Any
+from functools import cache
+from typing import Annotated, Any
+
+from pydantic import Field, StrictBool, TypeAdapter, ValidationError, with_config
 
 from ..desired.inventory.model import Version
 from ..desired.inventory.words import NAME
 from ..errors import Failed
-from ..values.untrusted import MEMBER, RELEASE, SHA256, SIGNED, line, number
-from . import fields
+from ..values.untrusted import RELEASE, SHA256, line, number
 from .agreement import Agreement
+from .fields import SAID, Count, Hex, Message, NodeName, Seconds, Sha256, Time, having, matching, written
 
 PLAIN, WITH_SIGNATURE, FORMAT = 1, 2, 3
 LARGEST = 1 << 20
@@ -37,29 +38,25 @@ APART = timedelta(minutes=5)
 """By how much the clocks of two computers that take backups may differ."""
 DRILLS = 100
 """How many drills a manifest keeps: the most recent ones."""
-SAID = 500
-"""Characters kept of a drill's message, so that a manifest with `DRILLS` drills stays below `LARGEST`."""
+
 
 _KEPT = (
     *("name", "cluster", "cluster_id", "node", "member_id", "version", "taken_at", "size", "sha256"),
     *("stored_size", "stored_sha256", "content", "drills"),
 )
 """The keys that every manifest has, whichever release wrote it."""
-_FILE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,199}")
-_ASCII = re.compile(r"[ -~]+")
-_SIGNATURE = re.compile(r"[0-9a-f]{128}")
 
 
 @dataclass(frozen=True)
 class Drill:
     """The result of one test restore into a temporary member."""
 
-    at: datetime
-    where: str
+    at: Time
+    where: NodeName
     """`laptop`, or the node it was done on."""
-    ok: bool
-    seconds: float
-    said: str = ""
+    ok: StrictBool
+    seconds: Seconds
+    said: Message = ""
     """What differed, or could not be compared; empty if everything matched the cluster."""
 
 
@@ -67,47 +64,48 @@ class Drill:
 class Content:
     """What a snapshot holds, as reported by a member restored from it. `hash` is etcd's HashKV at `revision`."""
 
-    revision: int
-    compacted: int
-    keys: int
-    hash: int
+    revision: Count
+    compacted: Count
+    keys: Count
+    hash: Annotated[Hex, Field(lt=1 << 32)]
 
 
+@with_config(extra="forbid")
 @dataclass(frozen=True)
 class Manifest:
     """One backup. Sizes in bytes; sums are SHA-256 in hex."""
 
-    name: str
+    name: Annotated[str, matching("[A-Za-z0-9][A-Za-z0-9._-]{0,199}")]
     """The backup's file name: `CLUSTER-STAMP.db`, plus `.age` if it is encrypted."""
-    cluster: str
-    cluster_id: int
-    node: str
+    cluster: Annotated[str, matching(NAME.pattern)]
+    cluster_id: Hex
+    node: NodeName
     """The node that the snapshot came from. `member_id` is its member."""
-    member_id: int
-    version: str
+    member_id: Hex
+    version: Annotated[str, matching(RELEASE.pattern)]
     """That member's etcd version. Earlier releases of this program kept a distributor's suffix."""
-    taken_at: datetime
-    size: int
-    sha256: str
+    taken_at: Time
+    size: Count
+    sha256: Sha256
     """Of the snapshot itself, its trailer included."""
-    stored_size: int
-    stored_sha256: str
+    stored_size: Count
+    stored_sha256: Sha256
     """Of the stored file. It differs from `sha256` if the file is encrypted."""
     content: Content | None = None
     """None if it was never restored."""
-    drills: tuple[Drill, ...] = field(default=())
+    drills: tuple[Annotated[Drill, having("said")], ...] = ()
     """Oldest first."""
-    seconds: float = 0.0
+    seconds: Seconds = 0.0
     """How long it took to save the snapshot and to compare the members."""
     pki: str = ""
     """The encrypted file beside it that has the certificates and keys of the cluster; empty if there is none."""
-    pki_sha256: str = ""
+    pki_sha256: Annotated[str, matching(f"|{SHA256.pattern}")] = ""
     """Of that file. Only written in a signed manifest."""
-    signature: str = ""
+    signature: Annotated[str, matching("|[0-9a-f]{128}")] = ""
     """The Ed25519 signature of `text`, in hex; empty if it is unsigned."""
-    agreement: Agreement | None = None
+    agreement: Annotated[Agreement | None, having("others", "why")] = None
     """None before format 3, and for the backups that hosts take on their own."""
-    last_change: str = ""
+    last_change: Annotated[str, matching("[ -~]*")] = ""
     """The hosts' record at that time, as `observed/change_record.py` writes and validates it; empty if they had none."""
 
     @property
@@ -182,10 +180,8 @@ class Manifest:
                 raise NoManifest(
                     f"{where} was written by a newer version of etcdctl-remote", "use that version"
                 )
-            if unknown := found.keys() - {each.name for each in dataclasses.fields(cls)}:
-                raise ValueError(f"it has unknown fields: {', '.join(sorted(unknown))}")
-            return _read(found)
-        except (ValueError, LookupError, TypeError, AttributeError) as error:
+            return _validated(found)
+        except (ValueError, TypeError) as error:
             why = line(error, 200)
             raise NoManifest(f"{where} is not a backup manifest: {why}", "check that file") from error
 
@@ -210,7 +206,7 @@ def _document(found: Manifest) -> dict[str, Any]:
     drills = [
         {
             **asdict(drill),
-            "at": fields.written(drill.at),
+            "at": written(drill.at),
             "seconds": float(drill.seconds),
             "said": line(drill.said, SAID),
         }
@@ -220,7 +216,7 @@ def _document(found: Manifest) -> dict[str, Any]:
         **asdict(found),
         "cluster_id": f"{found.cluster_id:x}",
         "member_id": f"{found.member_id:x}",
-        "taken_at": fields.written(found.taken_at),
+        "taken_at": written(found.taken_at),
         "content": content,
         "drills": drills,
         "seconds": float(found.seconds),
@@ -231,47 +227,26 @@ def _document(found: Manifest) -> dict[str, Any]:
     return {**document, "agreement": found.agreement.document()} if found.agreement else document
 
 
-def _read(found: Mapping[str, Any]) -> Manifest:
-    """Validate each value; ValueError, TypeError or LookupError if one is invalid."""
-    name, content = fields.text("name", found["name"], _FILE), found["content"]
-    read = {
-        "name": name,
-        "cluster": fields.text("cluster", found["cluster"], NAME),
-        "cluster_id": fields.hex("cluster_id", found["cluster_id"], 16),
-        "node": fields.text("node", found["node"], MEMBER),
-        "member_id": fields.hex("member_id", found["member_id"], 16),
-        "version": fields.text("version", found["version"], RELEASE),
-        "taken_at": fields.time(found["taken_at"]),
-        "size": number(found["size"]),
-        "sha256": fields.text("sha256", found["sha256"], SHA256),
-        "stored_size": number(found["stored_size"]),
-        "stored_sha256": fields.text("stored_sha256", found["stored_sha256"], SHA256),
-        "content": None if content is None else _content(content),
-        "drills": tuple(map(_drill, fields.several(found["drills"])[-DRILLS:])),
-        "seconds": fields.seconds(found.get("seconds", 0.0)),
-        "pki": fields.either(found.get("pki", ""), "", pki_of(name)),
-        "pki_sha256": fields.text("pki_sha256", found.get("pki_sha256", ""), SHA256, empty=True),
-        "signature": fields.text("signature", found.get("signature", ""), _SIGNATURE, empty=True),
-        "agreement": Agreement.read(found["agreement"]) if "agreement" in found else None,
-        "last_change": fields.text("last_change", found.get("last_change", ""), _ASCII, empty=True),
-    }
-    return Manifest(**{**found, **read})
+@cache
+def _adapter() -> TypeAdapter[Manifest]:
+    return TypeAdapter(Manifest)
 
 
-def _content(found: Mapping[str, Any]) -> Content:
-    counts = {key: number(value, SIGNED) for key, value in found.items() if key != "hash"}
-    return Content(**counts, hash=fields.hex("hash", found["hash"], 8))
-
-
-def _drill(found: Mapping[str, Any]) -> Drill:
-    read = {
-        "at": fields.time(found["at"]),
-        "where": fields.text("where", found["where"], MEMBER),
-        "ok": fields.either(found["ok"], True, False),
-        "seconds": fields.seconds(found["seconds"]),
-        "said": line(found["said"], SAID),
-    }
-    return Drill(**{**found, **read})
+def _validated(document: Mapping[str, Any]) -> Manifest:
+    """Raise ValueError for the first value that is invalid."""
+    try:
+        found = _adapter().validate_python(document)
+    except ValidationError as invalid:
+        first = invalid.errors()[0]
+        key = ".".join(map(str, first["loc"]))
+        known = {
+            "missing": f"it has no {key}",
+            "unexpected_keyword_argument": f"it has an unknown field: {key}",
+        }
+        raise ValueError(known.get(first["type"], f"its {key} cannot be {first['input']!r}")) from invalid
+    if found.pki not in ("", pki_of(found.name)):
+        raise ValueError(f"its pki cannot be {found.pki!r}")
+    return replace(found, drills=found.drills[-DRILLS:])
 
 
 def pki_of(name: str) -> str:

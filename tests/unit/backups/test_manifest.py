@@ -11,17 +11,8 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.backups.manifest import (
-    DRILLS,
-    FORMAT,
-    LARGEST,
-    SAID,
-    Content,
-    Drill,
-    Manifest,
-    name_of,
-    pki_of,
-)
+from etcdctl_remote.backups.fields import SAID
+from etcdctl_remote.backups.manifest import DRILLS, FORMAT, LARGEST, Content, Drill, Manifest, name_of, pki_of
 from etcdctl_remote.desired.inventory.words import NAME
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.values.untrusted import line
