@@ -40,11 +40,8 @@ class BackupsView:
         now = self.report.taken
         shown = [each for each in place.verdicts if not (self.going and each.why)]
         rows = tuple((*_facts(each, now), "" if self.going else _kept(each)) for each in shown)
-        after = (
-            ((Cell(VERSIONED, "yellow"),) if place.versioned else ())
-            if self.going
-            else tuple(_said(self.report, place))
-        )
+        versioned = (Cell(VERSIONED, "yellow"),) if place.versioned else ()
+        after = versioned if self.going else tuple(_said(self.report, place))
         return Table(HEADINGS, rows, (Cell(place.url, "bold"),), after)
 
 

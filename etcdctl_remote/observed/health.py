@@ -1,9 +1,12 @@
 """Is a member healthy? Every meaning that this question has, each under its own name. Pure.
 
 - `Health`: by the member's own answers in one observation. Tasks decide by it, as `host.health`.
+- `MemberView.sound`: whether it responds, and no alarm calls its data corrupt.
 - `MemberView.counts_for_quorum`: whether the gate may rely on it while another member is away.
 - `StatusRow.unresponsive`: whether `status` misses its answer.
 - `EndpointHealth`: by a new read, for the task `health`. Only there does an alarm make it unhealthy.
+
+`report.cluster_state` judges the whole cluster.
 """
 
 from __future__ import annotations
@@ -90,9 +93,13 @@ class MemberView:
     """Why nothing can be done on its host now: it is shutting down, or its packages are being changed."""
 
     @property
+    def sound(self) -> bool:
+        return self.live and not self.corrupt
+
+    @property
     def counts_for_quorum(self) -> bool:
-        """Whether it is live and not far behind, with sound data, on a host that is not about to fail."""
-        return self.live and self.lag <= LAG and not self.host_trouble and not self.corrupt
+        """Whether it is sound and not far behind, on a host that is not about to fail."""
+        return self.sound and self.lag <= LAG and not self.host_trouble
 
     @property
     def why(self) -> str:

@@ -21,6 +21,15 @@ if TYPE_CHECKING:
 State = Literal["healthy", "degraded", "down", "unknown"]
 
 
+def cluster_state(has_quorum: bool | None, alarms: Collection[str], *, all_healthy: bool) -> State:
+    """Judge a cluster, for `status` and its live view. `has_quorum` is None if too little was seen."""
+    if has_quorum is None:
+        return "unknown"
+    if not has_quorum or CORRUPT in alarms:
+        return "down"
+    return "healthy" if all_healthy and not alarms else "degraded"
+
+
 @dataclass(frozen=True)
 class Status:
     """The whole cluster at one glance."""
@@ -43,11 +52,8 @@ class Status:
     @property
     def state(self) -> State:
         """The cluster in one word."""
-        if self.tolerates is None:
-            return "unknown"
-        if self.tolerates < 0 or CORRUPT in self.alarms:
-            return "down"
-        return "degraded" if self.alarms or self.unhealthy else "healthy"
+        has_quorum = None if self.tolerates is None else self.tolerates >= 0
+        return cluster_state(has_quorum, self.alarms, all_healthy=not self.unhealthy)
 
 
 @dataclass(frozen=True)

@@ -89,7 +89,7 @@ def identify(want: DesiredState, now: ClusterState, old: Leaver, new: NodeSpec) 
     note = _note(now, change.name, new.name)
     if member is None or not change.same_host:
         return replace(change, resumed=note is not None and (member is None or member.id == note.member_id))
-    if _joining(want, now, new, member) or (note and member.id != note.member_id and _healthy(now, new)):
+    if _joining(want, now, new, member) or (note and member.id != note.member_id and _has_joined(now, new)):
         return Replacement(replace(old, target=replace(old.target, member=None)), new, note is not None)
     return change
 
@@ -102,10 +102,10 @@ def _joining(want: DesiredState, now: ClusterState, node: NodeSpec, member: Memb
     return member.learner or not (member.name or member.id == want.bootstrap_ids(node)[1])
 
 
-def _healthy(now: ClusterState, node: NodeSpec) -> bool:
-    """Whether the node is healthy, has its data, and has no CORRUPT alarm."""
-    host, standing = now.serving.get(node.name), quorum_view(now).find(node.name)
-    return bool(host and host.data is Data.MEMBER and standing and not standing.corrupt)
+def _has_joined(now: ClusterState, node: NodeSpec) -> bool:
+    """Whether a sound member runs on this node, with its data."""
+    host, member = now.hosts.get(node.name), quorum_view(now).find(node.name)
+    return bool(host and host.data is Data.MEMBER and member and member.sound)
 
 
 def votes(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> bool:

@@ -9,9 +9,9 @@ from datetime import datetime
 from itertools import pairwise
 
 from ...observed import metrics
-from ...observed.member_state import CORRUPT, Endpoint, Member
+from ...observed.member_state import Endpoint, Member
 from ...observed.metrics import Buckets
-from ...observed.report import State
+from ...observed.report import State, cluster_state
 from ...observed.state import quorum
 
 STALE = 2.0
@@ -127,15 +127,12 @@ class Timeline:
         following = {
             each.status.member_id for each in readings.values() if each.status and each.status.leader
         }
-        if not following:
-            voters = sum(not each.learner for each in self._listed) or len(readings)
-            unseen = sum(not (each.status or each.down) for each in readings.values())
-            return "unknown" if unseen >= quorum(voters) else "down"
-        if CORRUPT in alarms:
-            return "down"
+        voters = sum(not each.learner for each in self._listed) or len(readings)
+        unseen = sum(not (each.status or each.down) for each in readings.values())
+        has_quorum = None if not following and unseen >= quorum(voters) else bool(following)
         clusters = {each.status.cluster_id for each in readings.values() if each.status}
         whole = {each.id for each in self._listed} == following and len(following) == len(readings)
-        return "healthy" if whole and len(clusters) == 1 and not alarms else "degraded"
+        return cluster_state(has_quorum, alarms, all_healthy=whole and len(clusters) == 1)
 
     def _leader(self, seen: Mapping[str, Endpoint]) -> str:
         names = {each.id: each.name for each in self._listed} | {
