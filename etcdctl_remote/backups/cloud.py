@@ -25,7 +25,7 @@ from xml.etree import ElementTree
 from ..desired.inventory.encoding import whole
 from ..desired.inventory.places import StoreAddress
 from ..errors import Failed, Problem, UsageError
-from ..local.installed import adding
+from ..local.extras import adding
 from ..remote.fleet import Fleet
 from .cloud_errors import CREDENTIALS, Missing, describe, wants_sums
 from .credentials import S3_ENDPOINT, drop_empty_variables, options

@@ -11,6 +11,9 @@ from ..desired.inventory import places
 from ..desired.inventory.model import ClusterSpec
 from ..errors import UsageError, collecting, refuse_mistakes
 from ..values.secret import Secret
+from .cloud import Bucket
+from .folder import Folder
+from .sftp import SftpFolder
 from .store import BackupStore
 
 Ask = Callable[[str], Secret]
@@ -33,19 +36,13 @@ def opened(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[BackupStore, .
 def store_of(text: str, inventory: Path, ask: Ask | None = None) -> BackupStore:
     """Open one location: an address, or a folder. A relative folder is relative to the inventory."""
     if not places.is_address(text):
-        from .folder import Folder
-
         return Folder(Path(os.path.normpath(inventory.absolute().parent / Path(text).expanduser())))
     try:
         place = places.parse(text)
     except ValueError as error:
         raise UsageError(str(error)) from None
     if place.kind == "sftp":
-        from .sftp import SftpFolder
-
         return SftpFolder(text, place, ask)
-    from .cloud import Bucket
-
     return Bucket(text, place)
 
 

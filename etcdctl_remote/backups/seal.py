@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from io import BufferedIOBase
 from pathlib import Path
 
+import pyrage
+
 from ..errors import Failed, UsageError
 from ..pki.keyring import identities, recipient
 from .local_files import writing
@@ -21,8 +23,6 @@ SUFFIX = ".age"
 
 def seal(source: Path, into: Path, recipients: Iterable[str], sent: Sent) -> str:
     """Encrypt a file, and return the SHA-256 of the result in hex. On failure no file is left."""
-    import pyrage
-
     to = [recipient(each) for each in recipients]
     with source.open("rb") as plain, writing(into) as file:
         ends = _Ends(plain, file, sent)
@@ -35,8 +35,6 @@ def seal(source: Path, into: Path, recipients: Iterable[str], sent: Sent) -> str
 
 def unseal(source: Path, into: Path, identity: Path | None, sent: Sent) -> str:
     """Decrypt a file, and return the SHA-256 of its content in hex. The file appears only once it is authenticated."""
-    import pyrage
-
     if identity is None:
         raise UsageError(
             f"{source.name} is encrypted, but the inventory names no key to decrypt it",

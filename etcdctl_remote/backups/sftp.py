@@ -14,21 +14,21 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO, TypeVar
+from typing import BinaryIO, TypeVar
 
 from ..desired.inventory.model import SshSpec
 from ..desired.inventory.places import StoreAddress
 from ..errors import Failed, HostKeyRefused, LoginFailed, Unreachable
 from ..local.durable import PART
+from ..remote.connection import Link
+from ..remote.jump_hosts import Gateways, open_route
+from ..remote.login import SshKeys
+from ..remote.sftp import RemoteFile, Sftp
 from ..remote.ssh_config import route
+from ..remote.wire import Timeouts
 from ..values.secret import Secret
 from .local_files import PIECE, explain_errors, is_abandoned, piece_writer, taken, writing
 from .store import Sent, listed
-
-if TYPE_CHECKING:
-    from ..remote.connection import Link
-    from ..remote.login import SshKeys
-    from ..remote.sftp import RemoteFile, Sftp
 
 T = TypeVar("T")
 
@@ -153,10 +153,6 @@ class SftpFolder:
 
     def _connected(self) -> Link:
         """Return the connection, or open one. It stays open until the program exits."""
-        from ..remote.jump_hosts import Gateways, open_route
-        from ..remote.login import SshKeys
-        from ..remote.wire import Timeouts
-
         with self._lock:
             if self._link is None or not self._link.alive:
                 ask = self.ask

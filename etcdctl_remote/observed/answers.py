@@ -18,6 +18,7 @@ from typing import Any
 from ..desired.inventory.model import ClusterSpec
 from ..etcd_api import gateway
 from ..etcd_api.gateway import STATUS, WAIT, Denied, Disabled, Gateway, MemberApi, Token, encoded, opening
+from ..etcd_api.grpc import Grpc
 from ..etcd_api.responses import DIAL_SECONDS
 from ..local.background import started
 from ..remote.host import Host
@@ -98,8 +99,6 @@ class MemberConnections:
                 return Gateway.to(host, address, port, partial(self._context, host.name, HTTP1), wait)
             except Denied as refusal:
                 self._refused = refusal
-        from ..etcd_api.grpc import Grpc
-
         token = self._tokens.setdefault(login, Token(login)) if login else None
         with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
             return Grpc(tunnel, self._context(host.name, HTTP2), address, wait, token)

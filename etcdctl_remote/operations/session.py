@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
-from typing import TYPE_CHECKING
+from ssl import SSLContext
 
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
@@ -26,33 +26,36 @@ from ..errors import (
     none_reached,
 )
 from ..local.background import started
+from ..observed.answers import MemberConnections
+from ..observed.certificates.on_node import NodeCertificates, read
+from ..observed.certificates.tls import client
+from ..observed.certificates.unusable import with_unusable
+from ..observed.certificates.wire import links, look
 from ..observed.change_record import Author, Records
 from ..observed.diagnosis.copied_data import without_copies
+from ..observed.diagnosis.examine import examine
 from ..observed.diagnosis.other_clusters import inventory_cluster_id
+from ..observed.links import LinkProbe, LinkTrial, PeerLink
 from ..observed.matching import case_matched
 from ..observed.observe import Question, observe
 from ..observed.ports import as_running
 from ..observed.state import ClusterState, HostState, clock
+from ..pki.generation import EXPIRED, Due, Formed, Generation
+from ..pki.keyring import Keyring
+from ..pki.store import Store
+from ..plan.confirmed import ConfirmedPlan
 from ..plan.entries import Entry, entries
 from ..plan.events import Event
 from ..plan.execute import AllLinks, Executor
+from ..plan.explain import explain
 from ..plan.journal import Journal, beside, lines
 from ..plan.step import Plan, Stage
+from ..remote.fleet import Fleet
 from ..remote.host import Host
 from ..values.secret import Login
+from .laptop_clock import refuse_undated
+from .ownership import with_lost_markers
 from .user_interface import UserInterface
-
-if TYPE_CHECKING:
-    from ssl import SSLContext
-
-    from ..observed.answers import MemberConnections
-    from ..observed.certificates.on_node import NodeCertificates
-    from ..observed.links import LinkTrial, PeerLink
-    from ..pki.generation import Due, Generation
-    from ..pki.keyring import Keyring
-    from ..pki.store import Store
-    from ..plan.confirmed import ConfirmedPlan
-    from ..remote.fleet import Fleet
 
 
 def _unconfirmed() -> None:
@@ -60,8 +63,6 @@ def _unconfirmed() -> None:
 
 
 def _no_client_hosts() -> tuple[Fleet, Mapping[str, Problem]]:
-    from ..remote.fleet import Fleet
-
     return Fleet({}), {}
 
 
@@ -134,8 +135,6 @@ class Session:
 
     def store(self) -> Store:
         """Return this cluster's certificate store. Its passphrase is asked for once in a run."""
-        from ..pki.store import Store
-
         return Store.beside(self.cluster, self.keys)
 
     def prepare(self, due: Due | None = None, *, replacing: bool = False, moving: bool = False) -> Generation:
@@ -145,8 +144,6 @@ class Session:
         signing needs an encrypted key or an external CA, the new ones are placeholders until `signed`.
         `replacing` allows other CAs in the inventory than those in use; `moving` allows other hosts.
         """
-        from ..pki.generation import EXPIRED
-
         now = datetime.now(UTC)
         moving = moving or self.proven
         return self.store().prepare(self.cluster, now, due or EXPIRED, replacing=replacing, moving=moving)
@@ -168,8 +165,6 @@ class Session:
 
     def tls_context(self, node: str, speaks: str) -> SSLContext | None:
         """Return the TLS context for asking a node's member, from the certificates on this laptop now; None for http."""
-        from ..observed.certificates.tls import client
-
         if self.running(node).tls.plain_clients:
             return None
         held = self.held()
@@ -190,8 +185,6 @@ class Session:
         store.tidy(self.cluster, tuple(generation.credentials.values()))
 
     def _refuse_undated(self, generation: Generation) -> None:
-        from .laptop_clock import refuse_undated
-
         if generation.issued:
             refuse_undated(generation, self.listening)
 
@@ -203,8 +196,6 @@ class Session:
 
     def remember(self, generation: Generation, now: ClusterState) -> None:
         """Record on the laptop, once, that this cluster has formed, so it is never mistaken for a new one."""
-        from ..pki.generation import Formed
-
         if generation.formed is None and now.has_quorum and len(now.cluster_ids) == 1:
             formed = Formed(next(iter(now.cluster_ids)), datetime.now(UTC))
             self.store().remember(generation.token, formed)
@@ -230,8 +221,6 @@ class Session:
         def ask(host: Host) -> HostState:
             if held is None or host.name not in dials:
                 return look_at(host)
-            from ..observed.certificates.wire import links, look
-
             shown = dials.shown if isinstance(dials, AllLinks) else dials
             dial = look if host.name in shown else links
             running = self.running(host.name)
@@ -255,14 +244,10 @@ class Session:
             now = replace(now, own=inventory_cluster_id(now, len(self.cluster.nodes)))
         if not any(host.written_by for host in now.hosts.values()):
             return now
-        from .ownership import with_lost_markers
-
         return with_lost_markers(self.cluster, now, self.held())
 
     def _links_tried(self, held: Generation, now: ClusterState) -> ClusterState:
         """Test the links that metrics report as down, and those whose port may have been closed since."""
-        from ..observed.links import LinkProbe
-
         return LinkProbe(self.fleet, self.link_trials).corrected(held, now)
 
     def _look(self, question: Question, host: Host) -> HostState:
@@ -315,8 +300,6 @@ class Session:
         ]
         if not names:
             return now
-        from ..observed.diagnosis.examine import examine
-
         held = self.readable()
         hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
         found = self.fleet.spread(hosts, lambda host: examine(self.running(host.name), held, now, host))
@@ -324,8 +307,6 @@ class Session:
 
     def certificates(self) -> dict[str, NodeCertificates]:
         """Read the certificates on every host that answers."""
-        from ..observed.certificates.on_node import read
-
         return answered(
             self.fleet.spread(self.fleet.hosts, partial(read, self.cluster)), "read certificates"
         )[0]
@@ -334,14 +315,10 @@ class Session:
         self, now: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
     ) -> ClusterState:
         """Add the certificates that etcd could not load. For tasks that stop members without writing their files."""
-        from ..observed.certificates.unusable import with_unusable
-
         return with_unusable(now, self.readable(), self.certificates() if on_disk is None else on_disk)
 
     def explain(self, now: ClusterState, reason: str) -> Problem:
         """Say why the members that are unhealthy did not become healthy."""
-        from ..plan.explain import explain
-
         return explain(self.cluster, self.examined(now), reason)
 
 

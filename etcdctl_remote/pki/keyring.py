@@ -14,6 +14,10 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+import pyrage
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives import serialization as keys
+
 from ..desired.inventory.encoding import whole
 from ..desired.inventory.model import CaKeySpec
 from ..errors import UsageError
@@ -190,8 +194,6 @@ class Keyring:
 
 def encrypt(content: Secret, to: Secret | Sequence[str]) -> bytes:
     """Encrypt for a passphrase (age's scrypt, about a second of work) or for recipients."""
-    import pyrage
-
     if isinstance(to, Secret):
         return _passphrase_encrypt(content, _text(to))
     return bytes(pyrage.encrypt(content.reveal, [recipient(one) for one in to]))
@@ -199,8 +201,6 @@ def encrypt(content: Secret, to: Secret | Sequence[str]) -> bytes:
 
 def _passphrase_encrypt(content: Secret, passphrase: str) -> bytes:
     """Encrypt for a passphrase; of several tries, keep the one with the highest work factor."""
-    import pyrage
-
     best = b""
     for _ in range(SEALINGS):
         best = max(best, bytes(pyrage.passphrase.encrypt(content.reveal, passphrase)), key=work_factor)
@@ -216,8 +216,6 @@ def work_factor(content: bytes) -> int:
 
 def decrypt(content: bytes, place: str, by: Secret | Path, ask: Ask | None = None) -> Secret:
     """Decrypt with a passphrase or an identity file; UsageError names the one that failed."""
-    import pyrage
-
     refuse_other_file(content, place)
     try:
         if isinstance(by, Secret):
@@ -233,8 +231,6 @@ def decrypt(content: bytes, place: str, by: Secret | Path, ask: Ask | None = Non
 
 def _passphrase_decrypt(content: bytes, place: str, passphrase: str) -> Secret:
     """Decrypt with a passphrase. The library estimates the time first and gives up on a busy computer, so retry."""
-    import pyrage
-
     for _ in range(TRIES):
         try:
             return Secret(pyrage.passphrase.decrypt(content, passphrase))
@@ -258,8 +254,6 @@ def _text(passphrase: Secret) -> str:
 
 def recipient(text: str) -> object:
     """Parse an age recipient or an SSH public key; UsageError says what is expected."""
-    import pyrage
-
     kind = pyrage.x25519.Recipient if text.startswith("age1") else pyrage.ssh.Recipient
     try:
         return kind.from_str(text)
@@ -276,8 +270,6 @@ def _wanted(text: str) -> str:
 
 def identities(path: Path, ask: Ask | None = None) -> list[object]:
     """Read a file as `age-keygen` writes it, or an SSH private key. Its passphrase is asked for, if it has one."""
-    import pyrage
-
     try:
         content = whole(path)
     except OSError as error:
@@ -297,9 +289,6 @@ def identities(path: Path, ask: Ask | None = None) -> list[object]:
 
 def _unlocked(content: bytes, path: Path, ask: Ask) -> bytes:
     """Return an SSH private key without its passphrase, which age's library cannot take."""
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives import serialization as keys
-
     try:
         with suppress(ValueError, UnsupportedAlgorithm):  # age's library says what is wrong with it
             keys.load_ssh_private_key(content, None)

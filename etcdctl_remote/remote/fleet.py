@@ -17,7 +17,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TypeVar
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..errors import Failed, Problem, gather
@@ -25,13 +25,12 @@ from ..local.background import start_thread
 from ..values.quantities import counted
 from ..values.secret import Secret
 from .host import Host
+from .jump_hosts import Gateways, open_route
+from .login import SshKeys, no_passphrase
 from .privilege import SudoPassword
 from .ssh_config import KnownKey, route
 from .ssh_host import SshHost
 from .wire import Timeouts, Unanswered
-
-if TYPE_CHECKING:
-    from .jump_hosts import Gateways
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -237,9 +236,7 @@ class _Connector:
         patience: Timeouts | None,
         tell: Callable[[str], None],
     ) -> None:
-        from .jump_hosts import open_route  # here, and not in each thread: it loads paramiko
-
-        self._open_route, self.tell, self.unchecked = open_route, tell, set[str]()
+        self.tell, self.unchecked = tell, set[str]()
         self.read_only, self.ask, self.patience = read_only, ask, patience
         self.timeout = max((node.ssh.timeout for node in cluster.nodes), default=10.0)
         self.sudo = SudoPassword(lambda: ask("sudo password")) if ask else SudoPassword()
@@ -282,7 +279,7 @@ class _Connector:
         with self._lock:
             slot = self._slots[ssh_route.target.host, ssh_route.target.port]
         with slot:
-            link = self._open_route(ssh_route, node.name, self.gateways(), patience)
+            link = open_route(ssh_route, node.name, self.gateways(), patience)
         link.spares.fill()
         host = SshHost(node.name, link, self.sudo, self.read_only, sudo=link.server.user != "root")
         with self._lock:
@@ -294,9 +291,6 @@ class _Connector:
 
     def gateways(self) -> Gateways:
         """The jump hosts, made with the first connection."""
-        from .jump_hosts import Gateways
-        from .login import SshKeys, no_passphrase
-
         with self._lock:
             if self._gateways is None:
                 keyring = SshKeys(self.passphrase if self.ask else no_passphrase, self.tell)

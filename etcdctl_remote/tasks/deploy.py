@@ -11,18 +11,10 @@ from invoke.exceptions import Exit
 
 from ..errors import UsageError
 from ..operations.duties import Duties, Job, StoreUse, looking, rebuilding, upkeep
+from .runner.deferred import Deferred
 from .runner.flags import command, helps, inventory_path
 from .runner.printed_commands import naming
-from .runner.running import (
-    ChangeFlags,
-    Deferred,
-    change,
-    changing,
-    consent_on,
-    screen,
-    show_plan,
-    user_interface,
-)
+from .runner.running import ChangeFlags, change, changing, consent_on, screen, show_plan, user_interface
 
 if TYPE_CHECKING:
     from .runner.running import Operation

@@ -12,7 +12,7 @@ from invoke.collection import Collection
 from invoke.context import Context
 
 from ..errors import UsageError
-from ..local.installed import adding
+from ..local.extras import adding
 from .runner.flags import command, helps
 from .runner.running import changing_without_question, screen
 

@@ -11,8 +11,9 @@ from invoke.context import Context
 
 from ..errors import UsageError, collecting, refuse_mistakes
 from ..operations.duties import Duties, Job
+from .runner.deferred import Deferred
 from .runner.flags import helps, inventory_path
-from .runner.running import ChangeFlags, Deferred, change, changing
+from .runner.running import ChangeFlags, change, changing
 
 if TYPE_CHECKING:
     from ..operations.certificates.replace_ca import CaRequest

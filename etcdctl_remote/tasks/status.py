@@ -12,8 +12,9 @@ from invoke.exceptions import Exit
 
 from ..errors import UsageError
 from ..operations.duties import StoreUse, looking
+from .runner.deferred import Deferred
 from .runner.flags import command, helps, inventory_path
-from .runner.running import Deferred, look, screen, user_interface
+from .runner.running import look, screen, user_interface
 
 if TYPE_CHECKING:
     from ..observed.report import HealthReport, Status

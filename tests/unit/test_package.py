@@ -16,7 +16,7 @@ from zipfile import ZipFile
 
 import pytest
 
-from etcdctl_remote.local.installed import adding
+from etcdctl_remote.local.extras import adding
 
 ROOT = Path(__file__).resolve().parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]

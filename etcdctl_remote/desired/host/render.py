@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Hashable, Mapping
 from functools import cache, lru_cache
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+import jinja2
 
 from ...values.untrusted import CONTROL
 from ..etcd import logs
@@ -17,9 +18,6 @@ from ..inventory.model import ClusterSpec, NodeSpec, Version
 from ..layout import Layout
 from . import service
 from .spec import Platform
-
-if TYPE_CHECKING:
-    import jinja2
 
 ASSERTS = 252
 """The last systemd version seen to check `Assert…` when it restarts a service automatically; 257 does not."""
@@ -150,8 +148,6 @@ def _distinct(*paths: str | None) -> tuple[str, ...]:
 
 @cache
 def _environment() -> jinja2.Environment:
-    import jinja2
-
     return jinja2.Environment(
         loader=jinja2.FileSystemLoader(templates()),
         undefined=jinja2.StrictUndefined,

@@ -12,7 +12,10 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+import yaml
+from yaml.nodes import MappingNode, ScalarNode
 
 from ... import errors
 from ...local import durable
@@ -21,10 +24,6 @@ from .encoding import Encoding, decoded
 from .init import quoted
 from .model import Version
 from .yamltext import MapEntry, TextEdit
-
-if TYPE_CHECKING:
-    from yaml.nodes import MappingNode
-
 
 Data = dict[str, Any]
 
@@ -190,15 +189,11 @@ def _find_entry(node: MappingNode | None, key: str) -> MapEntry | None:
 
 def _map_of(entry: MapEntry | None) -> MappingNode | None:
     """Return a key's value if it is a map, or else None."""
-    from yaml.nodes import MappingNode
-
     return entry.value if entry and isinstance(entry.value, MappingNode) else None
 
 
 def _reworded(entry: MapEntry | None, text: str) -> list[TextEdit]:
     """Give a key another value, if it has one plain value."""
-    from yaml.nodes import ScalarNode
-
     value = entry.value if entry else None
     return [yamltext.reworded(value, text)] if isinstance(value, ScalarNode) else []
 
@@ -213,8 +208,6 @@ def _address(node: object) -> object:
 
 def read_document(path: Path) -> Document:
     """Read the file as it is now; UsageError if it is no longer a valid inventory."""
-    import yaml
-
     reader.load(path)
     text, encoding = decoded(path.read_bytes())
     root = yaml.compose(text, Loader=yaml.SafeLoader)

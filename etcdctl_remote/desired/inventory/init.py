@@ -8,10 +8,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
+import yaml
+
 from ... import errors
 from ..etcd import settings, versions
 from ..etcd.owned import OWNED
-from . import words
+from . import schema, words
 
 TEXT = """\
 # An etcd cluster of {count} {member}. `check` tests the hosts, and `deploy` creates the cluster.
@@ -116,8 +118,6 @@ def _nodes(pairs: Sequence[tuple[str, str]], ssh: Sequence[str], mistakes: list[
 
 def json_schema() -> dict[str, Any]:
     """Describe the inventory for editors (`# yaml-language-server: $schema=…`)."""
-    from . import schema
-
     found = schema.Inventory.model_json_schema()
     flags = {"enum": sorted(set(settings.flags()) - set(OWNED))}
     for holder in (found, found["$defs"]["Node"]):
@@ -150,8 +150,6 @@ def _repeated(values: Sequence[str]) -> list[str]:
 
 def quoted(text: str) -> str:
     """Quote a word that YAML 1.1 might read as a number, a boolean or a time."""
-    import yaml
-
     plain = text[:1].isalpha() or text.count(".") > 1
     safe = plain and re.fullmatch(r"\w[\w./-]*", text) and isinstance(yaml.safe_load(text), str)
     return text if safe else json.dumps(text, ensure_ascii=False)

@@ -10,14 +10,16 @@ import re
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+import pydantic
 
 from ... import errors
 from ...local.installed import page
 from ...values.secret import redacted_quotes
 from ..etcd import settings
 from ..etcd.owned import OWNED
-from . import ansible, checks, node_forms, paste_errors, yamltree
+from . import ansible, checks, node_forms, paste_errors, schema, yamltree
 from .encoding import decoded, whole
 from .model import (
     ClusterSpec,
@@ -26,9 +28,6 @@ from .model import (
 from .specs import cluster_spec
 from .suggest import meant
 from .yamltree import Mistake, Tree
-
-if TYPE_CHECKING:
-    from . import schema
 
 LARGEST = 1 << 20
 """Bytes. Even a thousand nodes with their own settings need less."""
@@ -125,10 +124,6 @@ def _printable(text: str) -> str:
 
 
 def _validate(tree: Tree) -> tuple[schema.Inventory | None, list[Mistake]]:
-    import pydantic
-
-    from . import schema
-
     try:
         return schema.Inventory.model_validate(tree.data), []
     except pydantic.ValidationError as error:

@@ -10,10 +10,9 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    import yaml
+import yaml
 
 LIMIT_DEPTH = 30
 LIMIT_NODES = 50_000
@@ -82,8 +81,6 @@ class TooLarge(Exception):
 
 def parse(text: str) -> Tree:
     """Read one YAML document; what is wrong lands in `mistakes`, nothing is raised."""
-    import yaml
-
     tree = Tree()
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     try:

@@ -10,6 +10,7 @@ from functools import partial
 
 from ...errors import Failed, Refused, in_full
 from ...etcd_api.gateway import ERRORS, Denied, Gateway, MemberApi, Token, opening
+from ...etcd_api.grpc import Grpc
 from ...etcd_api.responses import LIMIT
 from ...observed import accounts, auth
 from ...observed.accounts import Accounts
@@ -72,8 +73,6 @@ def connect(
     session: Session, node: str, caller: Caller, *, gateway: bool = False, limit: int = LIMIT
 ) -> MemberApi:
     """Connect to a node's member from its own host: by gRPC, or to its JSON gateway. Raises `gateway.ERRORS`."""
-    from ...etcd_api.grpc import Grpc
-
     cluster, held, own = session.running(node), require_certificates(session), caller.certificate
     speaks = tls.HTTP1 if gateway else tls.HTTP2
     context = tls.presenting(own, held.ca_bundle, speaks) if own and not cluster.tls.plain_clients else None

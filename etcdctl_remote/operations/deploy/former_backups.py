@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ...backups.listing import look as list_backups
+from ...backups.open import store_of
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Problem
@@ -9,9 +11,6 @@ from ...errors import Problem
 
 def backups_note(cluster: ClusterSpec) -> str:
     """Mention backups on this computer of a cluster that no host has; empty if there are none."""
-    from ...backups.listing import look as list_backups
-    from ...backups.open import store_of
-
     for place in cluster.backup.to:
         if is_address(place):
             continue

@@ -13,6 +13,7 @@ from ...observed.state import ClusterState, Data
 from ...pki.generation import Due
 from ...plan.step import Plan
 from ...plan.steps.membership import JoinAsLearner
+from ...preflight import checks, unit
 from ..rollout import membership
 from ..rollout.checks.misplaced_data import in_place
 from ..rollout.checks.safety import refuse_unfit_hosts
@@ -95,8 +96,6 @@ def preflight(
     A fault of a node that leaves is no reason to refuse: it may be why the node leaves. Nor are healthy
     members in other directories than the inventory's a reason to refuse a replacement: they are replaced next.
     """
-    from ...preflight import checks, unit
-
     cluster = replace(want.cluster, nodes=tuple(n for n in want.cluster.nodes if n.name in now.hosts))
     fleet = replace(session.fleet, hosts={n: h for n, h in session.fleet.hosts.items() if n in now.hosts})
     elsewhere = [name for name, host in now.serving.items() if not in_place(cluster, host)]

@@ -25,6 +25,7 @@ from ...remote.host import Command, Host
 from ..duties import Duties
 from ..session import Session
 from . import by_certificates, inventory_check
+from .shared_store import publish
 from .store_check import token_of
 
 SECONDS = 15.0
@@ -124,8 +125,6 @@ class Recorder:
     def _share(self, state: StoreState) -> SharedCopy | None:
         """A location that fails is tried only once, and stops nothing."""
         if self._shares:
-            from .shared_store import publish
-
             try:
                 return publish(self._session, self._record, state.number)
             except Problem as problem:

@@ -15,6 +15,7 @@ from ...plan.execute import AllLinks
 from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
+from ...preflight import checks, unit
 from ...releases.acquire import Archive, for_hosts, look, planned
 from ...releases.distribution import Source, packages
 from ..cache import cache_dir
@@ -26,6 +27,7 @@ from .stability import settled
 from .switch_certificates import refuse_lost_revocations, restarting, switching
 from .trials.new_certificates import refuse_rejected_leaves
 from .trials.new_settings import refuse_unstartable
+from .trials.peer_links import refuse_partitioned
 from .verify import converged, paths, refuse_stalled
 
 
@@ -97,9 +99,6 @@ def execute_and_verify(session: Session, want: DesiredState, now: ClusterState, 
 
 def _refuse_unready(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Refuse hosts, units and networks on which the plan would not succeed."""
-    from ...preflight import checks, unit
-    from .trials.peer_links import refuse_partitioned
-
     written = {step.host for step in todo.steps if isinstance(step, InstallUnit)}
     away = bool(moving(want, now))
     scope = checks.Scope(not now.formed or away, away, units=unit.customised(want.cluster, written))

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from ... import scripts
+from ...pki.temporary_root import temporary_root
 from ...remote.host import Command, Host
 from ...values.secret import Login
 from ..step import Progress, adding_up
@@ -43,8 +44,6 @@ class EditSnapshot:
         return self.title
 
     def run(self, host: Host, progress: Progress) -> str | None:
-        from ...pki.temporary_root import temporary_root
-
         self.into.unlink(missing_ok=True)
         lines = "".join(f"{line}\n" for line in self.requests(self.snapshot))
         if not (lines or self.login):

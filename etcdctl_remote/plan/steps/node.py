@@ -5,19 +5,17 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from ... import scripts
 from ...desired.host import service
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ...desired.layout import Layout
 from ...errors import CommandFailed
+from ...observed.certificates.wire import responds
+from ...pki.authority import Credential
 from ...remote import files, units
 from ...remote.host import Command, Host
 from ..step import Progress
-
-if TYPE_CHECKING:
-    from ...pki.authority import Credential
 
 HEAD_START = 3.0
 """Seconds to wait for a member before the next one starts anyway: a large database takes longer to load.
@@ -117,8 +115,6 @@ class StartEtcd:
         return "start etcd"
 
     def run(self, host: Host, progress: Progress) -> None:
-        from ...observed.certificates.wire import responds
-
         end = time.monotonic() + HEAD_START * len(self.after)
         for url in self.after:
             while not responds(host, url, self.own, HEAD_START) and time.monotonic() < end:
@@ -176,8 +172,6 @@ class StopEtcd:
         return "stop etcd"
 
     def run(self, host: Host, progress: Progress) -> None:
-        from ...observed.certificates.wire import responds
-
         end = time.monotonic() + HEAD_START
         for url in self.after:
             while time.monotonic() < end and responds(host, url, None, 1.0):

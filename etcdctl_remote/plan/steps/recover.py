@@ -11,6 +11,7 @@ from ... import scripts
 from ...errors import Failed
 from ...etcd_files.wal import Tail
 from ...observed.diagnosis.log_patterns import DAMAGED
+from ...pki.temporary_root import temporary_root
 from ...remote.host import Command, Host
 from ..step import Progress, adding_up
 from .snapshot import Incomplete, received
@@ -43,8 +44,6 @@ class SnapshotFromData:
         return f"copy {self.data}/member, start a temporary etcd on the copy, and save a snapshot of it"
 
     def run(self, host: Host, progress: Progress) -> None:
-        from ...pki.temporary_root import temporary_root
-
         sent = adding_up(progress, 0)
         record = base64.b64encode(self.tail.committing).decode()
         places = (self.data, self.wal, self.programs, temporary_root())

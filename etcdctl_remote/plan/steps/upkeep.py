@@ -4,20 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from ... import scripts
 from ...errors import CommandFailed, Failed, Refused
 from ...etcd_api.denial import DENIAL
+from ...etcd_api.gateway import ERRORS, MemberApi
 from ...observed import auth, database_copies, etcdctl
 from ...observed.member_state import CORRUPT
 from ...remote.host import Command, Host, Result
 from ...values.quantities import seconds, size
 from ..step import Progress
-
-if TYPE_CHECKING:
-    from ...etcd_api.gateway import MemberApi
-
 
 LOG = 64 << 20
 """Bytes that etcd allocates for its next log file. So many must stay free beside a copy of the database."""
@@ -155,8 +151,6 @@ class RaiseCorruptAlarm:
         return f"raise the alarm {CORRUPT} for {self.target}, whose data differs"
 
     def run(self, host: Host, progress: Progress) -> None:
-        from ...etcd_api.gateway import ERRORS
-
         try:
             member = self.connect()
             try:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
-from importlib import import_module
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -14,10 +14,18 @@ from ...errors import Interrupted, Problem, Unreachable, unwrapped
 from ...operations.duties import Duties, StoreUse, looking
 from ...operations.user_interface import UserInterface
 from ...pki.keyring import Keyring
+from .deferred import Deferred, load
 
 if TYPE_CHECKING:
     from ...operations.session import Session
     from ...plan.journal import Journal
+
+
+@Deferred
+def _checked() -> Callable[[Session, Path, Duties], AbstractContextManager[Session]]:
+    from .checked_session import checked
+
+    return checked
 
 
 @contextmanager
@@ -27,11 +35,11 @@ def session(
     *,
     ui: UserInterface | None = None,
     arguments: Mapping[str, object] | None = None,
-    meanwhile: Callable[[], object] = lambda: None,
+    needs: Sequence[Callable[..., object]] = (),
 ) -> Iterator[Session]:
     """Connect to all hosts of an inventory, and check them as the task's description says.
 
-    `meanwhile` is called while the logins wait for the network: a task loads its modules there.
+    Those functions in `needs` that are `Deferred` are loaded while the logins wait for the network.
     """
     from ...remote.fleet import Fleet
 
@@ -47,14 +55,13 @@ def session(
             require_all=False,
             password=ui.password,
             tell=ui.tell,
-            meanwhile=lambda: (import_module(".checked_session", __package__), meanwhile()),
+            meanwhile=partial(load, _checked, *needs),
         )
         stack.enter_context(closing(fleet))
         from ...operations.session import Session
-        from .checked_session import checked
 
         connected = Session(cluster, fleet, journal, ui, unreachable, keys=keys)
-        yield stack.enter_context(checked(connected, path, duties))
+        yield stack.enter_context(_checked(connected, path, duties))
 
 
 @contextmanager

@@ -8,15 +8,15 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from functools import cache, wraps
-from importlib import import_module
+from functools import wraps
 from inspect import Parameter, Signature, signature
-from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ...operations.duties import Duties, StoreUse, looking
+from .deferred import Deferred
 from .flags import ShortFlagTask, command, inventory_path
 from .printed_commands import commands
 
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
 
     Operation = Callable[[Session, Consent], Plan]
 
-P = ParamSpec("P")
 T = TypeVar("T")
 
 
@@ -100,21 +99,11 @@ def changing_without_question(body: Callable[..., None]) -> ShortFlagTask:
     return command(run)
 
 
-class Deferred(Generic[P, T]):
-    """An operation whose modules are loaded while the logins wait for the network. Decorates what returns it."""
+@Deferred
+def _perform() -> Callable[[Session, Consent, Duties, Operation], Plan]:
+    from ...operations.connect.perform import perform
 
-    def __init__(self, load: Callable[[], Callable[P, T]]) -> None:
-        self.load = cache(load)
-
-    def __call__(self, *args: P.args, **options: P.kwargs) -> T:
-        return self.load()(*args, **options)
-
-
-def _load(operation: object, *modules: str) -> None:
-    if isinstance(operation, Deferred):
-        operation.load()
-    for module in modules:
-        import_module(module, __package__)
+    return perform
 
 
 def screen(output: str) -> Output:
@@ -135,9 +124,7 @@ def look(
     from .open_session import session
 
     ui = user_interface(screen(output))
-    with session(
-        inventory_path(inventory), looking(task, store=store), ui=ui, meanwhile=lambda: _load(operation)
-    ) as opened:
+    with session(inventory_path(inventory), looking(task, store=store), ui=ui, needs=[operation]) as opened:
         return operation(opened)
 
 
@@ -166,17 +153,7 @@ def change(
             ui = replace(ui, tell=lambda line: None)
         duties = replace(duties, mode="read") if asked.dry_run else duties
         arguments = {**asked.noted, **(noted or {})}
-        with session(
-            path,
-            duties,
-            ui=ui,
-            arguments=arguments,
-            meanwhile=lambda: _load(
-                operation, "...operations.connect.perform", "...operations.records.recorder", "jinja2"
-            ),
-        ) as opened:
-            from ...operations.connect.perform import perform
-
+        with session(path, duties, ui=ui, arguments=arguments, needs=[operation, _perform]) as opened:
             consent = replace(
                 consent_on(
                     out, yes=asked.yes, dry_run=asked.dry_run, journal=opened.journal, diffs=asked.diff
@@ -185,7 +162,7 @@ def change(
                 confirm=asked.confirm,
                 unedited=opened.unedited,
             )
-            todo = perform(opened, consent, duties, operation)
+            todo = _perform(opened, consent, duties, operation)
             if (todo.incomplete or (seen.report and seen.report.lost_writes)) and opened.journal:
                 opened.journal.exit = 1
     if quiet and not todo and not todo.incomplete and asked.output != "json":
