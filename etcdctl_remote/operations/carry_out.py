@@ -47,7 +47,7 @@ def carry_out(
     with ExitStack() as stack:
         # The canary starts with the first change, so that it does not run while a passphrase is typed.
         begin = cache(lambda: stack.enter_context(with_canary(session, todo, on=canary and now.has_quorum)))
-        ready = replace(session, begin=begin, confirmed=ConfirmedPlan(todo))
+        ready = replace(session, guards=replace(session.guards, begin=begin, confirmed=ConfirmedPlan(todo)))
         if run:
             run(ready)
         else:
@@ -89,13 +89,18 @@ class Sequel:
 
 def confirmed(session: Session, part: Plan) -> Session:
     """Return a session without the canary, for a `part` of a confirmed plan that disturbs no member."""
-    return replace(session, begin=lambda: None, confirmed=ConfirmedPlan(part))
+    return replace(session, guards=replace(session.guards, begin=lambda: None, confirmed=ConfirmedPlan(part)))
 
 
 def announced(session: Session, *kinds: type[Step]) -> Session:
     """Also allow these kinds of steps. A note in the plan must announce them: they depend on how its steps turn out."""
-    agreed = session.confirmed
-    return replace(session, confirmed=agreed and replace(agreed, announced=(*agreed.announced, *kinds)))
+    agreed = session.guards.confirmed
+    return replace(
+        session,
+        guards=replace(
+            session.guards, confirmed=agreed and replace(agreed, announced=(*agreed.announced, *kinds))
+        ),
+    )
 
 
 def take_back(session: Session, undo: Plan) -> None:

@@ -34,8 +34,8 @@ def app(access, *prefixes):
 def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
     with running_member(programs(version), tmp_path, version) as etcd:
         session = etcd.session([])
-        own = session.held().credentials["n1", Kind.CLIENT]
-        no_user = session.held().credentials["n1", Kind.SERVER]
+        own = session.certs.held().credentials["n1", Kind.CLIENT]
+        no_user = session.certs.held().credentials["n1", Kind.SERVER]
 
         def connect():
             return admin.connect(session, "n1", admin.Caller(own))
@@ -77,7 +77,7 @@ def test_a_token_from_before_a_restore_is_given_up(programs, tmp_path):
         for words in ("user add root:secret", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
         token = Token(Login("root", Secret(b"secret")), "stale.999999")
-        context = etcd.session([]).tls_context("n1", HTTP2)
+        context = etcd.session([]).observer.tls_context("n1", HTTP2)
 
         def ask(wait):
             tunnel = LoopbackHost().dial("127.0.0.1", etcd.cluster.ports.client, PATIENCE)

@@ -38,7 +38,7 @@ class Counting(LoopbackHost):
 
 
 def lines(etcd: TlsMember) -> MemberConnections:
-    return MemberConnections(etcd.session([]).tls_context)
+    return MemberConnections(etcd.session([]).observer.tls_context)
 
 
 def answers_of(etcd: TlsMember) -> Answers:

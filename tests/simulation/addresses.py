@@ -11,6 +11,7 @@ import pytest
 from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
+from etcdctl_remote.operations.local_certificates import StoreAccess
 from etcdctl_remote.operations.members import readdress_rebuild, readdress_rolling
 from etcdctl_remote.operations.recovery import other_members, recover, resume
 from etcdctl_remote.operations.rollout import apply
@@ -92,4 +93,4 @@ def readdress(deployment: Deployment, folder: Path, *, dry_run: bool = False) ->
 
 def proven_session(deployment: Deployment) -> Session:
     """A session whose hosts have shown by what lies on them whose they are."""
-    return replace(deployment.session(), proven=True)
+    return replace(deployment.session(), access=StoreAccess(proven=True))

@@ -35,7 +35,7 @@ from tests.simulation.builders import blank_world
 from tests.simulation.cluster import ClusterWorld, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.execution import NamedHost
-from tests.simulation.fake_hosts import command_result
+from tests.simulation.fake_hosts import SimulatedObserver, command_result
 from tests.simulation.machine import PKI
 
 INVENTORY = """
@@ -93,15 +93,13 @@ class SimulatedSession(Session):
             now, hosts=hosts, unreachable={name: errors.bare(name, e) for name, e in self.unreachable.items()}
         )
 
-    def certificates(self):
-        return {}
-
-    def examined(self, now: ClusterState) -> ClusterState:
-        return now
+    @property
+    def observer(self):
+        return SimulatedObserver(**vars(super().observer))
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> None:
-        if self.confirmed:
-            plan = self.confirmed.admit(plan)
+        if self.guards.confirmed:
+            plan = self.guards.confirmed.admit(plan)
         run(plan, self.world, observe=lambda dials: self.observe({}, dials))
 
 
@@ -150,10 +148,10 @@ class Deployment:
     def deploy(self) -> Plan:
         """What a deploy does once its preflight is content."""
         session = self.session()
-        generation = session.prepare()
+        generation = session.certs.prepare()
         todo = planner.plan(DesiredState(self.cluster, generation, {}), self.world.observe())
         if todo:
-            session.save(generation)
+            session.certs.save(generation)
             session.execute(todo)
         return todo
 
@@ -177,7 +175,7 @@ class Deployment:
         now = self.world.observe()
         assert all(host.health.serves_reads for host in now.hosts.values())
         assert all(machine.log == self.world.acknowledged for machine in self.world.machines.values())
-        assert not planner.plan(DesiredState(self.cluster, self.session().prepare(), {}), now)
+        assert not planner.plan(DesiredState(self.cluster, self.session().certs.prepare(), {}), now)
         for name, machine in self.world.machines.items():
             for file, content in self.held.node_files(name).items():
                 if isinstance(content, bytes):

@@ -11,6 +11,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Versio
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed, Problem
 from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.observer import Observer
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.user_interface import UserInterface
@@ -114,6 +115,16 @@ def fake_session(
     return Session(spec or cluster_spec(), fleet, None, UserInterface(), unreachable or {})
 
 
+class SimulatedObserver(Observer):
+    """Simulated hosts have no more to show than their observed state."""
+
+    def certificates(self):
+        return {}
+
+    def examined(self, now):
+        return now
+
+
 @dataclass(frozen=True, kw_only=True)
 class ReplaySession(Session):
     """A session that sees one state after the other."""
@@ -125,8 +136,9 @@ class ReplaySession(Session):
     ) -> ClusterState:
         return next(self.states)
 
-    def certificates(self):
-        return {}
+    @property
+    def observer(self):
+        return SimulatedObserver(**vars(super().observer))
 
 
 def replay_session(want: DesiredState, *states: ClusterState) -> ReplaySession:

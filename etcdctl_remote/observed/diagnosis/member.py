@@ -1,7 +1,7 @@
 """Why one member is unhealthy or would not start again, and what helps. Pure.
 
 `status`, `check`, `start`, `plan` and a failed wait all ask here, so they agree. They first have the observation
-examined (`Session.examined`), which adds the journals.
+examined (`Observer.examined`), which adds the journals.
 """
 
 from __future__ import annotations

@@ -33,7 +33,7 @@ TAKEN = ("the certificates of the adopted members",)
 
 def certificates(session: Session, now: ClusterState, found: Found, imports: Imports) -> Generation:
     """Work out the store in memory. Once all hosts have our copies, these count, so any computer can continue."""
-    cluster, held, clock = session.cluster, session.held(), datetime.now(UTC)
+    cluster, held, clock = session.cluster, session.certs.held(), datetime.now(UTC)
     if held and held.formed and held.formed.cluster_id not in now.cluster_ids and now.cluster_ids:
         raise Refused(
             f"certs/{cluster.name} belongs to another {held.formed}; nothing was changed",
@@ -121,9 +121,9 @@ def _with_key(
 
 def save(session: Session, generation: Generation) -> None:
     """Make these the certificates on this computer. A store with other ones is moved aside."""
-    store, held = session.store(), session.held()
+    store, held = session.certs.store(), session.certs.held()
     if held and held.token == generation.token:
-        session.save(generation)
+        session.certs.save(generation)
         return
     with staged(store) as new:
         write(StoreArchive(session.cluster.name, signing_key_file(store.root)), new.root)

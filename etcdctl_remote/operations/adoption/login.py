@@ -30,7 +30,7 @@ def create(session: Session, now: ClusterState, ours: Login, root: Login) -> Non
 
 def deletion(session: Session, now: ClusterState) -> tuple[Stage, ...]:
     """Plan to delete it. That ends our access, so the role that marks it goes first."""
-    ours = session.login()
+    ours = session.certs.login()
     try:
         found = admin.find(session, now) if ours and not now.denied else None
     except admin.NoRootAccess:

@@ -36,7 +36,7 @@ def observe(session: Session, want: DesiredState | None = None) -> ClusterState:
     """Observe the hosts with their records and links, once their state is stable; with `want`, its paths too."""
     ours, release = verify.paths(want) if want else {}, Layout.release(session.cluster.version)
     asked = {name: (*RECORD, release, *ours.get(name, ())) for name in session.fleet.hosts}
-    return session.examined(settled(session, asked, AllLinks(session.fleet.hosts)))
+    return session.observer.examined(settled(session, asked, AllLinks(session.fleet.hosts)))
 
 
 def in_turn(

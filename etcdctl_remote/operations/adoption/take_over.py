@@ -76,7 +76,7 @@ def take_over(
 
     def run(session: Session) -> None:
         certificates.save(session, held)
-        session.remember(held, now)
+        session.certs.remember(held, now)
         if auth and held.login:  # before the canary starts, which logs in as that user
             login.create(confirmed(session, todo), now, held.login, root_login(root_password))
         session.execute(Plan(todo.title, tuple(_preparation(want, now, found))))

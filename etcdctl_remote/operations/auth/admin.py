@@ -73,7 +73,7 @@ def connect(
     session: Session, node: str, caller: Caller, *, gateway: bool = False, limit: int = LIMIT
 ) -> MemberApi:
     """Connect to a node's member from its own host: by gRPC, or to its JSON gateway. Raises `gateway.ERRORS`."""
-    cluster, held, own = session.running(node), require_certificates(session), caller.certificate
+    cluster, held, own = session.observer.running(node), require_certificates(session), caller.certificate
     speaks = tls.HTTP1 if gateway else tls.HTTP2
     context = tls.presenting(own, held.ca_bundle, speaks) if own and not cluster.tls.plain_clients else None
     address, token = cluster.node(node).bind, Token(caller.login) if caller.login else None
@@ -95,7 +95,7 @@ def find(
 
     `root` is root's login, if the operator gave it. NoRootAccess if every caller is denied.
     """
-    held, errors = session.held(), {}
+    held, errors = session.certs.held(), {}
     for node in answering(now) if held else ():
         try:
             return _through(session, node, _callers(session, node, root), logins)
@@ -123,7 +123,7 @@ def _through(session: Session, node: str, callers: Iterable[Caller], logins: Col
             "etcd's auth is on, and no certificate or password on this computer has the role root",
         ),
         "run the task in a terminal, where it asks for the password of etcd's root user"
-        if session.login()
+        if session.certs.login()
         else auth.advise_users([each.name for each in cluster.nodes], cluster.paths.etcdctl),
     )
 
@@ -133,14 +133,16 @@ def _callers(session: Session, node: str, root: Login | None) -> Iterator[Caller
     held = require_certificates(session)
     own = _own(held, node, root)
     yield own
-    if session.running(node).knows_certificates:
+    if session.observer.running(node).knows_certificates:
         others = (
             each for (name, kind), each in held.credentials.items() if kind is Kind.CLIENT and name != node
         )
         yield from map(Caller, others)
         yield from map(Caller, _root_certificates(session, held))
     yield from (
-        replace(own, login=former) for former in former_logins(session.store().root) if former != held.login
+        replace(own, login=former)
+        for former in former_logins(session.certs.store().root)
+        if former != held.login
     )
     if held.login and session.ui.password and not root:
         yield replace(own, login=Login("root", session.ui.password("password of etcd's root user")))
@@ -149,7 +151,7 @@ def _callers(session: Session, node: str, root: Login | None) -> Iterator[Caller
 def _root_certificates(session: Session, held: Generation) -> Iterator[Credential]:
     """Yield those that `certs.issue --name root` made; then sign one that never leaves this process."""
     now, signer = datetime.now(UTC), held.authorities.client
-    for one in named(issued(session.store().root), "root"):
+    for one in named(issued(session.certs.store().root), "root"):
         if one.credential and one.accepted(held, now):
             yield one.credential
     if signer.key is not None:

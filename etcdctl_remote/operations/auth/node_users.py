@@ -54,7 +54,7 @@ def before_task(session: Session, consent: Consent) -> None:
 
     If that is impossible, say what helps. The task refuses by itself if it needs them.
     """
-    held = session.readable()
+    held = session.certs.readable()
     if held is None or not _auth_seen(session):
         return
     now = settled(session, within=SHORT_SETTLE)
@@ -69,7 +69,7 @@ def before_task(session: Session, consent: Consent) -> None:
 
 def after_rebuild(session: Session, now: ClusterState) -> ClusterState:
     """Create the users that restored data lacks, if possible; return an observation with them."""
-    held = session.held()
+    held = session.certs.held()
     try:
         todo = held and missing(session, now, held, members(held, session.cluster))
     except admin.NoRootAccess:
@@ -87,7 +87,7 @@ def members(held: Generation, cluster: ClusterSpec) -> list[str]:
 
 def _auth_seen(session: Session) -> bool:
     """Ask the members until one answers. The first observation reuses the connection."""
-    connections, cluster = session.connections, session.cluster
+    connections, cluster = session.contact.connections, session.cluster
     if connections is None:
         return False
     for node in cluster.nodes:

@@ -21,14 +21,14 @@ AT_REBUILD = (
 
 def simple(session: Session) -> bool:
     """Whether members give simple tokens while auth is on, by the certificate store and the inventory."""
-    held = session.readable()
+    held = session.certs.readable()
     ours = "jwt" if held and Layout.TOKEN_KEY in held.shared else "simple"
     return any(not node.settings.get("auth-token", ours).startswith("jwt") for node in session.cluster.nodes)
 
 
 def seen_on(session: Session) -> bool:
     """Whether the members have shown in this run that auth is on."""
-    return session.connections is not None and session.connections.auth_seen
+    return session.contact.connections is not None and session.contact.connections.auth_seen
 
 
 def restart_notes(session: Session) -> Iterator[str]:

@@ -24,7 +24,7 @@ from ...backups.spool import refuse_full
 from ...backups.store import BackupStore, Sent, at_most
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
-from ...errors import Problem, Refused, UsageError, bare, unchanged
+from ...errors import Damaged, Problem, Refused, UsageError, bare, unchanged
 from ...pki.archive import LARGEST
 from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
@@ -229,7 +229,7 @@ def _refuse_changed(path: Path, sha256: str) -> None:
     with path.open("rb") as file:
         if hashlib.file_digest(file, "sha256").hexdigest() != sha256:
             raise unchanged(
-                snapshot.Damaged(
+                Damaged(
                     f"{path.name} has changed since it was stored", "choose another backup from `backup.list`"
                 )
             )
@@ -240,7 +240,7 @@ def _refuse_damaged(path: Path, found: Manifest | None) -> None:
     sums = snapshot.read(path)
     if found and (sums.size, sums.sha256) != (found.size, found.sha256):
         raise unchanged(
-            snapshot.Damaged(
+            Damaged(
                 f"{path.name} does not match its manifest: its checksum is {sums.sha256} ({sums.size} bytes), "
                 f"not {found.sha256} ({found.size} bytes)",
                 "choose another backup from `backup.list`",

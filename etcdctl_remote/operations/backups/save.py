@@ -91,7 +91,7 @@ def backup(
     if pki and _encrypts_for_former_operator(session):
         said = "the certificate store is left out, because `backup.encrypt` has a key that was removed from `pki.shared`"
         pki, problems = b"", (*problems, Coded("inventory-outdated", f"{said}: remove it there too"))
-    if pki and session.behind:
+    if pki and session.access.behind:
         session.ui.warn("the certificate store in this backup is an old copy: `status` says how to catch up")
     if pki:
         found = replace(found, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())

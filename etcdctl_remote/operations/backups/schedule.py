@@ -121,7 +121,7 @@ def paths(cluster: ClusterSpec) -> tuple[str, ...]:
 
 def observe(session: Session) -> ScheduleState:
     """Observe the members, the schedule's files and the backups."""
-    cluster, held = session.cluster, session.held()
+    cluster, held = session.cluster, session.certs.held()
     now = settled(session, {node.name: paths(cluster) for node in cluster.nodes})
     refuse_other_store(cluster, held, now)
     return ScheduleState(now, nodes(session), datetime.now(UTC), held.token if held else None)

@@ -18,7 +18,7 @@ def sign_and_record(session: Session, found: Manifest) -> Manifest:
     A backup that cannot be signed is still stored, with a warning. Then only this computer's journal proves its origin.
     """
     try:
-        store = session.store()
+        store = session.certs.store()
         key = store.root / FILE
         new = not key.exists()
         found = signed(found, store.signer())

@@ -30,7 +30,7 @@ def with_schedule(operation: Operation) -> Operation:
         before: dict[str, OnNode] = {}
 
         def forecast(own: Plan) -> Plan:
-            if not any(host.scheduled for host in session.listening.values()):
+            if not any(host.scheduled for host in session.contact.listening.values()):
                 return Plan("")
             try:
                 before.update(schedule.nodes(session))

@@ -63,9 +63,9 @@ def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> 
         return todo
     if left := plan(want, apply.observe(session, want)):
         raise Failed("the CA was replaced, but some steps are still left", "run the task again", left.by_host)
-    done = session.held()
+    done = session.certs.held()
     if done and done.rotation and not now.unreachable:
-        session.save(rotation.advanced(done))
+        session.certs.save(rotation.advanced(done))
     return todo
 
 

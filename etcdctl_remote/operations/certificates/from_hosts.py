@@ -54,7 +54,7 @@ class Recovered:
 def restore_from_hosts(session: Session, now: datetime) -> Recovered:
     """Rebuild the certificate store from the hosts' files; an existing store is moved aside."""
     session.require_a_host()
-    cluster, store = session.cluster, session.store()
+    cluster, store = session.cluster, session.certs.store()
     paths = (
         cluster.paths.identity,
         *(f"{cluster.paths.certificates}/{name}" for name in shared_secrets.TITLES),
@@ -65,7 +65,7 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
     }
     token = _token(session, hosts)
     old = _signing_store(session, token)
-    if old and not session.behind:
+    if old and not session.access.behind:
         return _with_shared_secrets(session, replace(seen, hosts=hosts))
     files, without = _read(session, hosts)
     generation = from_nodes.generation_of(cluster, token, files)
@@ -75,13 +75,13 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
             _update_copy(session, restored, generation, now)
         else:
             # If the CAs were replaced because the store had leaked, so had its key for backups.
-            key = {} if history.CAS in session.behind else signing_key_file(store.root)
+            key = {} if history.CAS in session.access.behind else signing_key_file(store.root)
             write(StoreArchive(cluster.name, key), restored.root)
             restored.save(generation)
         if (last := session.records.last) and last.store:
             history.extend(restored.root, [last.store.stamp], [last.shared.name] if last.shared else [])
         done = swap_in(store, restored.root, now)
-    session.remember(generation, seen)
+    session.certs.remember(generation, seen)
     return Recovered(
         f"{done} (certificates read from {' '.join(files)})",
         (*_notes(cluster, generation, files, {**seen.unreachable, **without}), *([UNKNOWN] if old else [])),
@@ -90,13 +90,15 @@ def restore_from_hosts(session: Session, now: datetime) -> Recovered:
 
 def _update_copy(session: Session, copy: Store, generation: Generation, now: datetime) -> None:
     """Fill `copy` with this store and the hosts' generation. What the hosts cannot give back is made anew."""
-    cluster, behind = session.cluster, session.behind
+    cluster, behind = session.cluster, session.access.behind
     if history.CLIENTS in behind or None in behind.values():
         # Not in the copy: requests to an external CA must outlast this run.
-        client_certificates.issue(session.store(), cluster, generation, cluster.clients, now)
+        client_certificates.issue(session.certs.store(), cluster, generation, cluster.clients, now)
     stale = (passwords.FILE, passwords.SEALED) if history.PASSWORDS in behind else ()
     files = {
-        name: each for name, each in tree(session.store().root).items() if name not in (*stale, history.FILE)
+        name: each
+        for name, each in tree(session.certs.store().root).items()
+        if name not in (*stale, history.FILE)
     }
     write(StoreArchive(cluster.name, files), copy.root)
     copy.save(generation)
@@ -108,10 +110,10 @@ def _with_shared_secrets(session: Session, seen: ClusterState) -> Recovered:
     if not other_secrets(session.cluster, held, seen):
         return Recovered()
     shared = read_generation(session, seen.hosts).shared
-    session.save(
+    session.certs.save(
         replace(held, shared={**held.shared, **shared}, issued=("the nodes' secrets for etcd's auth",))
     )
-    return Recovered(f"{session.store().root} now has the nodes' secrets for etcd's auth")
+    return Recovered(f"{session.certs.store().root} now has the nodes' secrets for etcd's auth")
 
 
 def read_generation(session: Session, hosts: Mapping[str, HostState]) -> Generation:
@@ -152,7 +154,7 @@ def _token(session: Session, hosts: Mapping[str, HostState]) -> str:
 
 def _signing_store(session: Session, token: str) -> Generation | None:
     """Return the store's certificates if they are this very cluster's, and it can sign new ones."""
-    held = session.readable()
+    held = session.certs.readable()
     return held if held and held.token == token and not held.authorities.client.key_lost else None
 
 

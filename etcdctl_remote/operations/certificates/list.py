@@ -46,7 +46,7 @@ def _applications(session: Session, held: Generation | None) -> tuple[tuple[Issu
     """Read the certificates of applications; or say why the register cannot be read."""
     try:
         revoked = held.revocations.serials if held else ()
-        return for_listing(session.store().root, revoked, datetime.now(UTC)), ""
+        return for_listing(session.certs.store().root, revoked, datetime.now(UTC)), ""
     except Problem as problem:
         return (), f"{problem.message}: {problem.hint}" if problem.hint else problem.message
 
@@ -54,7 +54,7 @@ def _applications(session: Session, held: Generation | None) -> tuple[tuple[Issu
 def _held(session: Session) -> tuple[Generation | None, str]:
     """Read the store. A damaged one is returned as a reason, so that the nodes are still shown."""
     try:
-        return session.held(), ""
+        return session.certs.held(), ""
     except Problem as problem:
         return None, f"{problem.message}: {problem.hint}" if problem.hint else problem.message
 
@@ -78,6 +78,6 @@ def _notes(session: Session, held: Generation | None, damaged: str, unreadable: 
     elif held is None:
         yield f"there is no certs/{session.cluster.name} next to the inventory, so the nodes are not compared with it"
     else:
-        yield from (*waits(held), *protection_warnings(session.store()))
+        yield from (*waits(held), *protection_warnings(session.certs.store()))
     if unreadable:
         yield f"the register of applications cannot be read: {unreadable}"

@@ -62,14 +62,16 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
         return expired_ca.replace_expired_ca(session, consent, held)
     refuse_lacking(cluster, held)
 
-    want = DesiredState(cluster, session.prepare(replacing=True))
+    want = DesiredState(cluster, session.certs.prepare(replacing=True))
     now = apply.observe(session, want)
     refuse_wrong_clock(now)
     if expired_ca.interrupted(want, now):
         return expired_ca.replace_expired_ca(session, consent, held)
     _refuse(session, want, now)
 
-    applications = Applications(cluster.name, session.store().root, clock, overruled=bool(consent.confirm))
+    applications = Applications(
+        cluster.name, session.certs.store().root, clock, overruled=bool(consent.confirm)
+    )
     route = applications.route(_up_to(task.pause, _remaining(want, task.which, clock)))
     new_login = route.states[0].login != held.login
     user = node_users.missing(session, now, route.states[0], ()) if new_login else Plan("")
@@ -222,7 +224,7 @@ def _verify(session: Session, want: DesiredState) -> None:
 def _conclude(session: Session, applications: Applications, reached: Generation) -> None:
     """Record the end of the replacement, or say how to continue after a pause."""
     if rotation.of(reached).state is State.TRUST_NEW:
-        session.save(rotation.advanced(reached))
+        session.certs.save(rotation.advanced(reached))
         session.ui.tell("run `certs.backup` now: older copies of the certificate store lack the new CA")
     elif cutoff := applications.cutoff(reached):
         session.ui.tell(f"{cutoff.message(reached)}. {cutoff.hint}")

@@ -56,8 +56,8 @@ KNOWN_THERE = "every node already has this list: it is only imported into the ce
 
 def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     """Revoke, distribute the list, and verify; return the plan that was carried out (or would be)."""
-    cluster, held, clock = resolved(session.cluster), session.prepare(), datetime.now(UTC)
-    targets = found(session.store().root, held, wanted, clock)
+    cluster, held, clock = resolved(session.cluster), session.certs.prepare(), datetime.now(UTC)
+    targets = found(session.certs.store().root, held, wanted, clock)
     revocations = listed(held, targets, wanted, clock, planned=True)
     targets = where_listed(held, targets, revocations, wanted)
     later = replace(held, revocations=revocations, issued=(*held.issued, *_lines(held, revocations)))
@@ -88,8 +88,8 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
         apply.check(session, want, now, todo)
         carry_out(session, consent, todo, now, run)
     elif wanted.crl:
-        session.save(later)
-    prove(session, session.held() or later, targets)
+        session.certs.save(later)
+    prove(session, session.certs.held() or later, targets)
     return todo
 
 

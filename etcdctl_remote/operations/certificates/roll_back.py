@@ -35,7 +35,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     cluster, clock = resolved(session.cluster), datetime.now(UTC)
     session.require_a_host()
     held = require_certificates(session)
-    want = DesiredState(cluster, session.store().former())
+    want = DesiredState(cluster, session.certs.store().former())
     now = apply.observe(session, want)
     refuse_wrong_clock(now)
     if expired_ca.interrupted(want, now):

@@ -54,7 +54,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     held = require_certificates(session)
     if rotation.expired(held.authorities, clock):
         return expired_ca.replace_expired_ca(session, consent, held)
-    want = DesiredState(cluster, session.prepare(due))
+    want = DesiredState(cluster, session.certs.prepare(due))
     now = apply.observe(session, want)
     refuse_wrong_clock(now)
     if expired_ca.interrupted(want, now):
@@ -256,7 +256,7 @@ def verify(session: Session, want: DesiredState, clock: datetime) -> None:
         return {name: why for name in running if (why := switch_certificates.not_shown(want, now, name))}
 
     now = look_again(lambda: settled(session, paths(want), tuple(session.fleet.hosts)), not_shown)
-    left, wrong = plan(replace(want, generation=session.prepare()), now, clock), not_shown(now)
+    left, wrong = plan(replace(want, generation=session.certs.prepare()), now, clock), not_shown(now)
     if left or wrong:
         raise Failed(
             "the certificates were renewed, but the final check found differences",

@@ -41,13 +41,15 @@ def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredC
     """Observe, and work out what is wanted. With `ahead`, as if the members were those of the inventory already."""
     cluster, want = session.cluster, desired.stored(session, job)
     seen = state.observe(
-        session, [*want.logins.values(), *want.retired.values(), *filter(None, [session.login()])]
+        session, [*want.logins.values(), *want.retired.values(), *filter(None, [session.certs.login()])]
     )
     nodes = [node for node in cluster.nodes if node.name != job.leaving]
     listed = {member.name: member.client_urls[0] for member in seen.now.voters if member.started}
     planned = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
     urls = planned if ahead or not listed else listed
-    serving = [cluster] if ahead and job.sets_auth else [session.running(node.name) for node in nodes]
+    serving = (
+        [cluster] if ahead and job.sets_auth else [session.observer.running(node.name) for node in nodes]
+    )
     if not any(each.tls.plain_clients for each in serving):  # `tls.clients: both` still advertises http
         urls = {name: url.replace("http://", "https://", 1) for name, url in urls.items()}
     keeping = dict.fromkeys(
@@ -105,7 +107,7 @@ def deliver(session: Session, job: Job) -> dict[Place, str]:
 def departed(session: Session) -> tuple[str, ...]:
     """Report the clients that have left the inventory. A damaged register is left to `certs`."""
     try:
-        held, register = session.held(), issued(session.store().root)
+        held, register = session.certs.held(), issued(session.certs.store().root)
     except UsageError:
         return ()
     return (
@@ -136,7 +138,7 @@ def _deliver_files(
             try:
                 there.execute(Plan(stage.title, (stage,)))
             except Problem as problem:
-                session.still_ours()
+                session.guards.still_ours()
                 failed[place] = state.described(place, problem)
                 break
     return failed

@@ -95,7 +95,7 @@ def _uses_keys(client: ClientSpec) -> bool:
 
 def stored(session: Session, job: Job) -> DesiredClients:
     """Read what the certificate store has for the clients, and work out which certificates are due."""
-    cluster, held, store = session.cluster, session.held(), session.store()
+    cluster, held, store = session.cluster, session.certs.held(), session.certs.store()
     present = client_certificates.newest(store) if cluster.clients or cluster.auth else {}
     due = client_certificates.due(cluster, held, present, datetime.now(UTC), job.due or EXPIRED)
     kept = passwords.read(store) if cluster.clients else {}
@@ -147,7 +147,7 @@ def _number(user: str) -> int:
 
 def saved(session: Session, want: DesiredClients) -> DesiredClients:
     """Issue the certificates that are due, and save them and the passwords: no host gets what the store lacks."""
-    store, held = session.store(), want.held
+    store, held = session.certs.store(), want.held
     kept = {**want.logins, **{name + RETIRED: login for name, login in want.retired.items()}}
     if want.auth is not None and kept != passwords.read(store):
         passwords.write(store, kept)

@@ -118,9 +118,9 @@ def refuse_pending(session: Session) -> None:
 def _endpoints(session: Session) -> dict[str, str]:
     """Return the client URL of each member as last seen; for one that is down, by its unit."""
     found = {}
-    for name, host in session.listening.items():
+    for name, host in session.contact.listening.items():
         if host.installed and host.data is Data.MEMBER:
-            cluster = session.running(name)
+            cluster = session.observer.running(name)
             bound = urlsplit(host.installed.endpoint).hostname
             found[name] = cluster.client_url(replace(cluster.node(name), address=bound))
     return found
@@ -169,7 +169,7 @@ def _not_reloaded(session: Session, staying: Iterable[str]) -> Iterator[Coded]:
 
 def _rebuilt(session: Session, before: Mapping[str, str], after: Mapping[str, str]) -> Iterator[Coded]:
     """Warn if no endpoint is left. Blank hosts do not show the old ones, but the clients' files or certificates do."""
-    held = session.readable()
+    held = session.certs.readable()
     certified = {name for leaf in held.leaves.values() for name in leaf.names} if held else set()
     stays = (
         {*before.values()} & {*after.values()}
@@ -209,7 +209,7 @@ def unknown_for(own: float, others: Collection[float], refresh: int) -> float:
 
 
 def _await_patroni(session: Session, now: ClusterState, name: str) -> None:
-    unit, port = now.hosts[name].unit, session.running(name).ports.client
+    unit, port = now.hosts[name].unit, session.observer.running(name).ports.client
     others = [now.hosts[other].unit.age or 0 for other in now.serving if other != name]
     if not (seconds := unknown_for(unit.age or float("inf"), others, _refresh(session))):
         return

@@ -140,7 +140,10 @@ def _connected(session: Session, seen: ClientState) -> list[str]:
 
     def ask(name: str) -> set[str]:
         port, pid = ports_of(members[name], session.cluster.ports).client, members[name].unit.pid
-        found, own = connected(session.fleet.hosts[name], port, pid), session.running(name).node(name).bind
+        found, own = (
+            connected(session.fleet.hosts[name], port, pid),
+            session.observer.running(name).node(name).bind,
+        )
         return {own if ipaddress.ip_address(address).is_loopback else address for address in found}
 
     found = session.fleet.each(lambda host: ask(host.name), members, doing="list the connected clients")

@@ -64,7 +64,7 @@ def in_cluster(session: Session, among: Iterable[bytes] | None = None) -> scopes
 
 def serving(session: Session) -> list[str]:
     """Name the members that served when they were last seen."""
-    return list(ClusterState(dict(session.listening), {}, 0).serving)
+    return list(ClusterState(dict(session.contact.listening), {}, 0).serving)
 
 
 def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:

@@ -32,7 +32,9 @@ def with_clients(operation: Operation, job: Job) -> Operation:
     def with_files(session: Session, consent: Consent) -> Plan:
         move = EndpointChange(session)
         sequel = Sequel(consent, lambda own: move.forecast(own).then(_forecast(session, job, own)))
-        own = operation(replace(session, before_stage=move.before_stage), sequel.consent)
+        own = operation(
+            replace(session, guards=replace(session.guards, before_stage=move.before_stage)), sequel.consent
+        )
         planned, unlisted = sequel.part(own), STEPS if sequel.asked else ()
         if consent.dry_run or not (_concerned(session) if sequel.asked else planned):
             return sequel.after(own)

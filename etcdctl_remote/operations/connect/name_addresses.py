@@ -21,7 +21,7 @@ from ..session import Session
 def certified(session: Session) -> dict[str, str]:
     """Return the address that each node with a DNS name had when its certificate was issued."""
     nodes = [node for node in session.cluster.nodes if node.dns_name]
-    held, found = session.readable() if nodes else None, {}
+    held, found = session.certs.readable() if nodes else None, {}
     for node in nodes:
         leaf = held.leaves.get((node.name, Kind.PEER)) if held else None
         extra = split_names((node.advertised, *node.names, *session.cluster.pki.names))[1]

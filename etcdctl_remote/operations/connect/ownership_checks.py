@@ -42,7 +42,7 @@ OTHER = (
 def refuse_others(session: Session, duties: Duties) -> Session:
     """Refuse hosts of another cluster or installation. Unless the task needs all hosts, leave them out if any remain."""
     by_name = duties.adopts or duties.store is StoreUse.REPLACES
-    cluster, held = session.cluster, session.readable()
+    cluster, held = session.cluster, session.certs.readable()
     token = held.token if held and not by_name else None
     seen = _looked(session)
     if duties.mode == "change" and not duties.adopts:
@@ -55,7 +55,7 @@ def refuse_others(session: Session, duties: Duties) -> Session:
     reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in seen.items()}
     others = {name: what for name, what in reasons.items() if what} | installed
     if held and any(ownership.matches_store(held, host) for host in seen.values()):
-        session = replace(session, proven=True)
+        session = replace(session, access=replace(session.access, proven=True))
     if not others:
         return session
     if ownership.store_is_wrong(cluster, token, seen.values()):

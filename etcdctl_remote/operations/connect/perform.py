@@ -21,11 +21,13 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
     refuse_task(session, duties)
     reverts = inventory_check.reverted(duties, inventory_check.unseen(session))
     warnings = inventory_check.warnings(session, duties, reverts)
-    if session.behind and duties.outdated:
+    if session.access.behind and duties.outdated:
         warnings = warnings.then(old_store.dangers(session))
-    if duties.needs_users and not session.behind:
+    if duties.needs_users and not session.access.behind:
         # This small plan applies nothing of the inventory, and the task's own may still be declined.
-        node_users.before_task(replace(session, record_change=lambda: None), consent)
+        node_users.before_task(
+            replace(session, guards=replace(session.guards, record_change=lambda: None)), consent
+        )
     if duties.clients:
         operation = with_clients(operation, duties.clients)
     if duties.keeps_schedule:
@@ -35,5 +37,5 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
     with inventory_check.explaining(session, reverts):
         own = operation(session, sequel.consent)
     if warnings.dangers and duties.sets_recipients and not consent.dry_run:
-        sequel.confirmed(session, own).record_change()  # a change of the recipients has no step
+        sequel.confirmed(session, own).guards.record_change()  # a change of the recipients has no step
     return sequel.after(own)

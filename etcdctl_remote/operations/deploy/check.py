@@ -34,7 +34,7 @@ def check(session: Session) -> tuple[Finding, ...]:
         for name, problem in session.unreachable.items()
     )
     said = tuple(Finding(LAPTOP, "inventory", Grade.WARN, line) for line in session.cluster.warnings)
-    if session.behind:
+    if session.access.behind:
         said += (Finding(LAPTOP, "store", Grade.WARN, "the certificate store is an old copy: see `status`"),)
     if not session.fleet.hosts:
         return (*said, *lost, *client_findings(session))
@@ -45,17 +45,17 @@ def check(session: Session) -> tuple[Finding, ...]:
     scope = checks.Scope(
         disk=True, units=tuple(fleet.hosts), cache=cache_dir(), part=lambda what, size: part(what, size=size)
     )
-    found = checks.run(seen.cluster, seen.prepare(), fleet, scope)
-    on_disk = seen.certificates()
+    found = checks.run(seen.cluster, seen.certs.prepare(), fleet, scope)
+    on_disk = seen.observer.certificates()
     causes = [
         Finding(name, "member", Grade.FAIL, why) for name, why in wrong_certificates(seen, on_disk).items()
     ]
-    now = seen.with_unusable(seen.examined(settled(seen, within=SHORT_SETTLE)), on_disk)
+    now = seen.observer.with_unusable(seen.observer.examined(settled(seen, within=SHORT_SETTLE)), on_disk)
     return (
         *said,
         *lost,
         *causes,
-        *(each for each in found if not ((causes or session.behind) and each.tls)),
+        *(each for each in found if not ((causes or session.access.behind) and each.tls)),
         *_members(seen.cluster, now),
         *client_findings(session),
     )

@@ -33,7 +33,7 @@ from .former_backups import backups_note
 def deploy(session: Session, consent: Consent) -> Plan:
     """Deploy, and return the plan that was carried out (or would be, in a dry run)."""
     want = DesiredState(
-        resolved(session.cluster), session.prepare(), defer_replacements=True, enables_tls=True
+        resolved(session.cluster), session.certs.prepare(), defer_replacements=True, enables_tls=True
     )
     packages = started(package_warnings, want.cluster, session.fleet)
     now = apply.observe(session, want)
@@ -45,7 +45,7 @@ def deploy(session: Session, consent: Consent) -> Plan:
     if consent.dry_run:
         return todo
     if not todo:
-        session.remember(want.generation, now)  # the run that started the cluster may have been killed
+        session.certs.remember(want.generation, now)  # the run that started the cluster may have been killed
         return todo
 
     def run(session: Session) -> None:
@@ -57,7 +57,7 @@ def deploy(session: Session, consent: Consent) -> Plan:
             apply.check_leaves(session, first, now, steps)
         apply.execute_and_verify(session, first, now, steps)
         if first is not signed:
-            enable_tls.second_restart(session, replace(signed, generation=session.prepare()))
+            enable_tls.second_restart(session, replace(signed, generation=session.certs.prepare()))
 
     apply.check(session, enable_tls.first_state(want, now), now, todo)
     if not consent.confirm:

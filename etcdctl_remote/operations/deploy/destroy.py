@@ -59,7 +59,7 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool) -> Plan:
         return todo
     if left := planned(session.observe(installed(cluster))):
         raise Failed("not everything was removed", "run the task again to remove the rest", left.by_host)
-    session.save(held.with_new_token())
+    session.certs.save(held.with_new_token())
     return todo
 
 

@@ -36,8 +36,8 @@ from ..session import Session, resolved
 def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     """Restart all members, or those named; return the plan that was carried out."""
     want = DesiredState(resolved(session.cluster), require_certificates(session))
-    on_disk = started(session.certificates)
-    now = session.with_unusable(apply.observe(session, want, links=True), on_disk.result())
+    on_disk = started(session.observer.certificates)
+    now = session.observer.with_unusable(apply.observe(session, want, links=True), on_disk.result())
     todo = plan(want, now, nodes).with_notes(tokens.restart_notes(session))
 
     def run(session: Session) -> None:

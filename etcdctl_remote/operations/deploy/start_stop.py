@@ -61,12 +61,12 @@ def stop(session: Session, consent: Consent) -> Plan:
 
 def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Generation | None]:
     """Observe, and load the certificates (None if there are none). Their token identifies this cluster's hosts."""
-    held, nodes = session.held(), session.cluster.nodes
+    held, nodes = session.certs.held(), session.cluster.nodes
     layout = session.cluster.paths
     paths = {node.name: (layout.identity, layout.restore_note) for node in nodes}
-    now = session.examined(settled(session, paths)) if settle else session.observe(paths)
+    now = session.observer.examined(settled(session, paths)) if settle else session.observe(paths)
     refuse_other_store(session.cluster, held, now)
-    return session.with_unusable(now), held
+    return session.observer.with_unusable(now), held
 
 
 def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None = None) -> Plan:

@@ -47,15 +47,15 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     chosen = _chosen(cluster, now, found, date)
     if not chosen.aside:
         return _with_lost(cluster, chosen, _deploy(session, consent, chosen.nodes))
-    former = session.store().before_destroy(held, chosen.cluster_id)
+    former = session.certs.store().before_destroy(held, chosen.cluster_id)
     notes = (*_store_notes(held, former), *_other_dates(found, chosen))
     todo = _with_lost(cluster, chosen, plan(cluster, now, chosen).with_notes(notes))
     todo = todo.then(_old_keys(session, found, chosen))
     apply.archives(session, cluster.version, now, consent.dry_run)
 
     def run(session: Session) -> None:
-        session.begin()
-        session.save(former)
+        session.guards.begin()
+        session.certs.save(former)
         session.execute(todo)
         agreed = replace(consent, yes=True, show=lambda plan: None, extend=lambda plan: plan)
         _deploy(session, agreed, chosen.nodes)
@@ -168,12 +168,12 @@ def _other_dates(found: list[Destroyed], chosen: Destroyed) -> Iterator[str]:
 
 def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
     """Deploy to the nodes that have their data. With one missing, the cluster cannot be verified against the inventory."""
-    cluster, held = resolved(session.cluster), session.prepare(moving=True)
+    cluster, held = resolved(session.cluster), session.certs.prepare(moving=True)
     execute = apply.execute_and_verify if len(nodes) == len(cluster.nodes) else apply.execute
     hosts = {name: host for name, host in session.fleet.hosts.items() if name in nodes}
     cluster = replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name in nodes))
     session = replace(session, cluster=cluster, fleet=replace(session.fleet, hosts=hosts))
-    want = DesiredState(cluster, held if consent.dry_run else session.signed(held))
+    want = DesiredState(cluster, held if consent.dry_run else session.certs.signed(held))
     now = apply.observe(session, want)
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     todo = planner.plan(want, now)

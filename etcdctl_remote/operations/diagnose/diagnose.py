@@ -80,7 +80,7 @@ def diagnose(session: Session, since: int) -> Findings:
             return otherwise
 
     observing: Future[ClusterState | None] = started(
-        lambda: session.examined(settled(session, within=SHORT_SETTLE))
+        lambda: session.observer.examined(settled(session, within=SHORT_SETTLE))
     )
     counters = start("the host's counters", lambda host: _host_samples(session, host))
     pages = start("etcd's metrics", lambda host: _metric_samples(session, host))
@@ -117,7 +117,7 @@ def _host_samples(session: Session, host: Host) -> Samples:
 
 def _metric_samples(session: Session, host: Host) -> Samples:
     address, port = session.cluster.node(host.name).bind, session.cluster.ports.client
-    context = session.tls_context(host.name, HTTP1)
+    context = session.observer.tls_context(host.name, HTTP1)
     with closing(reached(host, address, port)) as tunnel:
         member = Gateway(tunnel, context, address, APART)
         first = _metrics(member.get("/metrics"))
@@ -134,7 +134,7 @@ def _metrics(page: str) -> dict[str, float]:
 
 def _last_seen(session: Session) -> ClusterState:
     """Return what the other hosts have answered, while one holds the observation up."""
-    hosts = dict(session.listening)
+    hosts = dict(session.contact.listening)
     late = {name: "no answer in time" for name in session.fleet.hosts if name not in hosts}
     return ClusterState(hosts, late | {name: bare(name, why) for name, why in session.unreachable.items()})
 

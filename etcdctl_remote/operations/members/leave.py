@@ -118,12 +118,12 @@ def from_inventory(session: Session, now: ClusterState, node: NodeSpec) -> None:
     name, source = node.name, session.cluster.source
     if reason := membership.confirmed(now, partial(listed_as, session.cluster, now, node), but=name):
         raise Failed(f"{name} stays in {source.name}: {reason}", "see `members`, then run the task again")
-    held = session.held()
+    held = session.certs.held()
     if held and any(owner == name for owner, _ in held.credentials):
         credentials = {slot: each for slot, each in held.credentials.items() if slot[0] != name}
         leaves = {slot: leaf for slot, leaf in held.leaves.items() if slot[0] != name}
         reason = f"{name} is no longer a node"
-        session.save(replace(held, credentials=credentials, leaves=leaves, issued=(reason,)))
+        session.certs.save(replace(held, credentials=credentials, leaves=leaves, issued=(reason,)))
     editing.drop_node(source, name)
     session.ui.tell(f"{name} was removed from {source.name}")
 

@@ -50,7 +50,7 @@ def desired(session: Session, names: Sequence[str]) -> DesiredState:
     It leaves out nodes whose address is unknown: a dead host cannot report the address of its interface.
     """
     nodes = tuple(node for node in session.cluster.nodes if node.address or node.advertise)
-    generation = session.prepare(Due(timedelta(0), only=names or None))
+    generation = session.certs.prepare(Due(timedelta(0), only=names or None))
     return DesiredState(replace(session.cluster, nodes=nodes), generation)
 
 
@@ -113,7 +113,7 @@ def preflight(
 
 def issue_certificates(session: Session, want: DesiredState) -> DesiredState:
     """Have the prepared certificates signed, and save them: only after the plan was agreed to."""
-    generation = session.signed(want.generation)
+    generation = session.certs.signed(want.generation)
     if generation.issued:
-        session.save(generation)
-    return replace(want, generation=session.prepare(Due(timedelta(0))))
+        session.certs.save(generation)
+    return replace(want, generation=session.certs.prepare(Due(timedelta(0))))

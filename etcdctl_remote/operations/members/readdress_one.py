@@ -30,7 +30,7 @@ def readdress_one(session: Session, consent: Consent, name: str, address: str) -
     """Move a member to an address that the inventory does not have yet."""
     cluster = resolved(session.cluster)
     editing.refuse_uneditable(editing.set_address, cluster.source, name, address)
-    now = apply.observe(session, DesiredState(cluster, session.prepare()))
+    now = apply.observe(session, DesiredState(cluster, session.certs.prepare()))
 
     node, there = cluster.node(name), moved(cluster, name, address)
     membership.refuse_no_quorum(cluster, now)

@@ -39,7 +39,7 @@ NOTHING_LOST = (
 def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     """Rebuild the cluster at the inventory's addresses."""
     cluster = resolved(session.cluster)
-    want = DesiredState(cluster, session.prepare())
+    want = DesiredState(cluster, session.certs.prepare())
     in_place = apply.observe(session, want)
     if in_place.has_quorum and unfinished(cluster, in_place):
         return resume.finish(session, consent)

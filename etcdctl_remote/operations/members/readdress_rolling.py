@@ -50,7 +50,7 @@ from .target import refuse_ambiguous
 def readdress_rolling(session: Session, consent: Consent, folder: Path, name: str) -> Plan:
     """Move the named member, or all members, to their addresses in the inventory."""
     cluster = resolved(session.cluster)
-    want = DesiredState(cluster, session.prepare())
+    want = DesiredState(cluster, session.certs.prepare())
     now = apply.observe(session, want)
     begun = unfinished(cluster, now)
     cut_off = begun is not None and begun.task == MOVE
@@ -132,7 +132,7 @@ class Move:
 
 def survey(session: Session, now: ClusterState, going: frozenset[str]) -> Move:
     """Work out the move of these members to their addresses in the session's cluster."""
-    cluster, held = session.cluster, session.held()
+    cluster, held = session.cluster, session.certs.held()
     for other in sorted(_misplaced(cluster, now) - going):
         cluster = staying(cluster, now, other, held)
     refuse_taken(cluster, now, going)
@@ -149,7 +149,7 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     for edit in edits:
         editing.refuse_uneditable(editing.set_address, *edit)
     moving = replace(session, cluster=move.during)
-    want = DesiredState(move.during, moving.prepare(), {}, move.going)
+    want = DesiredState(move.during, moving.certs.prepare(), {}, move.going)
     now = apply.observe(moving, want)
     apply.refuse(want, now)
 
@@ -194,7 +194,7 @@ def _signed_plan(
 
 def _drop_former_addresses(session: Session) -> None:
     """Switch to certificates that name only the new addresses; that takes no restart."""
-    want = DesiredState(session.cluster, session.prepare())
+    want = DesiredState(session.cluster, session.certs.prepare())
     now = apply.observe(session, want)
     apply.check(session, want, now, planner.plan(want, now))
     signed, todo = _signed_plan(session, want, now, ROUTINE)
@@ -234,7 +234,7 @@ def source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str, tup
     A host's answer is not trusted: an address that its present certificate does not name never enters a new one.
     """
     nodes = [node for node in cluster.nodes if not node.interface]
-    held = session.held()
+    held = session.certs.held()
 
     def ask(host: Host) -> tuple[str, ...]:
         others = tuple(node.bind for node in cluster.nodes if node.name != host.name)

@@ -47,7 +47,7 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     """Remove a node, or a member that has no node, by its name or id."""
     cluster, held = session.cluster, require_certificates(session)
     now = observe_members(session, held)
-    if is_unknown(cluster, now, name) and was_node(session.store().root, name):
+    if is_unknown(cluster, now, name) and was_node(session.certs.store().root, name):
         done = _removed_already(cluster, held, name)
         if not consent.dry_run:
             pending_change.clear(session, now, [name])

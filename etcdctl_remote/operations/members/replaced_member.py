@@ -57,7 +57,7 @@ def find_old(session: Session, now: ClusterState, old: str, new: str) -> Target:
     gone = is_unknown(session.cluster, now, old)
     if gone and _note(now, old, new):
         return Target(old, None, None)
-    if gone and was_node(session.store().root, old):
+    if gone and was_node(session.certs.store().root, old):
         _refuse_unless_done(session.cluster, now, old, new)
         return Target(old, None, None)
     return find(session.cluster, now, old)

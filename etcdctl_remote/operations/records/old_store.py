@@ -27,7 +27,7 @@ COMES_BACK = {
 
 def dangers(session: Session) -> Plan:
     """Name each part that is behind. Hosts that still have their files also show the CAs and serials."""
-    parts = (said for part, said in COMES_BACK.items() if part in session.behind)
+    parts = (said for part, said in COMES_BACK.items() if part in session.access.behind)
     found = coded("store-outdated", (store_check.describe(session), *parts))
     return Plan("").with_dangers(found).with_notes(_details(session))
 
@@ -36,7 +36,7 @@ def _details(session: Session) -> Iterator[str]:
     held, fleet = require_certificates(session), session.fleet
     answers = fleet.spread(fleet.hosts, lambda host: by_certificates.public_files(session.cluster, host))
     hosts = answered(answers, "read certificates")[0].values()
-    names = {one.leaf.serial: one.name for one in issued(session.store().root)}
+    names = {one.leaf.serial: one.name for one in issued(session.certs.store().root)}
     for serial in sorted(
         {serial for files in hosts for serial in by_certificates.lost_revocations(held, files)}
     ):

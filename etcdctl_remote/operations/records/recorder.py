@@ -47,7 +47,7 @@ class Recorder:
         self._started = False
         self._summary = summary(session.cluster)
         self._unseen = {each.key for each in inventory_check.unseen(session)}
-        held, root = session.readable(), session.store().root
+        held, root = session.certs.readable(), session.certs.store().root
         self._first = history.parts(root, held) if held and duties.installs else {}
         if (state := self._record.store) and state.digests == self._first:
             self._remember(state.stamp)
@@ -81,7 +81,11 @@ class Recorder:
 
     def _update(self) -> None:
         self._record = replace(self._record, inventory=self._inventory())
-        if self._duties.installs and (self._started or self._shares) and (held := self._session.readable()):
+        if (
+            self._duties.installs
+            and (self._started or self._shares)
+            and (held := self._session.certs.readable())
+        ):
             state = self._state(held)
             self._record = replace(self._record, token=token_of(held), store=state, shared=self._share(state))
 
@@ -98,7 +102,7 @@ class Recorder:
         return found
 
     def _state(self, held: Generation) -> StoreState:
-        root, before = self._session.store().root, self._record.store
+        root, before = self._session.certs.store().root, self._record.store
         parts = history.parts(root, held)
         if before and before.digests == parts:
             return before
@@ -120,7 +124,7 @@ class Recorder:
     def _remember(self, *states: Stamp) -> None:
         """A CI job may have its store read-only. Such a store cannot change, so its content proves it current."""
         with suppress(Failed):
-            history.extend(self._session.store().root, states)
+            history.extend(self._session.certs.store().root, states)
 
     def _share(self, state: StoreState) -> SharedCopy | None:
         """A location that fails is tried only once, and stops nothing."""

@@ -43,7 +43,7 @@ from .store_check import read_records
 
 def publish(session: Session, record: Record, number: int) -> SharedCopy | None:
     """Write the store as a new file, unless the record's file has it already. Return the file for the record."""
-    (spec, location), store, last = _location(session), session.store(), record.shared
+    (spec, location), store, last = _location(session), session.certs.store(), record.shared
     if last and last.number == number and last.name not in history.read(store.root).copies:
         return last  # it could not be taken, and may have more than this store
     listed = {key for key, entry in record.inventory.items() if entry.value}
@@ -82,7 +82,7 @@ def _content(root: Path) -> str:
 
 def catch_up(session: Session, duties: Duties, records: Records) -> None:
     """Take the store that the hosts vouch for, if it is new here. If that fails, the store is judged as it is."""
-    copy, root = _vouched(duties, records), session.store().root
+    copy, root = _vouched(duties, records), session.certs.store().root
     try:
         if copy and copy.name not in history.read(root).copies and not _only_here(session, records):
             session.ui.tell(f"took the newer certificate store {copy.name}: {_take(session, copy)}")
@@ -115,10 +115,10 @@ def _vouched(duties: Duties, records: Records) -> SharedCopy | None:
 
 def _only_here(session: Session, records: Records) -> bool:
     """Whether this store has the hosts' state, and the location does not."""
-    last, held = records.last, session.readable()
+    last, held = records.last, session.certs.readable()
     if not (last and last.store and last.unshared and held):
         return False
-    return last.store.digests == history.parts(session.store().root, held)
+    return last.store.digests == history.parts(session.certs.store().root, held)
 
 
 def _unvouched(session: Session, records: Records) -> Refused:
@@ -134,7 +134,7 @@ def _unvouched(session: Session, records: Records) -> Refused:
 
 
 def _take(session: Session, copy: SharedCopy, *, replacing: bool = False) -> str:
-    store, found = session.store(), _fetch(session, copy)
+    store, found = session.certs.store(), _fetch(session, copy)
     with staged(store) as newer:
         if not replacing and copy.name in history.read(store.root).copies:
             return "another run was faster"
@@ -190,7 +190,7 @@ def _location(session: Session) -> tuple[SharedSpec, BackupStore]:
         raise UsageError("the inventory has no `pki.shared`", "add it, or give --from FILE")
     location = store_of(spec.at, session.cluster.source, session.ui.password)
     if isinstance(location, Folder):
-        if location.path.is_relative_to(session.store().root.absolute()):
+        if location.path.is_relative_to(session.certs.store().root.absolute()):
             raise UsageError("`pki.shared.at` is inside the certificate store", "choose another folder")
         location.for_git = True
     return spec, location

@@ -39,7 +39,7 @@ def read_records(session: Session, duties: Duties) -> Records:
     records = Records(hosts, len(cluster.nodes) - len(hosts))
     backup = duties.backup if len(records.voters) < quorum(len(cluster.nodes)) else None
     if backup and (record := change_record.decode(backup.text, cluster.name)):
-        if record.store and record.store.number < history.read(session.store().root).number:
+        if record.store and record.store.number < history.read(session.certs.store().root).number:
             # The store is newer than the backup, but the inventory may not be.
             record = replace(record, store=None, shared=None)
         return replace(records, backup={backup.name: HostRecord(record=record)})
@@ -48,21 +48,24 @@ def read_records(session: Session, duties: Duties) -> Records:
 
 def judged(session: Session, duties: Duties, records: Records) -> Session:
     """Return the session with the hosts' records and the verdict. Refused if the task must not use this store."""
-    session, held = replace(session, records=records), session.readable()
-    if held is None or (duties.store is StoreUse.REPLACES and not session.proven):
+    session, held = replace(session, records=records), session.certs.readable()
+    if held is None or (duties.store is StoreUse.REPLACES and not session.access.proven):
         return session
     try:
         session = replace(session, records=_of_this_cluster(session, duties, held))
-        session = replace(session, behind=_behind(session, held, session.records))
+        session = replace(
+            session, access=replace(session.access, behind=_behind(session, held, session.records))
+        )
     except UsageError as damage:
         if duties.installs:
             raise
         session.ui.warn(damage.message)
-        return replace(session, behind=dict.fromkeys((history.NODES,)))
-    if _forbids(duties, session.behind) and not duties.outdated:
+        return replace(session, access=replace(session.access, behind=dict.fromkeys((history.NODES,))))
+    if _forbids(duties, session.access.behind) and not duties.outdated:
         raise unchanged(Refused(describe(session), advise(session, duties)))
-    if session.behind and duties.store is StoreUse.OPTIONAL:
-        return replace(session, without_store=True, connections=None)
+    if session.access.behind and duties.store is StoreUse.OPTIONAL:
+        access, contact = replace(session.access, ignored=True), replace(session.contact, connections=None)
+        return replace(session, access=access, contact=contact)
     return session
 
 
@@ -81,7 +84,7 @@ def token_of(held: Generation) -> str:
 
 def _of_this_cluster(session: Session, duties: Duties, held: Generation) -> Records:
     """Drop the records that a destroyed cluster of this name has left, unless it had this store or a later one."""
-    records, known = session.records, history.read(session.store().root)
+    records, known = session.records, history.read(session.certs.store().root)
     revives = duties.outdated is not None and held.formed is not None
 
     def ours(record: Record | None) -> bool:
@@ -102,14 +105,14 @@ def _of_this_cluster(session: Session, duties: Duties, held: Generation) -> Reco
 
 def _behind(session: Session, held: Generation, records: Records) -> Behind:
     """Let each host vote: by its record, or else by its certificates."""
-    store, voters = session.store(), records.voters
+    store, voters = session.certs.store(), records.voters
     parts, known = history.parts(store.root, held), history.read(store.root).states
     states = {name: host.record.store for name, host in voters.items() if host.record and host.record.store}
     votes = {name: _changes(parts, state) for name, state in states.items() if state.stamp not in known}
     unknown = {
         name: host
         for name, host in session.fleet.hosts.items()
-        if session.proven and name in voters.keys() - states.keys()
+        if session.access.proven and name in voters.keys() - states.keys()
         if voters[name].directory not in by_certificates.own_directories(store, held, name)
     }
     answers = session.fleet.spread(unknown, lambda host: by_certificates.public_files(session.cluster, host))
@@ -138,7 +141,7 @@ def _changes(parts: Mapping[str, str], state: StoreState) -> Behind:
 
 def describe(session: Session) -> Coded:
     """Say who changed what, and when."""
-    changes = "; ".join(_by_author(session.behind))
+    changes = "; ".join(_by_author(session.access.behind))
     return Coded("store-outdated", f"certs/{session.cluster.name} is an old copy: {changes}")
 
 

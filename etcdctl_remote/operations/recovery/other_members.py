@@ -49,7 +49,7 @@ def refuse_running(session: Session, cluster: ClusterSpec, now: ClusterState) ->
 
 def _running(session: Session, cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
     """From each host, ask each unlisted member for its member list. A list that names the host is this cluster's."""
-    held = session.held()
+    held = session.certs.held()
 
     def ask(pair: tuple[str, str]) -> str:
         name, url = pair

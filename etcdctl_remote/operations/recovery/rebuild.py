@@ -100,7 +100,7 @@ def needs_login(cluster: ClusterSpec, old: OldKeys) -> bool:
 
 def with_certificates(session: Session, job: Rebuild) -> Rebuild:
     """Sign and save the certificates. Call it after the confirmation, so that a declined plan leaves nothing."""
-    return replace(job, want=replace(job.want, generation=session.issued(job.want.generation)))
+    return replace(job, want=replace(job.want, generation=session.certs.issued(job.want.generation)))
 
 
 def prepare(job: Rebuild) -> tuple[Stage, ...]:

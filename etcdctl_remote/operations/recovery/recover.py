@@ -64,7 +64,7 @@ SNAPSHOT = "recovered.db"
 def recover(session: Session, consent: Consent, folder: Path, node: str = "") -> Plan:
     """Rebuild the cluster from the data of `node`, or of the member with the newest log."""
     cluster = resolved(session.cluster)
-    want = DesiredState(cluster, session.prepare())
+    want = DesiredState(cluster, session.certs.prepare())
     in_place = apply.observe(session, want)
     if in_place.has_quorum and (note := unfinished(cluster, in_place)):
         session.ui.tell(f"{note} was interrupted, but {cluster.name} has a quorum: this run only finishes it")

@@ -67,7 +67,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
     """Replace the data of every member with the backup."""
     cluster = resolved(session.cluster)
     backup_checks.refuse_other_cluster(cluster, backup)
-    want = DesiredState(cluster, session.prepare(moving=True))
+    want = DesiredState(cluster, session.certs.prepare(moving=True))
     now = apply.observe(session, want)
 
     refuse_unrestorable(want, now)
@@ -139,7 +139,7 @@ def _edited(content: Content | None, job: Rebuild) -> Content | None:
 
 def _certificate_notes(session: Session, want: DesiredState) -> Iterator[str]:
     """Warn of a new CA, and of a move to hosts that the certificates do not know."""
-    name, held = want.cluster.name, session.held()
+    name, held = want.cluster.name, session.certs.held()
     if want.generation.new_authorities:
         yield (
             f"there are no certificates of {name} on this computer or next to this backup: a new CA will be created, and "

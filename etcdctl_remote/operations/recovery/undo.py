@@ -66,7 +66,7 @@ _FROM_BACKUP = "find a backup from that time with `backup.list`, then run `resto
 def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     """Bring back the data that the last restore moved aside."""
     cluster = resolved(session.cluster)
-    want = DesiredState(cluster, session.prepare())
+    want = DesiredState(cluster, session.certs.prepare())
     now = apply.observe(session, want)
     refuse_unrestorable(want, now)
     note = read_note(cluster, now)

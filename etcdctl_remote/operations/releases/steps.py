@@ -71,7 +71,7 @@ class ReleaseChange:
 
 def certificates(session: Session) -> Generation:
     """Return the certificates in use; Refused where some have to be issued first."""
-    found = session.prepare()
+    found = session.certs.prepare()
     if found.issued or found.pending:
         raise Refused(
             f"{session.cluster.name} needs new certificates first; nothing was changed",

@@ -43,7 +43,7 @@ def observe(
     if before:
         asked = {name: tuple(dict.fromkeys((*asked[name], *more))) for name, more in paths(before).items()}
     dials = AllLinks(session.fleet.hosts) if links else ()
-    return session.examined(settled(session, asked, dials))
+    return session.observer.examined(settled(session, asked, dials))
 
 
 def refuse(want: DesiredState, now: ClusterState) -> None:
@@ -71,14 +71,14 @@ def check_leaves(session: Session, want: DesiredState, now: ClusterState, todo: 
 
 def signed(session: Session, want: DesiredState) -> DesiredState:
     """Sign the stand-in certificates. Call it after consent, so that a declined plan decrypts no key."""
-    return replace(want, generation=session.signed(want.generation))
+    return replace(want, generation=session.certs.signed(want.generation))
 
 
 def execute(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Run the plan behind its gates. The certificates are saved first, so no host gets what the store lacks."""
-    session.begin()
-    session.remember(want.generation, now)
-    session.save(want.generation)
+    session.guards.begin()
+    session.certs.remember(want.generation, now)
+    session.certs.save(want.generation)
     if todo:
         session.execute(todo)
 
@@ -86,7 +86,7 @@ def execute(session: Session, want: DesiredState, now: ClusterState, todo: Plan)
 def verify(session: Session, want: DesiredState) -> ClusterState:
     """Observe again. Fail if steps remain or a member is unhealthy."""
     now = converged(want, session)
-    session.remember(want.generation, now)
+    session.certs.remember(want.generation, now)
     refuse_stalled(session, now)
     return now
 

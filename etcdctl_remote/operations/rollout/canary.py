@@ -297,13 +297,13 @@ def connect(session: Session, name: str) -> MemberApi:
     Use the loopback address, because the plan may change the member's other address. An adopted member may not listen
     there, or lack it in its certificate.
     """
-    node, held = session.cluster.node(name), session.held()
+    node, held = session.cluster.node(name), session.certs.held()
     leaf = held.leaves.get((name, Kind.SERVER)) if held else None
     local = not session.cluster.listen.client and (leaf is None or loopback(node) in leaf.names)
-    return (session.connections or MemberConnections(session.tls_context)).connect(
+    return (session.contact.connections or MemberConnections(session.observer.tls_context)).connect(
         session.fleet.hosts[name],
-        loopback(node) if local else session.running(name).node(name).bind,
-        session.running(name).ports.client,
+        loopback(node) if local else session.observer.running(name).node(name).bind,
+        session.observer.running(name).ports.client,
     )
 
 

@@ -43,7 +43,7 @@ def advise_restore(cluster: ClusterSpec) -> str:
 
 def require_certificates(session: Session) -> Generation:
     """Return the certificates on this computer; raises Refused if there are none."""
-    return required(session.cluster, session.held())
+    return required(session.cluster, session.certs.held())
 
 
 def required(cluster: ClusterSpec, held: Generation | None) -> Generation:
@@ -59,7 +59,7 @@ def required(cluster: ClusterSpec, held: Generation | None) -> Generation:
 def keyless(session: Session) -> bool:
     """Whether the certificates are here, but the key of a CA that signs here is lost."""
     with suppress(Problem):
-        held = session.held()
+        held = session.certs.held()
         return held is not None and held.authorities.client.key_lost
     return False
 
@@ -67,7 +67,7 @@ def keyless(session: Session) -> bool:
 def gone(session: Session) -> bool:
     """Whether a cluster was deployed from here, and its certificates are not here any more."""
     with suppress(Problem):
-        return session.store().load() is None and deployed(session.cluster)
+        return session.certs.store().load() is None and deployed(session.cluster)
     return False
 
 

@@ -17,7 +17,7 @@ def observe_members(session: Session, held: Generation) -> ClusterState:
     Raises Refused if the hosts do not belong to the `held` certificates, or have no quorum.
     """
     cluster, dials = session.cluster, tuple(session.fleet.hosts)
-    now = session.examined(settled(session, installed(cluster), dials))
+    now = session.observer.examined(settled(session, installed(cluster), dials))
     refuse_other_store(cluster, held, now)
     refuse_no_quorum(cluster, now)
     return now

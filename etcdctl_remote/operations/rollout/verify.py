@@ -40,7 +40,7 @@ def converged(want: DesiredState, session: Session) -> ClusterState:
     Events during the run may leave work behind, for example if someone stopped a member. Nobody has confirmed that
     work, so it is left to the next run.
     """
-    want = replace(want, generation=session.prepare())
+    want = replace(want, generation=session.certs.prepare())
     now, left = look_again(lambda: _left(want, session), lambda found: found[1])
     if left:
         raise Failed(
@@ -55,7 +55,7 @@ def converged(want: DesiredState, session: Session) -> ClusterState:
 
 def refuse_stalled(session: Session, now: ClusterState) -> None:
     """Fail if a member is running but unhealthy."""
-    now = session.examined(now)
+    now = session.observer.examined(now)
     if found := {name: describe_unhealthy(session.cluster, now, name) for name in now.stalled}:
         raise Failed(
             "the deploy ran, but not every member is healthy", "follow the advice for each host", found

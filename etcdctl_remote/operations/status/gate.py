@@ -53,7 +53,7 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     session.require_a_host()
     everyone = tuple(session.fleet.hosts)
     now = settled(session, dials=everyone)
-    now = session.with_unusable(now)
+    now = session.observer.with_unusable(now)
     wanted, on = Act(act), quorum_view(now)
     _refuse_unknown(session, on, nodes)
     verdict = gate.may([Intent(wanted, node) for node in nodes], now)

@@ -51,7 +51,7 @@ def members(session: Session) -> Members:
     """Ask all nodes, and compare."""
     session.require_a_host()
     paths = dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))
-    now = session.examined(settled(session, paths, within=SHORT_SETTLE))
+    now = session.observer.examined(settled(session, paths, within=SHORT_SETTLE))
     found = tuple(_pending_first(session.cluster, now) if now.members else _unconfirmed(session.cluster, now))
     return Members(session.cluster.name, found, bool(now.members), tuple(sorted(now.unreachable)))
 

@@ -49,11 +49,11 @@ def status(session: Session) -> Status:
     session.require_a_host()
     cluster = session.cluster
     paths = {node.name: (cluster.paths.restore_note, Layout.PENDING_CHANGE) for node in cluster.nodes}
-    held = session.readable()
+    held = session.certs.readable()
     dials = tuple(session.fleet.hosts) if held else ()
-    slow, on_disk = started(_slow_members, session), started(session.certificates)
+    slow, on_disk = started(_slow_members, session), started(session.observer.certificates)
     suspects = started(client_port.suspects, cluster, session.fleet)
-    now = session.examined(settled(session, paths, dials, within=SHORT_SETTLE))
+    now = session.observer.examined(settled(session, paths, dials, within=SHORT_SETTLE))
     certificates = on_disk.result()
     now = with_unusable(now, held, certificates)
     days = {name: days_left(seen) for name, seen in certificates.items()}
@@ -91,7 +91,7 @@ def status(session: Session) -> Status:
 def _folder(session: Session) -> Iterator[Coded]:
     """Say where this folder, or the shared store, is behind the hosts."""
     last = session.records.last
-    if session.behind:
+    if session.access.behind:
         yield Coded(
             "store-outdated", f"{store_check.describe(session)}. To catch up, {store_check.advise(session)}"
         )

@@ -61,7 +61,7 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
     want = DesiredState(resolved(session.cluster), require_certificates(session))
     names = [name for name in session.fleet.hosts if not request.nodes or name in request.nodes]
     boots = session.fleet.each(lambda host: read_boot(host, want.cluster.paths.directories), names)
-    now = session.with_unusable(apply.observe(session, want, links=True))
+    now = session.observer.with_unusable(apply.observe(session, want, links=True))
     todo = plan(session, want, now, request, boots)
 
     def run(session: Session) -> None:
@@ -132,7 +132,7 @@ def _turn(
     host, directories = session.fleet.hosts[name], want.cluster.paths.directories
     needed = cache(lambda: read_boot(host, directories).needs_reboot)
     asks = needed if request.if_needed and request.command else None
-    step = Reboot(name, request.within, session.fleet.reconnect, session.lock_again, asks)
+    step = Reboot(name, request.within, session.fleet.reconnect, session.guards.lock_again, asks)
     also = conditions.every(stayed, _has_quorum) if len(now.voters) > 2 else stayed
     gate = planned(Intent(Act.RESTART, name), now=now, repaired=due, also=also)
     yield replace(restart, title=f"Reboot {name}", steps=(step, StartEtcd(name)), gate=gate)

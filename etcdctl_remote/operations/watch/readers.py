@@ -94,8 +94,13 @@ class NodeReader:
 
     def _read_member(self, host: Host, tunnel: Tunnel, address: str, port: int) -> None:
         """Read until an error. Then both connections are closed at once: a member that stops waits for them."""
-        pages, counters = Gateway(tunnel, self._session.tls_context(self._name, HTTP1), address, WAIT), None
-        connections = self._session.connections or answers.MemberConnections(self._session.tls_context)
+        pages, counters = (
+            Gateway(tunnel, self._session.observer.tls_context(self._name, HTTP1), address, WAIT),
+            None,
+        )
+        connections = self._session.contact.connections or answers.MemberConnections(
+            self._session.observer.tls_context
+        )
         with closing(connections.connect(host, address, port, WAIT)) as member:
             while not self._stop.is_set():
                 if counters is None or time.monotonic() - counters.at >= METRICS - PERIOD / 2:

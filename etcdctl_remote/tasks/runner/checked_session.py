@@ -38,18 +38,18 @@ def checked(session: Session, path: Path, duties: Duties) -> Iterator[Session]:
         git_secrets.guard(cluster, ui)
     records = _first_records(session, duties)
     session = refuse_others(session, duties)
-    connections = MemberConnections(session.tls_context, session.login)
+    connections = MemberConnections(session.observer.tls_context, session.certs.login)
     with ExitStack() as stack:
         session = replace(
             session,
-            unedited=lambda: _refuse_edited(path, cluster),
-            connections=connections,
+            guards=replace(session.guards, unedited=lambda: _refuse_edited(path, cluster)),
+            contact=replace(session.contact, connections=connections),
             client_hosts=cache(lambda: stack.enter_context(_client_hosts(cluster, ui, duties.mode))),
         )
         if changes:
             connections.open_ahead(cluster, session.fleet.hosts)
             session = stack.enter_context(_locked(session, duties))
-            session.unedited()
+            session.guards.unedited()
         session = _addressed(session, duties)
         if duties.store is not StoreUse.UNCHECKED:
             session = judged(session, duties, read_records(session, duties) if changes else records())
@@ -57,7 +57,7 @@ def checked(session: Session, path: Path, duties: Duties) -> Iterator[Session]:
             from ...operations.records.recorder import Recorder
 
             recorder = Recorder(session, duties, session.journal)
-            yield replace(session, record_change=recorder.before_steps)
+            yield replace(session, guards=replace(session.guards, record_change=recorder.before_steps))
             recorder.finish()
         else:
             yield session
@@ -115,13 +115,12 @@ def _locked(session: Session, duties: Duties) -> Iterator[Session]:
         holding = hold_most(fleet, session.unreachable, operator(), duties.task, tell=tell)
     with holding as lock:
         unreachable = {**session.unreachable, **lock.left_out}
-        yield replace(
-            session,
-            fleet=lock.fenced(fleet),
-            unreachable=unreachable,
+        guards = replace(
+            session.guards,
             still_ours=lock.require,
             lock_again=lambda name: lock.take_again(fleet.hosts[name]),
         )
+        yield replace(session, fleet=lock.fenced(fleet), unreachable=unreachable, guards=guards)
 
 
 def _addressed(session: Session, duties: Duties) -> Session:

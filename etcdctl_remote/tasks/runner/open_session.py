@@ -58,9 +58,10 @@ def session(
             meanwhile=partial(load, _checked, *needs),
         )
         stack.enter_context(closing(fleet))
+        from ...operations.local_certificates import StoreAccess
         from ...operations.session import Session
 
-        connected = Session(cluster, fleet, journal, ui, unreachable, keys=keys)
+        connected = Session(cluster, fleet, journal, ui, unreachable, access=StoreAccess(keys))
         yield stack.enter_context(_checked(connected, path, duties))
 
 
@@ -114,7 +115,7 @@ def changing_store(
             except Unreachable as problem:
                 ui.warn(f"this change is NOT SHARED until you run `deploy` from this folder: {problem.what}")
         if opened:
-            yield opened.cluster, opened.store().keys
+            yield opened.cluster, opened.certs.store().keys
         else:
             yield stack.enter_context(offline(path, task, arguments, ui))
 

@@ -160,7 +160,7 @@ def change(
                 ),
                 cluster=opened.cluster.name,
                 confirm=asked.confirm,
-                unedited=opened.unedited,
+                unedited=opened.guards.unedited,
             )
             todo = _perform(opened, consent, duties, operation)
             if (todo.incomplete or (seen.report and seen.report.lost_writes)) and opened.journal:

@@ -43,7 +43,7 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
     with slow_line(lab, round_trip=0, down=1e9) as line, session(lab.inventory, looking("test")) as opened:
         hosts = opened.fleet.hosts
         opened.observe()
-        planned = paths(DesiredState(opened.cluster, opened.prepare()))
+        planned = paths(DesiredState(opened.cluster, opened.certs.prepare()))
         for asked, dials in (
             (planned, AllLinks(hosts)),
             ({}, AllLinks(hosts)),

@@ -50,7 +50,7 @@ def run(make_deployment, monkeypatch):
         def change(session):
             events.append("signed")
             for _ in range(2):
-                session.begin()
+                session.guards.begin()
                 events.append("changed")
 
         monkeypatch.setattr(module, "with_canary", canary)

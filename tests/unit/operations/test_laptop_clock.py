@@ -73,25 +73,25 @@ def test_certificates_issued_under_a_wrong_clock_are_not_saved(
         name: HostState(name, clock=1e9 + seconds, asked_at=1e9)
         for name, seconds in zip(names, ahead, strict=True)
     }
-    opened.listening.update(hosts)
-    made = opened.prepare()
+    opened.contact.listening.update(hosts)
+    made = opened.certs.prepare()
     if not refused:
-        opened.issued(made)
-        assert opened.held()
+        opened.certs.issued(made)
+        assert opened.certs.held()
         return
-    for run in (opened.signed, opened.save, opened.issued):
+    for run in (opened.certs.signed, opened.certs.save, opened.certs.issued):
         with pytest.raises(Refused, match=r"this computer's clock \(.* UTC\) disagrees with"):
             run(made)
-    assert opened.held() is None
+    assert opened.certs.held() is None
 
 
 def test_other_nodes_expired_certificates_do_not_block_a_renewal(tmp_path: Path) -> None:
     """All have expired, and one node is renewed first."""
     opened = replace(fake_session(), cluster=replace(cluster_spec(), source=tmp_path / "inventory.yaml"))
-    store, names = opened.store(), [node.name for node in opened.cluster.nodes]
+    store, names = opened.certs.store(), [node.name for node in opened.cluster.nodes]
     store.save(store.prepare(opened.cluster, days_ago(2000)))
-    opened.listening.update({name: HostState(name, clock=1e9, asked_at=1e9) for name in names})
-    opened.issued(opened.prepare(Due(only=names[:1])))
-    held = opened.held()
+    opened.contact.listening.update({name: HostState(name, clock=1e9, asked_at=1e9) for name in names})
+    opened.certs.issued(opened.certs.prepare(Due(only=names[:1])))
+    held = opened.certs.held()
     assert held
     assert [held.leaf(name, Kind.PEER).not_after > days_ago(0) for name in names] == [True, False, False]

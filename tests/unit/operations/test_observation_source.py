@@ -12,7 +12,7 @@ from etcdctl_remote.observed.answers import Answers, MemberConnections
 from etcdctl_remote.observed.observe import Question
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.observed.unit_state import UnitConfig
-from etcdctl_remote.operations import session as sessions
+from etcdctl_remote.operations import observer
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
@@ -49,10 +49,10 @@ class Looked:
             Fleet({"n1": host}),
             None,
             UserInterface(),
-            connections=Said(answers if says else None),
+            contact=observer.Contact(Said(answers if says else None)),
         )
         self.ui: list[bool] = []
-        patch.setattr(sessions, "observe", self.observe)
+        patch.setattr(observer, "observe", self.observe)
 
     def observe(self, cluster: ClusterSpec, question: Question, host: Host) -> HostState:
         self.ui.append(question.etcdctl)

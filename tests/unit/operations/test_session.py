@@ -54,7 +54,7 @@ def test_member_is_contacted_on_the_port_it_currently_listens_on() -> None:
         CannedHost("n2", {"observe": WHOLE}),
     )
     opened.observe()
-    assert [opened.running(name).ports.client for name in ("n1", "n2")] == [4001, 2379]
+    assert [opened.observer.running(name).ports.client for name in ("n1", "n2")] == [4001, 2379]
 
 
 def test_a_bug_is_not_an_unreachable_host() -> None:
@@ -88,7 +88,7 @@ def test_why_a_start_failed_is_read_from_the_journal_only() -> None:
         cluster_spec(1), nodes=(replace(node, settings={"log-outputs": "/var/log/etcd/etcd.log"}),)
     )
     failed = HostState("n1", unit=UnitState("failed"), installed=UnitConfig("/d", "", "/c", "/etcdctl", ""))
-    problem = fake_session(host, spec=spec).explain(ClusterState({"n1": failed}), "n1 is down")
+    problem = fake_session(host, spec=spec).observer.explain(ClusterState({"n1": failed}), "n1 is down")
     assert problem.hosts["n1"].startswith("etcd is failed")
     assert "`logs`" in problem.hint
     assert len(host.asked) == 1

@@ -30,14 +30,16 @@ class ConnectionFaults:
 
 def wrong_certificates(session: Session, on_disk: Mapping[str, NodeCertificates]) -> dict[str, Coded]:
     """Return the advice for each node whose certificates allow no connection."""
-    return certificate_causes(Survey(session.cluster, session.readable(), on_disk, {}, datetime.now(UTC)))
+    return certificate_causes(
+        Survey(session.cluster, session.certs.readable(), on_disk, {}, datetime.now(UTC))
+    )
 
 
 def connection_faults(
     session: Session, now: ClusterState, on_disk: Mapping[str, NodeCertificates], *, expired: bool
 ) -> ConnectionFaults:
     """Test the connections that look broken. A wrong or `expired` certificate explains every failed handshake."""
-    held = session.readable()
+    held = session.certs.readable()
     if held is None or any(host.copy_of for host in now.hosts.values()):
         return ConnectionFaults()
     causes = wrong_certificates(session, on_disk)

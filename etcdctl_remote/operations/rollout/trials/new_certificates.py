@@ -38,7 +38,7 @@ def refuse_rejected_leaves(
     """
     every = (*nodes, *restarting)
     refuse_invalid_leaves(want, now, every)
-    held = session.held()
+    held = session.certs.held()
 
     def tried_on(host: Host) -> list[str]:
         if host.name not in nodes and _shown_already(want, now, host):

@@ -53,7 +53,7 @@ def refuse_unreachable_peers(session: Session, now: ClusterState, todo: Plan) ->
     same = not any(path.startswith(session.cluster.paths.pki) for step in writes for path in _paths(step))
     held = require_certificates(session)
     if any((name, kind) not in held.credentials for name in session.fleet.hosts for kind in Kind):
-        held = session.prepare(replacing=True)  # the plan issues the missing ones
+        held = session.certs.prepare(replacing=True)  # the plan issues the missing ones
     if found := checks.cut_off(session.cluster, held, session.fleet, restarting, serving, leaves=same):
         raise unchanged(
             Refused(

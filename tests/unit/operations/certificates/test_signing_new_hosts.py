@@ -54,7 +54,7 @@ def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
     monkeypatch.setattr(restore, "trial_restore", lambda *given, **more: None)
     monkeypatch.setattr(restore.old_keys, "in_file", lambda path: restore.old_keys.OldKeys(1))
     monkeypatch.setattr(recover, "refuse_full", lambda *given: None)
-    want = DesiredState(found.cluster, found.session().prepare(), {})
+    want = DesiredState(found.cluster, found.session().certs.prepare(), {})
     run(plan_restore(want, world.observe(), BACKUP), world)
 
     found.cluster = parse_inventory(tmp_path, pki=f"{sealing}, names: [db.example.org]")

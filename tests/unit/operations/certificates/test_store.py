@@ -103,14 +103,14 @@ def test_only_a_cluster_that_serves_is_remembered(tmp_path: Path) -> None:
     store = Store.beside(spec)
     store.save(store.prepare(spec, NOW))
     opened, generation = fake_session(spec=spec), held(spec)
-    opened.remember(generation, blank_world(want).observe())
+    opened.certs.remember(generation, blank_world(want).observe())
     world = deployed_world(want)
     now = world.observe()
     for name in world.machines:
         world.stop(name)
-    opened.remember(generation, world.observe())
+    opened.certs.remember(generation, world.observe())
     assert held(spec).formed is None
-    opened.remember(generation, now)
+    opened.certs.remember(generation, now)
     formed = held(spec).formed
     assert formed is not None
     assert [formed.cluster_id] == list(now.cluster_ids)

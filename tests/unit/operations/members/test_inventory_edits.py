@@ -130,14 +130,14 @@ def test_removed_nodes_certificates_are_dropped_from_the_store(
     """So that they can be revoked, and are not given to whoever joins under that name later."""
     deployment = make_deployment()
     deployment.cluster.source.write_text(THREE_NODES)
-    before, now = deployment.session().held(), deployment.session().observe()
+    before, now = deployment.session().certs.held(), deployment.session().observe()
     stay = {name: host for name, host in now.hosts.items() if name != "n2"}
     left = {
         name: replace(host, members=tuple(m for m in host.members or () if m.name != "n2"))
         for name, host in stay.items()
     }
     from_inventory(deployment.session(), replace(now, hosts=left), deployment.cluster.node("n2"))
-    after = deployment.session().held()
+    after = deployment.session().certs.held()
     assert before
     assert after
     assert {node for node, _ in before.credentials} == {"n1", "n2", "n3"}

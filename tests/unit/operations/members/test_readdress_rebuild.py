@@ -128,7 +128,7 @@ def test_stopped_members_are_advised_start_before_readdress(
     """Started where they were they keep their ids; once that was in vain, the move that makes them anew is named."""
     found = moved_deployment(tmp_path, monkeypatch)
     found.world.stop_all()
-    want = DesiredState(found.cluster, proven_session(found).prepare(), {})
+    want = DesiredState(found.cluster, proven_session(found).certs.prepare(), {})
     for way in ("run `start`, then `readdress` to move", "run `readdress --confirm demo`"):
         with pytest.raises(Refused) as caught:
             planner.plan(want, found.world.observe())

@@ -223,7 +223,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     todo = readdress_rolling.readdress_rolling(session, unattended_consent(shown), tmp_path, "")
     assert [todo.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
     assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
-    held = session.held()
+    held = session.certs.held()
     assert held
     names = held.leaf("n2", Kind.PEER).names
     assert "10.1.0.2" in names
@@ -264,7 +264,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
         again = replace(session, cluster=reader.load(source))
         readdress_rolling.readdress_rolling(again, unattended_consent([]), tmp_path, "")
         assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
-        assert not plan(DesiredState(again.cluster, again.prepare(), {}), world.observe()), cut
+        assert not plan(DesiredState(again.cluster, again.certs.prepare(), {}), world.observe()), cut
 
 
 def test_the_inventory_stays_until_the_certificates_are_signed(

@@ -48,7 +48,9 @@ class OperatorFolder:
             return LocalHost(name, rename=lambda word: str(self.on(name, word)) if word[:1] == "/" else word)
 
         session = fake_session(*map(host, hosts), spec=reader.load(self.path / "inventory.yaml"))
-        return replace(session, proven=True, ui=UserInterface(warn=self.warnings.append))
+        return replace(
+            session, access=replace(session.access, proven=True), ui=UserInterface(warn=self.warnings.append)
+        )
 
     def session(self, duties=DEPLOY, hosts=NODES):
         session = self.connected(hosts)
@@ -61,26 +63,28 @@ class OperatorFolder:
     def changing(self, duties=DEPLOY, hosts=NODES):
         session = self.session(duties, hosts)
         recorder = Recorder(session, duties, Journal(beside(session.cluster.source)))
-        yield replace(session, record_change=recorder.before_steps)
+        yield replace(session, guards=replace(session.guards, record_change=recorder.before_steps))
         recorder.finish()
 
     def renew(self, duties=RENEW, hosts=NODES):
         with self.changing(duties, hosts) as session:
-            self.install(session, session.prepare(Due(force=True)))
+            self.install(session, session.certs.prepare(Due(force=True)))
 
     def renew_without_record(self, only=None):
         """As a release before 0.4.0 does, some time later."""
         session, later = self.connected(), datetime.now(UTC) + timedelta(minutes=1)
-        self.install(session, session.store().prepare(session.cluster, later, Due(force=True, only=only)))
+        self.install(
+            session, session.certs.store().prepare(session.cluster, later, Due(force=True, only=only))
+        )
 
     def deploy(self):
         with self.changing() as session:
-            self.install(session, session.prepare())
+            self.install(session, session.certs.prepare())
         return self
 
     def install(self, session, held):
-        session.save(held)
-        session.record_change()
+        session.certs.save(held)
+        session.guards.record_change()
         for node in session.fleet.hosts:
             place = self.on(node, f"/etc/etcd/pki/{by_certificates.directory(held, node)}")
             for folder in (place, self.on(node, "/var/lib")):
@@ -98,4 +102,4 @@ class OperatorFolder:
 
     @property
     def certificates(self):
-        return self.connected().held().credentials
+        return self.connected().certs.held().credentials

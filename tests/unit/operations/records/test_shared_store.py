@@ -69,7 +69,7 @@ def test_a_forged_file_is_not_taken_even_if_one_host_names_it(first, second, rec
     assert not list(second.path.rglob("forged"))
     newest(first).unlink()  # as the warning advises
     first.deploy()
-    assert not second.session().behind
+    assert not second.session().access.behind
 
 
 def test_a_location_that_is_down_holds_up_nothing_and_gets_the_store_later(first, second, tmp_path):
@@ -81,7 +81,7 @@ def test_a_location_that_is_down_holds_up_nothing_and_gets_the_store_later(first
         second.session()
     with first.changing():
         pass
-    assert second.session().held().credentials == first.certificates
+    assert second.session().certs.held().credentials == first.certificates
 
 
 def test_two_changed_folders_are_not_merged_and_no_key_is_deleted(first, second):
@@ -110,7 +110,7 @@ def test_a_lie_in_a_tie_is_not_copied_to_a_majority(first):
     first.falsify("n2", lambda record: record["by"].update(at="2099-01-01T00:00:00Z"))
     first.falsify("n2", lambda record: record["shared"].update(sha256="0" * 64))
     with first.changing(hosts=["n1", "n2"]) as session:
-        session.record_change()
+        session.guards.record_change()
     assert first.session().records.shared.sha256 == hashlib.sha256(newest(first).read_bytes()).hexdigest()
 
 
@@ -130,7 +130,7 @@ def test_requests_to_an_external_ca_stay_with_their_folder(first, second):
     key.parent.mkdir()
     key.write_text("key")
     first.renew()
-    assert (second.session().behind, key.read_text()) == ({}, "key")
+    assert (second.session().access.behind, key.read_text()) == ({}, "key")
 
 
 def test_an_ssh_key_with_a_passphrase_is_an_identity(tmp_path):
@@ -145,6 +145,6 @@ def test_an_ssh_key_with_a_passphrase_is_an_identity(tmp_path):
 
 
 def test_the_folder_that_destroyed_the_cluster_catches_up_after_anothers_undo(first, second):
-    first.connected().save(first.connected().held().with_new_token())
+    first.connected().certs.save(first.connected().certs.held().with_new_token())
     second.renew()
-    assert first.session().held().credentials == second.certificates
+    assert first.session().certs.held().credentials == second.certificates

@@ -35,7 +35,7 @@ def assert_outdated(
 def test_a_restart_from_the_old_copy_does_not_make_it_current(first, old):
     first.renew()
     with old.changing(upkeep("restart")) as session:
-        session.record_change()
+        session.guards.record_change()
     assert_outdated(old)
     assert first.session().records.last.by.task == "restart"
     assert old.session(looking("status")).held() is None
@@ -45,24 +45,24 @@ def test_after_a_rollback_the_copy_with_the_later_certificates_is_outdated(first
     first.renew()
     later = first.copy("c")
     with first.changing(RENEW) as session:
-        first.install(session, session.store().former())
+        first.install(session, session.certs.store().former())
     assert_outdated(later)
-    assert not old.session().behind
+    assert not old.session().access.behind
 
 
 def test_a_run_that_was_killed_before_its_first_step_is_continued_only_by_its_folder(first, old):
 
     with first.changing(RENEW) as session:
-        session.save(session.prepare(Due(force=True)))
-        session.record_change()
+        session.certs.save(session.certs.prepare(Due(force=True)))
+        session.guards.record_change()
     assert_outdated(old)
-    assert not first.session().behind
+    assert not first.session().access.behind
 
 
 def test_a_host_that_missed_the_change_does_not_let_the_old_copy_in(first, old):
     first.renew(hosts=["n1", "n2"])
     assert_outdated(old, ["n2", "n3"])
-    assert not first.session(hosts=["n2", "n3"]).behind
+    assert not first.session(hosts=["n2", "n3"]).access.behind
 
 
 def test_one_lying_host_is_outvoted_and_sets_no_number(first):
@@ -79,7 +79,7 @@ def test_without_a_readable_record_the_certificates_decide(first, old, text):
     for node in NODES:
         first.on(node).write_text(text)
     assert_outdated(old, said="left no record")
-    assert not first.session().behind
+    assert not first.session().access.behind
 
 
 def test_one_host_is_enough_if_our_ca_signed_its_later_certificate(first, old):
@@ -96,22 +96,22 @@ def test_a_record_carries_no_command_or_control_character_to_the_terminal(first)
 def test_a_host_that_cannot_keep_the_record_holds_up_nothing(first):
     first.on("n1").with_suffix(".new").mkdir()
     first.renew()
-    assert ([line[:3] for line in first.warnings], first.session().behind) == (["n1:"], {})
+    assert ([line[:3] for line in first.warnings], first.session().access.behind) == (["n1:"], {})
 
 
 @pytest.mark.parametrize("past", ["n3 missed the change and survives", "destroyed and deployed again"])
 def test_the_manifest_objects_in_place_of_lost_hosts(first, old, past):
-    store, lost = old.connected().store(), ["n1", "n2"] if "n3" in past else NODES
+    store, lost = old.connected().certs.store(), ["n1", "n2"] if "n3" in past else NODES
     store.remember(store.load().token, Formed(1, datetime.now(UTC)))
     if "destroyed" in past:
-        first.connected().save(first.connected().held().with_new_token())
+        first.connected().certs.save(first.connected().certs.held().with_new_token())
     with first.changing(RENEW, lost) as session:
-        first.install(session, session.prepare(Due(force=True)))
+        first.install(session, session.certs.prepare(Due(force=True)))
     backup = BackupRecord("demo.db", first.session().records.last.encode(), proven=True)
     for node in lost:
         shutil.rmtree(first.on(node, "/"))
     restore = rebuilding("restore", outdated=False, backup=backup)
-    assert not first.session(restore).behind
+    assert not first.session(restore).access.behind
     with pytest.raises(Refused, match="--outdated"):
         old.session(restore)
 
@@ -121,8 +121,8 @@ def test_upkeep_from_an_old_copy_does_not_choose_the_first_recorded_state(first,
         first.on(node).unlink()
     (first.path / "certs/demo/passwords.key").write_text("{}")
     with old.changing(upkeep("defrag")) as session:
-        session.record_change()
-    assert not first.session().behind
+        session.guards.record_change()
+    assert not first.session().access.behind
 
 
 def test_only_commands_for_this_folder_are_printed_as_commands(first, old):

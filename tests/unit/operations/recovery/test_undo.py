@@ -68,7 +68,7 @@ def restored(
     monkeypatch.setattr(module, "read_logs", read)
     monkeypatch.setattr(old_keys, "on_host", lambda *given: OldKeys(revision=2))
     monkeypatch.setattr(module, "verify_members", lambda *given: None)
-    want = DesiredState(found.cluster, found.session().prepare(), {})
+    want = DesiredState(found.cluster, found.session().certs.prepare(), {})
     run(plan_restore(want, world.observe(), BACKUP), world)
     world.write("since")
     return found, world

@@ -30,7 +30,7 @@ def looked(
 
 
 def renewed(deployment: Deployment) -> Generation:
-    return deployment.session().prepare(FORCED)
+    return deployment.session().certs.prepare(FORCED)
 
 
 def test_spec_is_split_into_certificates_and_the_rest_without_loss(

@@ -14,6 +14,6 @@ def test_member_that_was_stopped_during_the_run_is_reported_and_not_started(make
     session, before = deployment.session(), deployment.starts()
     deployment.world.stop("n2")
     with pytest.raises(Failed) as failed:
-        converged(DesiredState(deployment.cluster, session.prepare()), session)
+        converged(DesiredState(deployment.cluster, session.certs.prepare()), session)
     assert (failed.value.code, failed.value.hosts) == ("not-in-plan", {"n2": "start etcd"})
     assert deployment.starts() == before

@@ -97,9 +97,9 @@ def test_descriptors_of_the_program_are_no_passphrase(
 
     monkeypatch.setattr(Fleet, "connect", connect)
     with session(inventory, Duties("rotate-certs", "read")) as opened:
-        assert opened.keys is not None
+        assert opened.access.keys is not None
         with pytest.raises(UsageError, match=f"file descriptor {number}: Bad file descriptor"):
-            opened.keys.passphrase.get("of the CA")
+            opened.access.keys.passphrase.get("of the CA")
     os.close(number)
 
 

@@ -21,7 +21,7 @@ def test_trial_start_skips_a_host_without_the_etcd_user(make_deployment: Callabl
         for name, host in now.hosts.items()
     }
     want, asked = (
-        DesiredState(deployment.cluster, deployment.session().prepare(), {}),
+        DesiredState(deployment.cluster, deployment.session().certs.prepare(), {}),
         [CannedHost(name) for name in hosts],
     )
     assert str(deployment.cluster.version) == "3.6.14"
@@ -33,7 +33,7 @@ def test_trial_unit_tolerates_directories_not_yet_created(make_deployment: Calla
     """The unit is tried before its directories are there, as `restore` does; a mistyped one is found."""
     deployment = make_deployment()
     cluster = replace(deployment.cluster, service={"ReadOnlyPaths": ("/etc/etcd /srv/mistyped",)})
-    want, now = DesiredState(cluster, deployment.session().prepare(), {}), deployment.world.observe({})
+    want, now = DesiredState(cluster, deployment.session().certs.prepare(), {}), deployment.world.observe({})
     step = next(trial_starts(want, now, ["n1"]))
     assert "\nReadWritePaths=-/var/lib/etcd\n" in step.unit
     assert "\nReadOnlyPaths=-/etc/etcd /srv/mistyped\n" in step.unit
@@ -45,7 +45,7 @@ def test_trial_start_does_not_write_to_a_data_directory_owned_by_root(
     """Its root directory is root's: a trial before that would find nothing to write to, and refuse."""
     deployment = make_deployment()
     want, now = (
-        DesiredState(deployment.cluster, deployment.session().prepare(), {}),
+        DesiredState(deployment.cluster, deployment.session().certs.prepare(), {}),
         deployment.world.observe({}),
     )
     assert "/var/lib/etcd/." in next(trial_starts(want, now, ["n1"])).writes
