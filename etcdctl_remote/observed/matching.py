@@ -10,7 +10,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
 
-from ..desired.inventory import editing
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from .member_state import Member
 from .state import ClusterState, HostState
@@ -109,6 +108,8 @@ def advise_peer_url(cluster: ClusterSpec, node: NodeSpec, member: Member) -> str
 
 def advise_name(cluster: ClusterSpec, node: str, name: str) -> str:
     """Advise what to do when a node's host runs a member of another name. A member cannot be renamed."""
+    from ..desired.inventory import editing  # noqa: PLC0415 (showing a report loads no parser)
+
     where = f"{editing.line_of(cluster.source, node)}, `{name}` instead of `{node}`"
     if name in [other.name for other in cluster.nodes]:
         return (

@@ -5,17 +5,19 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from ... import scripts
 from ...desired.host import service
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ...desired.layout import Layout
 from ...errors import CommandFailed
-from ...observed.certificates.wire import responds
-from ...pki.authority import Credential
 from ...remote import files, units
 from ...remote.host import Command, Host
 from ..step import Progress
+
+if TYPE_CHECKING:
+    from ...pki.authority import Credential
 
 HEAD_START = 3.0
 """Seconds to wait for a member before the next one starts anyway: a large database takes longer to load.
@@ -117,7 +119,7 @@ class StartEtcd:
     def run(self, host: Host, progress: Progress) -> None:
         end = time.monotonic() + HEAD_START * len(self.after)
         for url in self.after:
-            while not responds(host, url, self.own, HEAD_START) and time.monotonic() < end:
+            while not _responds(host, url, self.own, HEAD_START) and time.monotonic() < end:
                 time.sleep(0.1)
         host.run(units.start())
         if self.wait:
@@ -174,7 +176,7 @@ class StopEtcd:
     def run(self, host: Host, progress: Progress) -> None:
         end = time.monotonic() + HEAD_START
         for url in self.after:
-            while time.monotonic() < end and responds(host, url, None, 1.0):
+            while time.monotonic() < end and _responds(host, url, None, 1.0):
                 time.sleep(0.05)
         host.run(units.end() if self.replaced else units.stop())
 
@@ -218,3 +220,9 @@ def titles(paths: Sequence[str]) -> str:
     """Name a few paths in a line: the first three and how many more."""
     shown = ", ".join(paths[:3])
     return shown if len(paths) <= 3 else f"{shown} and {len(paths) - 3} more"
+
+
+def _responds(host: Host, url: str, own: Credential | None, seconds: float) -> bool:
+    from ...observed.certificates.wire import responds  # noqa: PLC0415 (showing a plan loads no cryptography)
+
+    return responds(host, url, own, seconds)
