@@ -21,7 +21,7 @@ ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
 help:
 	@echo "make demo      start three local nodes with an etcd cluster"
 	@echo "make test      run what every change must pass: lint and tests, about a quarter of an hour"
-	@echo "make lint      run ruff, shellcheck, mypy --strict and the import rules"
+	@echo "make lint      run ruff, shfmt, shellcheck, mypy --strict and the import rules"
 	@echo "make unit      run the tests that need neither sshd nor containers"
 	@echo "make contract  run the tests against a real sshd on loopback"
 	@echo "make journeys  run the common tasks on lab nodes"
@@ -53,6 +53,7 @@ lint:
 	@scripts/setup tools
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
+	shfmt --indent 2 --case-indent --diff etcdctl_remote/scripts
 	shellcheck --check-sourced $(SCRIPTS)
 	$(BIN)/mypy
 	$(BIN)/lint-imports

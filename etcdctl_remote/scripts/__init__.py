@@ -26,7 +26,8 @@ Script = NewType("Script", str)
 FOLDER = Path(__file__).parent
 
 _UNSENT = re.compile(r"^ *(#.*)?\n", re.M)
-"""Comment lines and empty lines: each command carries its script, so they stay here."""
+"""Comment lines and empty lines: each command carries its script, so they stay here, as its indentation does."""
+_INDENTATION = re.compile(r"^ +", re.M)
 _NAMED = re.compile(r'^\. (?P<included>lib/\w+)\.sh\n|"\$\(cat (?P<quoted>[\w/.]+)\.sh\)"', re.M)
 
 
@@ -34,7 +35,7 @@ _NAMED = re.compile(r'^\. (?P<included>lib/\w+)\.sh\n|"\$\(cat (?P<quoted>[\w/.]
 def load(name: str) -> Script:
     """Return a script as it is sent: `load("systemd/start")`."""
     text = (FOLDER / f"{name}.sh").read_text(encoding="utf-8")
-    return Script(_NAMED.sub(_resolved, _UNSENT.sub("", text)))
+    return Script(_NAMED.sub(_resolved, _INDENTATION.sub("", _UNSENT.sub("", text))))
 
 
 def joined(first: Script, then: Script) -> Script:

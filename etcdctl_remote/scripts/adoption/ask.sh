@@ -9,9 +9,23 @@
 . lib/as_process.sh
 . lib/section.sh
 
-pid=$1 data=$2; shift 2
+call() {
+  name=$1
+  shift
+  out=$(printf '%s\n' "$login" |
+    as_process "$pid" timeout 20 sh -c "$log_in" sh "$@" --dial-timeout=3s --command-timeout=3s -w json 2>&1)
+  code=$?
+  section "$name"
+  printf '%s\n' "$code" "$out" | grep -v '^@@'
+}
+
+pid=$1
+data=$2
+shift 2
 section data
-for open in /proc/"$pid"/fd/*; do [ ! "$open" -ef "$data/member/snap/db" ] || echo open; done
+for open in /proc/"$pid"/fd/*; do
+  [ ! "$open" -ef "$data/member/snap/db" ] || echo open
+done
 section exist
 while [ "$1" != -- ]; do
   [ ! -f "$1" ] || printf '%s\n' "$1"
@@ -21,13 +35,6 @@ shift
 IFS= read -r login
 # shellcheck disable=SC2016 # the inner shell expands it
 log_in='IFS= read -r ETCDCTL_USER; [ -z "$ETCDCTL_USER" ] || export ETCDCTL_USER; exec "$@"'
-call() {
-  name=$1; shift
-  out=$(printf '%s\n' "$login" |
-    as_process "$pid" timeout 20 sh -c "$log_in" sh "$@" --dial-timeout=3s --command-timeout=3s -w json 2>&1)
-  code=$?
-  section "$name"; printf '%s\n' "$code" "$out" | grep -v '^@@'
-}
 call status "$@" endpoint status
 call read "$@" endpoint health
 call members "$@" member list

@@ -10,27 +10,39 @@
 . lib/section.sh
 
 # $1 the key; the value comes on standard input
-say() { printf '%s=' "$1"; head -c 65536 | base64 -w0; echo; }
+say() {
+  printf '%s=' "$1"
+  head -c 65536 | base64 -w0
+  echo
+}
+
 # $1 a process, $2 a directory: the tools there, each with its version
 tools() {
   [ ! -x "$2/etcdctl" ] || printf '%s\n' "$2/etcdctl $(as_process "$1" timeout 5 "$2/etcdctl" version | head -n 1)"
   [ ! -x "$2/etcdutl" ] || printf '%s\n' "$2/etcdutl $(as_process "$1" timeout 5 "$2/etcdutl" version | head -n 1)"
 }
+
 describe() {
-  d=/proc/$1
-  tr '\0' '\n' <"$d/environ" | grep -q '^ETCDCTL_REMOTE_DIGEST=' && echo yes | say ours
-  if [ ! "$d/root/" -ef / ] || grep -q kubepods "$d/cgroup"; then echo yes | say contained; return; fi
-  program=$(readlink "$d/exe") unit=$(sed -n 's/.*[/]\([^/]*[.]\(service\|scope\)\).*/\1/p' "$d/cgroup" | head -n 1)
+  process=/proc/$1
+  tr '\0' '\n' <"$process/environ" | grep -q '^ETCDCTL_REMOTE_DIGEST=' && echo yes | say ours
+  if [ ! "$process/root/" -ef / ] || grep -q kubepods "$process/cgroup"; then
+    echo yes | say contained
+    return
+  fi
+  program=$(readlink "$process/exe")
+  unit=$(sed -n 's/.*[/]\([^/]*[.]\(service\|scope\)\).*/\1/p' "$process/cgroup" | head -n 1)
   printf %s "$program" | say program
   printf %s "$unit" | say unit
-  readlink -n "$d/cwd" | say cwd
-  id -un -- "$(sed -n 's/^Uid:[[:space:]]*\([0-9]*\).*/\1/p' "$d/status")" | say user
-  sed -n 's/^PPid:[[:space:]]*//p' "$d/status" | say parent
-  sed -n 's/^Max open files *\([0-9]*\).*/\1/p' "$d/limits" | say files
-  say words <"$d/cmdline"
-  grep -zE '^(ETCD_|GO(MAXPROCS|GC|MEMLIMIT|DEBUG)=)' "$d/environ" | say environment
-  as_process "$1" timeout 5 /proc/self/fd/8 --version 8<"$d/exe" </dev/null | sed -n 's/^etcd Version: //p' | say version
-  for place in "${program%/*}" /usr/local/bin /usr/bin; do tools "$1" "$place" </dev/null; done | say tools
+  readlink -n "$process/cwd" | say cwd
+  id -un -- "$(sed -n 's/^Uid:[[:space:]]*\([0-9]*\).*/\1/p' "$process/status")" | say user
+  sed -n 's/^PPid:[[:space:]]*//p' "$process/status" | say parent
+  sed -n 's/^Max open files *\([0-9]*\).*/\1/p' "$process/limits" | say files
+  say words <"$process/cmdline"
+  grep -zE '^(ETCD_|GO(MAXPROCS|GC|MEMLIMIT|DEBUG)=)' "$process/environ" | say environment
+  as_process "$1" timeout 5 /proc/self/fd/8 --version 8<"$process/exe" </dev/null | sed -n 's/^etcd Version: //p' | say version
+  for place in "${program%/*}" /usr/local/bin /usr/bin; do
+    tools "$1" "$place" </dev/null
+  done | say tools
   systemctl show -p MainPID -p FragmentPath -p DropInPaths -p EnvironmentFiles -p RequiredBy -p BoundBy -p ExecStart \
     -p ExecStartPre -p ExecStartPost -p ExecStop -p ExecStopPost -- "$unit" | say show
   if owned "$program"; then
@@ -38,13 +50,20 @@ describe() {
     dpkg-query -W -f '${Version}' etcd-server | say build
   fi
 }
-for d in /proc/[0-9]*; do
-  name=; read -r name 2>/dev/null <"$d/comm"
-  case $name in etcd*) ;; *) continue ;; esac
-  db=$(find "$d/fd" -lname '*/member/snap/db' -printf '%l\n' -quit 2>/dev/null)
-  case $db in ''|"$1"/*) continue ;; esac
-  section "process ${d#/proc/}"
-  describe "${d#/proc/}" 2>/dev/null
+
+for process in /proc/[0-9]*; do
+  name=
+  read -r name 2>/dev/null <"$process/comm"
+  case $name in
+    etcd*) ;;
+    *) continue ;;
+  esac
+  db=$(find "$process/fd" -lname '*/member/snap/db' -printf '%l\n' -quit 2>/dev/null)
+  case $db in
+    '' | "$1"/*) continue ;;
+  esac
+  section "process ${process#/proc/}"
+  describe "${process#/proc/}" 2>/dev/null
 done
 section host
 {

@@ -3,10 +3,10 @@
 # Arguments: files and directories.
 # Writes: nothing.
 
-on='^[[:space:]]*([^#;[:space:]][^#]*)?(force[-_]new[-_]cluster["'\'']? *[=:] *["'\'']?([1ty]|on)|-force-new-cluster([^=]|$))'
-grep -RlsiIE -D skip -e "$on" -- "$@"
+pattern='^[[:space:]]*([^#;[:space:]][^#]*)?(force[-_]new[-_]cluster["'\'']? *[=:] *["'\'']?([1ty]|on)|-force-new-cluster([^=]|$))'
+grep -RlsiIE -D skip -e "$pattern" -- "$@"
 # The units among them may name further files.
 grep -RhsI -D skip -e '^EnvironmentFile=' -- "$@" | while IFS='=' read -r _ file; do
-  grep -lsiIE -D skip -e "$on" -- "${file#-}" /dev/null
+  grep -lsiIE -D skip -e "$pattern" -- "${file#-}" /dev/null
 done
 exit 0

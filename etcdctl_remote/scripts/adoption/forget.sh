@@ -6,11 +6,13 @@
 . lib/adoption.sh
 
 set -eu
-record=$1 releases=$2; shift 2
+record=$1
+releases=$2
+shift 2
 put_back "$record/programs"
-for path do
+for path; do
   [ ! -e "$record/programs/$(printf %s "$path" | tr / '|')" ] || continue
   case $(readlink -- "$path" || head -n 2 -- "$path" 2>/dev/null) in
-    "$releases"/v*|*"Written by etcdctl-remote"*) rm -f -- "$path" ;;
+    "$releases"/v* | *"Written by etcdctl-remote"*) rm -f -- "$path" ;;
   esac
 done

@@ -6,8 +6,11 @@
 . lib/owned.sh
 . lib/version_of.sh
 
-for file do
-  [ -f "$file" ] || { printf '%s\n' "missing=$file"; continue; }
+for file; do
+  [ -f "$file" ] || {
+    printf '%s\n' "missing=$file"
+    continue
+  }
   owned "$file" || printf '%s\n' "unowned=$file"
   version_of "$file"
 done

@@ -5,8 +5,9 @@
 
 . lib/as_process.sh
 
-pid=$1; shift
-for file do
+pid=$1
+shift
+for file; do
   [ ! -f "$file" ] || as_process "$pid" timeout 5 head -c 1048576 -- "$file" 2>/dev/null | base64 -w0
   echo
 done

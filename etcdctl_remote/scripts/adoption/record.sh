@@ -7,14 +7,19 @@
 
 set -eu
 umask 077
-record=$1 unit=$2 obsolete=$3; shift 3
+record=$1
+unit=$2
+obsolete=$3
+shift 3
 [ ! -e "$record/adopted.service" ] || mv -T -- "$record" "$record.$(date +%Y%m%dT%H%M%S)"
 [ ! -e "$record/unit" ] || exit 0
 rm -rf -- "$record.new"
 keep "$record.new/programs" "$@"
 cd -- "$record.new"
 printf '%s\n' "$unit" >unit
-printf '%s\n' "$obsolete" | while read -r file; do [ ! -f "$file" ] || printf '%s\n' "$file"; done >obsolete
+printf '%s\n' "$obsolete" | while read -r file; do
+  [ ! -f "$file" ] || printf '%s\n' "$file"
+done >obsolete
 [ "$(systemctl is-enabled -- "$unit")" != enabled ] || : >enabled
 sync -f .
 mv -T -- "$record.new" "$record"

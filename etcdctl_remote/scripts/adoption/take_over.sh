@@ -10,7 +10,8 @@
 
 set -eu
 trap '' HUP INT TERM PIPE
-record=$1 ours=$2
+record=$1
+ours=$2
 read -r old <"$record/unit"
 theirs=${ours%/*}/$old
 if [ -e "$record/staged.service" ]; then

@@ -16,69 +16,131 @@
 . lib/key_count.sh
 . lib/temporary_root.sh
 
-programs=$1 root=$2 from=$3 need=$4 place=$5 compact=$6 former=$7
-umask 077
 sweep() {
   for left in drill.*; do
     [ -d "$left" ] || continue
-    if [ -e "$left/held" ]; then flock -n "$left/held" true; else [ -n "$(find "$left" -prune -mmin +1440)" ]; fi || continue
+    if [ -e "$left/held" ]; then
+      flock -n "$left/held" true
+    else
+      [ -n "$(find "$left" -prune -mmin +1440)" ]
+    fi || continue
     { read -r old <"$left/pid"; } 2>/dev/null && [ "/proc/$old/cwd" -ef "$left" ] && kill -9 "$old"
     rm -rf -- "$left"
   done
 }
-[ -L "$former" ] || [ ! -O "$former" ] || (cd -- "$former" && sweep; rmdir -- "$former" 2>/dev/null)
-mkdir -p -- "$place" && cd -- "$place" || exit 1
-sweep
-free=$(df -Pk . | { read -r _; read -r _ _ _ free _; echo "$free"; })
-[ "$free" -ge "$((need / 1024))" ] || { echo "$place has $free KiB free, $((need / 1024)) KiB are needed" >&2; exit 28; }
-own=$(mktemp -d "$place/drill.XXXXXX") && cd -- "$own" || exit 1
-trap '[ ! -s pid ] || { kill -9 "$(cat pid)"; wait; } 2>/dev/null; cd / && rm -rf -- "$own"' EXIT
-trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
-exec 4>begun && flock 4 && echo $$ >&4 && mv begun held || exit 1
-here="permission denied\|not permitted\|read-only file system\|input/output error\|too many open files"
-here="$here\|allocate memory\|out of memory\|temporarily unavailable\|failed to create new OS thread"
+
+# Creates `$own`, which is locked while this runs, and removed at the end.
+enter_own_directory() {
+  [ -L "$former" ] || [ ! -O "$former" ] || (
+    cd -- "$former" && sweep
+    rmdir -- "$former" 2>/dev/null
+  )
+  mkdir -p -- "$place" && cd -- "$place" || exit 1
+  sweep
+  free=$(df -Pk . | {
+    read -r _
+    read -r _ _ _ free _
+    echo "$free"
+  })
+  [ "$free" -ge "$((need / 1024))" ] || {
+    echo "$place has $free KiB free, $((need / 1024)) KiB are needed" >&2
+    exit 28
+  }
+  own=$(mktemp -d "$place/drill.XXXXXX") && cd -- "$own" || exit 1
+  trap '[ ! -s pid ] || { kill -9 "$(cat pid)"; wait; } 2>/dev/null; cd / && rm -rf -- "$own"' EXIT
+  trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
+  exec 4>begun && flock 4 && echo $$ >&4 && mv begun held || exit 1
+}
+
 failed() {
   code=$?
-  [ "$code" -lt 129 ] || { echo "the restore was killed by signal $((code - 128)), possibly for lack of memory" >&2; exit 1; }
+  [ "$code" -lt 129 ] || {
+    echo "the restore was killed by signal $((code - 128)), possibly for lack of memory" >&2
+    exit 1
+  }
   cat said >&2 || exit 1
   ! grep -qi "no space left\|quota exceeded" said || exit 28
-  [ "$code" -lt 126 ] && ! grep -qi "$here" said || exit 1
+  [ "$code" -lt 126 ] && ! grep -qi "$host_errors" said || exit 1
   exit 65
 }
-alone() { env -i PATH="$PATH" "$@" 4>&-; }
+
+ask() {
+  as_client "$pki" alone "$programs/etcdctl" --endpoints=unixs://localhost:0 --insecure-skip-tls-verify \
+    --command-timeout=600s "$@"
+}
+
+alone() {
+  env -i PATH="$PATH" "$@" 4>&-
+}
+
 # shellcheck disable=SC2086 # `$idle` is a command with its flags, or nothing
-try() { rm -f said; alone nice -n 19 $idle "$@" >said 2>&1 || failed; }
-idle=; ! command -v ionice >/dev/null || idle="ionice -c 3"
+try() {
+  rm -f said
+  alone nice -n 19 $idle "$@" >said 2>&1 || failed
+}
+
+restore_snapshot() {
+  [ "$snapshot" != - ] || {
+    gzip -cdf | cat >snapshot || exit 28
+    snapshot=snapshot
+  }
+  tool=$programs/etcdutl
+  [ -x "$tool" ] || tool=$programs/etcdctl
+  try "$tool" snapshot status "$snapshot"
+  try "$tool" snapshot restore "$snapshot" --data-dir=data --name=drill \
+    --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1
+  [ "$snapshot" != snapshot ] || rm -f snapshot
+}
+
+# Returns once it answers.
+start_etcd() {
+  (
+    exec 4>&-
+    # shellcheck disable=SC2016,SC2086 # the inner shell expands its script; `$idle` as above
+    alone ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
+      nice -n 19 $idle "$programs/etcd" --name=drill --data-dir=data \
+      --listen-client-urls=unixs://localhost:0 --advertise-client-urls=unixs://localhost:0 --listen-peer-urls=unix://peer:0 \
+      --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1 --client-cert-auth \
+      --cert-file="$pki/server.crt" --key-file="$pki/server.key" --trusted-ca-file="$pki/ca.crt"
+  ) >log 2>&1 &
+  etcd=$!
+  until [ -S localhost:0 ] && ask --command-timeout=5s get etcdctl-remote --limit=1 >/dev/null 2>said; do
+    kill -0 "$etcd" 2>/dev/null || {
+      exit_reason >said
+      wait "$etcd"
+      failed
+    }
+    ! rejection >&2 || exit 1
+    sleep 0.1 4>&-
+  done
+}
+
+print_content() {
+  revision=$(ask endpoint status -w json | tr ',{}' '\n' | sed -n 's/^"revision"://p')
+  [ "$compact" = 0 ] || ask compact --physical "$compact" >/dev/null || exit
+  echo "$revision"
+  # Older versions hash the revision of a compaction only as "the newest".
+  content=$(holds "$revision" yes ask 2>/dev/null) || content=$(holds 0 yes ask) || exit
+  printf '%s\n' "$content"
+  ask alarm list || exit
+  ! ask --user=etcdctl-remote-probe:none get x 2>&1 | grep -q 'authentication failed' || echo 'Authentication Status: true'
+}
+
+programs=$1
+root=$2
+snapshot=$3
+need=$4
+place=$5
+compact=$6
+former=$7
+host_errors="permission denied\|not permitted\|read-only file system\|input/output error\|too many open files"
+host_errors="$host_errors\|allocate memory\|out of memory\|temporarily unavailable\|failed to create new OS thread"
+umask 077
+enter_own_directory
+idle=
+! command -v ionice >/dev/null || idle="ionice -c 3"
 temporary_root "$root" || exit 28
-[ "$from" != - ] || { gzip -cdf | cat >snapshot || exit 28; from=snapshot; }
-tool=$programs/etcdutl; [ -x "$tool" ] || tool=$programs/etcdctl
-try "$tool" snapshot status "$from"
-try "$tool" snapshot restore "$from" --data-dir=data --name=drill \
-  --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1
-[ "$from" != snapshot ] || rm -f snapshot
-(
-exec 4>&-
-# shellcheck disable=SC2016,SC2086 # the inner shell expands its script; `$idle` as above
-alone ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
-  nice -n 19 $idle "$programs/etcd" --name=drill --data-dir=data \
-  --listen-client-urls=unixs://localhost:0 --advertise-client-urls=unixs://localhost:0 --listen-peer-urls=unix://peer:0 \
-  --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1 --client-cert-auth \
-  --cert-file="$pki/server.crt" --key-file="$pki/server.key" --trusted-ca-file="$pki/ca.crt"
-) >log 2>&1 &
-etcd=$!
-ask() { as_client "$pki" alone "$programs/etcdctl" --endpoints=unixs://localhost:0 --insecure-skip-tls-verify \
-  --command-timeout=600s "$@"; }
-until [ -S localhost:0 ] && ask --command-timeout=5s get etcdctl-remote --limit=1 >/dev/null 2>said; do
-  kill -0 "$etcd" 2>/dev/null || { exit_reason >said; wait "$etcd"; failed; }
-  ! rejection >&2 || exit 1
-  sleep 0.1 4>&-
-done
-revision=$(ask endpoint status -w json | tr ',{}' '\n' | sed -n 's/^"revision"://p')
-[ "$compact" = 0 ] || ask compact --physical "$compact" >/dev/null || exit
-echo "$revision"
-# Older versions hash the revision of a compaction only as "the newest".
-content=$(holds "$revision" yes ask 2>/dev/null) || content=$(holds 0 yes ask) || exit
-printf '%s\n' "$content"
-ask alarm list || exit
-! ask --user=etcdctl-remote-probe:none get x 2>&1 | grep -q 'authentication failed' || echo 'Authentication Status: true'
+restore_snapshot
+start_etcd
+print_content
 exit 0

@@ -10,22 +10,30 @@
 . lib/as_owner.sh
 . lib/section.sh
 
-timer=$1 service=$2 script=$3 folder=$4
+show() {
+  systemctl show "$1" -p "$2" --value
+}
+
+at() {
+  [ -z "$1" ] || [ "$1" = n/a ] || date -d "$1" +%s
+}
+
+timer=$1
+service=$2
+script=$3
+folder=$4
 export TZ=UTC
-show() { systemctl show "$1" -p "$2" --value; }
-at() { [ -z "$1" ] || [ "$1" = n/a ] || date -d "$1" +%s; }
-section schedule; cat -- "$script" 2>/dev/null
-section timer; show "$timer" ActiveState; show "$timer" UnitFileState
-section next; at "$(show "$timer" NextElapseUSecRealtime)"
-section result; show "$service" Result
-section said; journalctl -q -t "${service%.service}" -n 1 -o json --output-fields=MESSAGE
+section schedule
+cat -- "$script" 2>/dev/null
+section timer
+show "$timer" ActiveState
+show "$timer" UnitFileState
+section next
+at "$(show "$timer" NextElapseUSecRealtime)"
+section result
+show "$service" Result
+section said
+journalctl -q -t "${service%.service}" -n 1 -o json --output-fields=MESSAGE
 section backups
-# shellcheck disable=SC2016 # the inner shell expands it
-[ ! -d "$folder" ] || as_owner "$folder" timeout 20 sh -c '
-  for manifest in "$1"/*.json; do
-    [ -f "${manifest%.json}" ] && [ -f "$manifest" ] || continue
-    name=${manifest##*/}
-    case $name in *[!A-Za-z0-9._-]*) name=? ;; esac
-    printf " %s " "$name"; head -c 65536 -- "$manifest" | tr "\n" " "; echo
-  done' sh "$folder" | tail -c 1000000
+[ ! -d "$folder" ] || as_owner "$folder" timeout 20 sh -c "$(cat backups/list.owner.sh)" sh "$folder" | tail -c 1000000
 section end

@@ -7,7 +7,8 @@
 . lib/piped.sh
 log_in "$@"
 
-place=$(mktemp -d -- "$1") || exit 1; shift
+place=$(mktemp -d -- "$1") || exit 1
+shift
 trap 'rm -rf -- "$place"' EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 1' HUP INT TERM PIPE
 piped "$place" "$@"

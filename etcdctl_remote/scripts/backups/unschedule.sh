@@ -6,7 +6,10 @@
 . lib/as_owner.sh
 
 set -eu
-timer=$1 service=$2 folder=$3; shift 3
+timer=$1
+service=$2
+folder=$3
+shift 3
 for unit in "$timer" "$service"; do
   [ "$(systemctl show -p LoadState --value "$unit")" = not-found ] || systemctl disable --quiet --now "$unit"
 done

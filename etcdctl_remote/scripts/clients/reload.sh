@@ -9,7 +9,10 @@
 sh -c "$3" </dev/null >&2 || exit 1
 end=$(($(date +%s) + $5))
 until said=$(sh -c "$4" </dev/null 2>&1); do
-  [ "$(date +%s)" -lt "$end" ] || { printf '%s\n' "$said" >&2; exit 69; }
+  [ "$(date +%s)" -lt "$end" ] || {
+    printf '%s\n' "$said" >&2
+    exit 69
+  }
   sleep 1
 done
 ln -sfn -- "$2" "$1"

@@ -4,9 +4,6 @@
 # Writes: `--etcd-servers` and one annotation in the manifest.
 #
 # A changed manifest makes a new pod at once. After a kill, kubelet would wait longer each time, up to five minutes.
-set -eu
-flag=--etcd-certfile=$1/client.crt
-annotation=etcdctl-remote/reloaded
 
 fail() {
   echo "$1" >&2
@@ -14,13 +11,19 @@ fail() {
 }
 
 # As an argument, the flag would make grep find itself.
-processes() { echo "$flag" | grep -lszxF -f /dev/stdin /proc/[0-9]*/cmdline; }
+processes() {
+  echo "$flag" | grep -lszxF -f /dev/stdin /proc/[0-9]*/cmdline
+}
 
 # Until the old process is gone, it would answer the client's `ready`.
 replaced() {
   now=$(processes || :)
   [ -n "$now" ] && ! echo "$now" | grep -qxF -e "$before"
 }
+
+set -eu
+flag=--etcd-certfile=$1/client.crt
+annotation=etcdctl-remote/reloaded
 
 grep -qsF -e "$flag" "$2" || fail "$2 lacks $flag: have kubeadm write it with $1/kubeadm.yaml"
 for line in '  annotations:' ' *- --etcd-servers=.*'; do

@@ -5,6 +5,9 @@
 
 . lib/left_copies.sh
 
-size() { stat -c %s -- "$1"; }
+size() {
+  stat -c %s -- "$1"
+}
+
 df --output=avail -B1 -- "$1/member/snap" | tail -n 1
 each_copy "$1" size

@@ -5,5 +5,6 @@
 
 . lib/holds.sh
 
-data=$1 wal=$2
+data=$1
+wal=$2
 data_holds

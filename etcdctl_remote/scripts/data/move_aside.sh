@@ -9,6 +9,9 @@
 [ -e "$1" ] || exit 0
 # shellcheck disable=SC2016 # the inner shell expands it
 [ -z "$4" ] || as_owner "$1" sh -c 'rm -rf -- "$1" && printf %s "$2" >"$1"' sh "$1/etcdctl-remote.identity" "$4" || exit 1
-mountpoint -q -- "$1" || linked "$1" || { as_owner "${1%/*}" mv -T -- "$1" "$2"; exit; }
+mountpoint -q -- "$1" || linked "$1" || {
+  as_owner "${1%/*}" mv -T -- "$1" "$2"
+  exit
+}
 hand_over "$1" '* .[!.]*' || exit 1
 as_owner "$1" sh -c "$(cat data/move_aside.owner.sh)" sh "$@"

@@ -5,5 +5,8 @@
 
 . lib/left_copies.sh
 
-remove() { rm -f -- "$1"; }
+remove() {
+  rm -f -- "$1"
+}
+
 each_copy "$1" remove

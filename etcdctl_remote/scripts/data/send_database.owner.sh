@@ -14,5 +14,5 @@ checksum=$(sha256sum <"$database") || exit 1
 escaped=$(echo "${checksum%% *}" | sed 's/../\\x&/g')
 {
   cat -- "$database"
-  env printf "$escaped"  # dash's own printf does not know \x
+  env printf "$escaped" # dash's own printf does not know \x
 } | compressed

@@ -7,7 +7,7 @@
 
 require_unlocked "$1"
 aside=moved-aside.$(date -u +%Y%m%dT%H%M%S)
-for place do
+for place; do
   for entry in member wal wal.tmp; do
     [ -e "$place/$entry" ] || continue
     mkdir -p -- "$place/$aside" && mv -T -- "$place/$entry" "$place/$aside/$entry" || exit 1

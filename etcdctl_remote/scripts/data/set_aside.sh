@@ -7,5 +7,7 @@
 . lib/stopped.sh
 
 require_stopped
-for place do hand_over "$place" || exit 1; done
+for place; do
+  hand_over "$place" || exit 1
+done
 as_owner "$1" sh -c "$(cat data/set_aside.owner.sh)" sh "$@"

@@ -6,7 +6,10 @@
 # Of each text, three lines in a second and a thousand in all are kept. The last line says whether time ran out.
 # shellcheck disable=SC2016 # awk's variables
 
-command -v awk >/dev/null || { echo "there is no awk command" >&2; exit 1; }
+command -v awk >/dev/null || {
+  echo "there is no awk command" >&2
+  exit 1
+}
 { timeout "$2" nice journalctl -q --no-pager --all -r -u etcd.service -o short-unix --since="-$1s" || echo cut; } |
   awk -v texts="$3" '
     BEGIN { count = split(texts, text, "|") }

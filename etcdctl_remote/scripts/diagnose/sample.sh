@@ -6,20 +6,20 @@
 
 . lib/section.sh
 
-command -v awk >/dev/null || { echo "there is no awk command" >&2; exit 1; }
-pid=$(systemctl show -p MainPID --value etcd.service)
-
 # $1 a controller; then its files that hold a limit. Prints etcd's nearest cgroup with a limit, or else its own.
 cgroup() {
   own=$(sed -n "s|^[0-9]*:\(.*,\)\?$1\(,.*\)\?:/|/sys/fs/cgroup/$1/|p" "/proc/$pid/cgroup")
   own=${own:-$(sed -n 's|^0::|/sys/fs/cgroup|p' "/proc/$pid/cgroup")} && shift
-  at=$own
-  while [ ${#at} -ge 14 ]; do
-    for file do grep -qsE '^[0-9]{1,15}( |$)' "$at/$file" && echo "$at" && return; done
-    at=${at%/*}
+  group=$own
+  while [ ${#group} -ge 14 ]; do
+    for file; do
+      grep -qsE '^[0-9]{1,15}( |$)' "$group/$file" && echo "$group" && return
+    done
+    group=${group%/*}
   done
   echo "${own:-/nonexistent}"
 }
+
 counters() {
   grep -s '' /proc/uptime /proc/meminfo /proc/stat /proc/pressure/* "/proc/$pid"/task/*/schedstat \
     "$cpu/cpu.stat" "$cpu/cpu.max" "$cpu/cpu.cfs_quota_us" "$cpu/cpu.cfs_period_us" "$memory/memory.pressure" \
@@ -35,6 +35,7 @@ counters() {
     { print file, $1 }
     END { printf "ran %.0f\nwaited %.0f\n", ran, waited }'
 }
+
 # A process may give itself any name, so its fields are counted from the last parenthesis.
 processes() {
   grep -s -e '^write_bytes' -e ') ' /proc/[0-9]*/stat /proc/[0-9]*/io | awk -v etcd="$pid" '
@@ -46,6 +47,7 @@ processes() {
     END { for (name in ticks) printf "ticks:%s %.0f\nwrote:%s %.0f\n", name, ticks[name], name, wrote[name] }'
   echo "blocked $(cat "/proc/$pid"/task/*/stat | grep -c ') D ')"
 }
+
 # $1 a label, $2 a filter. The name has the label, the counter, and both ends of the connection.
 connections() {
   ss -Hnti state established "$2" | awk -v label="$1" '
@@ -53,11 +55,26 @@ connections() {
     { for (i = 1; i <= NF; i++) if ($i ~ /^(rtt|minrtt|retrans|data_segs_out|bytes_acked):/) {
         split($i, part, "[:/]"); if (label == "peer" || part[1] == "bytes_acked") print label "." part[1] ":" ends, part[part[1] == "retrans" ? 3 : 2] } }'
 }
-sample() { counters; processes; connections peer "( sport = :$1 or dport = :$1 )"; connections client "( sport = :$2 )"; }
+
+sample() {
+  counters
+  processes
+  connections peer "( sport = :$1 or dport = :$1 )"
+  connections client "( sport = :$2 )"
+}
+
+command -v awk >/dev/null || {
+  echo "there is no awk command" >&2
+  exit 1
+}
+pid=$(systemctl show -p MainPID --value etcd.service)
 
 {
-  cpu=$(cgroup cpu cpu.max cpu.cfs_quota_us) memory=$(cgroup memory memory.max memory.high memory.limit_in_bytes)
-  section first; sample "$2" "$3"
+  cpu=$(cgroup cpu cpu.max cpu.cfs_quota_us)
+  memory=$(cgroup memory memory.max memory.high memory.limit_in_bytes)
+  section first
+  sample "$2" "$3"
   sleep "$1"
-  section second; sample "$2" "$3"
+  section second
+  sample "$2" "$3"
 } 2>/dev/null | gzip -1

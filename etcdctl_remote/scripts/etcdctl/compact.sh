@@ -6,6 +6,8 @@
 . lib/login.sh
 log_in "$@"
 said=$("$@" 2>&1 >/dev/null) && exit 0
-case $said in *"required revision has been compacted"*) exit 0 ;; esac
+case $said in
+  *"required revision has been compacted"*) exit 0 ;;
+esac
 printf '%s\n' "$said" >&2
 exit 1

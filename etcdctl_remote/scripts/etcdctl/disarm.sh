@@ -5,10 +5,14 @@
 
 . lib/login.sh
 log_in "$@"
-never=$1; shift
+never=$1
+shift
 raised=$("$@" alarm list) || exit
 case $raised in
   '') exit 0 ;;
-  *alarm:"${never:-none}"*) printf '%s\n' "$raised" >&2; exit 65 ;;
+  *alarm:"${never:-none}"*)
+    printf '%s\n' "$raised" >&2
+    exit 65
+    ;;
 esac
 "$@" alarm disarm >/dev/null

@@ -7,13 +7,18 @@
 . lib/etcdctl.sh
 . lib/login.sh
 . lib/section.sh
-log_in "$@"
 
 # Never fall back on the loopback: clients cannot reach a member whose host has lost its address.
-has_address() { :; }
+has_address() {
+  :
+}
+
+log_in "$@"
 
 require_installed "$1"
-program=$1 own=$(own_endpoint "$2"); shift 2
+program=$1
+own=$(own_endpoint "$2")
+shift 2
 set -- "$program" "$own" "$@"
 "$@" health || exit
 section status

@@ -6,9 +6,18 @@
 
 . lib/login.sh
 log_in "$@"
-passing=$1 left=$2; shift 2
+passing=$1
+left=$2
+shift 2
 until said=$("$@" 2>&1); do
-  case $said in *"$passing"*) ;; *) left=0 ;; esac
-  [ "$left" -gt 0 ] || { printf '%s\n' "$said" >&2; exit 1; }
-  left=$((left - 1)); sleep 1
+  case $said in
+    *"$passing"*) ;;
+    *) left=0 ;;
+  esac
+  [ "$left" -gt 0 ] || {
+    printf '%s\n' "$said" >&2
+    exit 1
+  }
+  left=$((left - 1))
+  sleep 1
 done

@@ -8,8 +8,11 @@
 . lib/login.sh
 log_in "$@"
 
-whose=$1 program=$2; shift 2
+whose=$1
+program=$2
+shift 2
 require_installed "$program"
 [ "$whose" = own ] || exec "$program" "$@"
-own=$(own_endpoint "$1"); shift
+own=$(own_endpoint "$1")
+shift
 exec "$program" "$own" "$@"

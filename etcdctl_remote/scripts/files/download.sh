@@ -6,11 +6,12 @@
 # The URL may hold a login, so curl and wget get it on their standard input too. Whatever goes wrong ends in a wrong
 # checksum, after five minutes at most. No release has 256 MiB.
 
-IFS= read -r url
 unprivileged() {
   [ ! -O / ] || set -- setpriv --reuid=65534 --regid=65534 --clear-groups --no-new-privs "$@"
   { said=$(timeout --foreground 300 "$@" 2>&1 >&3 9>&-) || printf '%s\n' "${said:-it took too long}" >&2; } 3>&1
 }
+
+IFS= read -r url
 if command -v curl >/dev/null; then
   printf 'url = "%s"\n' "$url" | unprivileged curl --disable --config - --silent --show-error --fail --location \
     --globoff --proto =http,https --connect-timeout 10 --speed-time 10

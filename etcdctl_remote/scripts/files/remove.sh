@@ -9,12 +9,18 @@
 
 four='[0-9a-f][0-9a-f][0-9a-f][0-9a-f]'
 sets=".etcdctl-remote.* $four$four$four$four current"
-etcds='member wal wal.tmp .touch moved-aside.* restored restored.new etcdctl-remote.identity'
+etcd_names='member wal wal.tmp .touch moved-aside.* restored restored.new etcdctl-remote.identity'
 # shellcheck disable=SC2016 # the inner shell expands it
-removal='if mountpoint -q -- "$1"; then find "$1" -mindepth 1 -delete; else rm -rf -- "$1"; fi'
-others "$1"
-if [ -d "$1" ] && [ -z "$at" ]; then
-  (cd -- "$1" && for one in $sets; do take_away "$one" || exit; done) || exit 1
+removal='if mountpoint -q -- "$1"; then
+  find "$1" -mindepth 1 -delete
+else
+  rm -rf -- "$1"
+fi'
+find_user_directory "$1"
+if [ -d "$1" ] && [ -z "$user_directory" ]; then
+  (cd -- "$1" && for entry in $sets; do
+    take_away "$entry" || exit
+  done) || exit 1
 elif [ -d "$1" ]; then
   # shellcheck disable=SC2016 # the inner shell expands it
   hand_over "$1" "$sets" && as_owner "$1" sh -c 'cd -- "$1" && rm -rf -- $2' sh "$1" "$sets" || exit 1
@@ -22,15 +28,24 @@ fi
 shift
 while [ "$1" != -- ]; do
   if [ "$1" != "${1%/}" ]; then
-    linked "${1%/}" || { echo "${1%/} is not a link that only root can change" >&2; exit 1; }
+    linked "${1%/}" || {
+      echo "${1%/} is not a link that only root can change" >&2
+      exit 1
+    }
     # shellcheck disable=SC2016 # the inner shell expands it
-    hand_over "$real" && as_owner "$real" sh -c 'cd -- "$1" && rm -rf -- $2' sh "$real" "$etcds" || exit 1
+    hand_over "$real_path" && as_owner "$real_path" sh -c 'cd -- "$1" && rm -rf -- $2' sh "$real_path" "$etcd_names" || exit 1
   elif [ -e "$1" ] || [ -L "$1" ]; then
-    others "${1%/*}"
-    if [ -z "$at" ]; then take_away "$1"; else hand_over "$1" '* .[!.]*' && as_owner "$1" sh -c "$removal" sh "$1"; fi || exit 1
+    find_user_directory "${1%/*}"
+    if [ -z "$user_directory" ]; then
+      take_away "$1"
+    else
+      hand_over "$1" '* .[!.]*' && as_owner "$1" sh -c "$removal" sh "$1"
+    fi || exit 1
   fi
   shift
 done
 shift
-for parent do rmdir -- "$parent" 2>/dev/null; done
+for parent; do
+  rmdir -- "$parent" 2>/dev/null
+done
 exit 0

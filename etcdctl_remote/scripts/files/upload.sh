@@ -13,11 +13,21 @@ umask 077
 trap 'rm -f -- "$2"' EXIT
 trap 'trap "" HUP INT TERM; exit 143' HUP INT TERM
 trap '' PIPE
-[ -d "${1%/*}/" ] || (umask 022; mkdir -p -- "${1%/*}/")
+[ -d "${1%/*}/" ] || (
+  umask 022
+  mkdir -p -- "${1%/*}/"
+)
 sweep "${1%/*}"
-cat >"$2" || { rm -f -- "$2"; require_room "$4" "${1%/*}/"; exit 1; }
-got=$(sha256sum <"$2")
-[ "${got%% *}" = "$3" ] || { echo "the file arrived with a wrong checksum: sha256 ${got%% *}" >&2; exit 65; }
+cat >"$2" || {
+  rm -f -- "$2"
+  require_room "$4" "${1%/*}/"
+  exit 1
+}
+checksum=$(sha256sum <"$2")
+[ "${checksum%% *}" = "$3" ] || {
+  echo "the file arrived with a wrong checksum: sha256 ${checksum%% *}" >&2
+  exit 65
+}
 chmod -- 0644 "$2"
 mv -fT -- "$2" "$1"
 ! command -v restorecon >/dev/null || restorecon -- "$1"

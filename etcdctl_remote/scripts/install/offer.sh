@@ -8,11 +8,17 @@
 export LC_ALL=C
 section manager
 command -v apt-get >/dev/null || {
-  for other in dnf yum zypper; do command -v $other >/dev/null && echo $other && break; done
+  for other in dnf yum zypper; do
+    command -v $other >/dev/null && echo $other && break
+  done
   exit 0
 }
 echo apt
-[ -z "$2" ] || { section failed; apt-get update -q 2>&1 | grep -E '^(E|W): ' | head -n 1; }
+[ -z "$2" ] || {
+  section failed
+  apt-get update -q 2>&1 | grep -E '^(E|W): ' | head -n 1
+}
 build=$(apt-cache policy etcd-server | sed -n 's/^ *Candidate: \([0-9]\)/\1/p')
-section build; printf '%s\n' "$build"
+section build
+printf '%s\n' "$build"
 ! dpkg --compare-versions "$build" gt "$1" || section newer

@@ -10,10 +10,17 @@ begin_release "$1"
 mkdir "$new/packages"
 cd "$new/packages"
 apt-get download -qq -o APT::Sandbox::User=root -o APT::Get::AllowUnauthenticated=false "etcd-server=$2" "etcd-client=$2"
-for package in ./*.deb; do dpkg-deb -x "$package" root; done
-for program in etcd etcdctl etcdutl; do
-  if [ -f "root/usr/bin/$program" ] && [ ! -L "root/usr/bin/$program" ]; then mv "root/usr/bin/$program" "$new/"; fi
+for package in ./*.deb; do
+  dpkg-deb -x "$package" root
 done
-{ [ -f "$new/etcd" ] && [ -f "$new/etcdctl" ]; } || { echo "the packages have no etcd and etcdctl in /usr/bin" >&2; exit 65; }
+for program in etcd etcdctl etcdutl; do
+  if [ -f "root/usr/bin/$program" ] && [ ! -L "root/usr/bin/$program" ]; then
+    mv "root/usr/bin/$program" "$new/"
+  fi
+done
+{ [ -f "$new/etcd" ] && [ -f "$new/etcdctl" ]; } || {
+  echo "the packages have no etcd and etcdctl in /usr/bin" >&2
+  exit 65
+}
 cd /
 finish_release "$2"

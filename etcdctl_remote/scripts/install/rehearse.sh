@@ -5,7 +5,10 @@
 
 . lib/write.sh
 
-place=$1 unit=$2 unit_file=$3; shift 3
+place=$1
+unit=$2
+unit_file=$3
+shift 3
 receive "$@"
 put_in_place "$@"
 sh -c "$(cat install/trial.sh)" sh "$place" "$unit" "$unit_file"

@@ -10,48 +10,88 @@
 
 . lib/take_away.sh
 
-place=$1 unit=$2
-tear_down() { systemctl stop "$unit" 2>/dev/null; umount -- "$place/work" 2>/dev/null; take_away "$place/work"; }
-clean() { tear_down; rm -rf -- "/run/systemd/system/$unit" "$place"; }
-trap clean EXIT
-trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
-umask 077
+tear_down() {
+  systemctl stop "$unit" 2>/dev/null
+  umount -- "$place/work" 2>/dev/null
+  take_away "$place/work"
+}
+
+clean() {
+  tear_down
+  rm -rf -- "/run/systemd/system/$unit" "$place"
+}
+
 service() {
   section=
   while read -r line || [ -n "$line" ]; do
-    case $line in "["*"]") section=$line ;; *) [ "$section" != "[Service]" ] || printf '%s\n' "$line" ;; esac
+    case $line in
+      "["*"]") section=$line ;;
+      *) [ "$section" != "[Service]" ] || printf '%s\n' "$line" ;;
+    esac
   done
   echo
 }
-seen=
-{
-  service <"$place/unit"
-  for f in $(systemctl show -p DropInPaths --value etcd.service) "$3".d/*.conf /run/systemd/system/etcd.service.d/*.conf; do
-    case " $seen " in *" $f "*) continue ;; esac
-    [ -n "$3" ] || case $f in */service.d/*) ;; *) continue ;; esac
-    seen="$seen $f"
-    [ ! -f "$f" ] || service <"$f"
-  done
-} | sed 's/%%/%_/g; s/%n/etcd.service/g; s/%[Np]/etcd/g; s/%_/%%/g' >"$place/service"
-{
-  printf '[Unit]\nDescription=A trial start of etcd\nCollectMode=inactive-or-failed\n[Service]\n'
-  cat "$place/service"
-  cat "$place/last"
-} >"/run/systemd/system/$unit"
-chmod 644 "/run/systemd/system/$unit"
+
+# $1 the file of etcd's unit, or nothing
+write_unit() {
+  seen=
+  {
+    service <"$place/unit"
+    for file in $(systemctl show -p DropInPaths --value etcd.service) "$1".d/*.conf /run/systemd/system/etcd.service.d/*.conf; do
+      case " $seen " in
+        *" $file "*) continue ;;
+      esac
+      [ -n "$1" ] || case $file in
+        */service.d/*) ;;
+        *) continue ;;
+      esac
+      seen="$seen $file"
+      [ ! -f "$file" ] || service <"$file"
+    done
+  } | sed 's/%%/%_/g; s/%n/etcd.service/g; s/%[Np]/etcd/g; s/%_/%%/g' >"$place/service"
+  {
+    printf '[Unit]\nDescription=A trial start of etcd\nCollectMode=inactive-or-failed\n[Service]\n'
+    cat "$place/service"
+    cat "$place/last"
+  } >"/run/systemd/system/$unit"
+  chmod 644 "/run/systemd/system/$unit"
+}
+
+make_work_directory() {
+  mkdir -- "$place/work" || exit 1
+  mount -t tmpfs -o size=400m,nosuid,nodev,noexec tmpfs "$place/work" 2>/dev/null
+  user=$(sed -n 's/^User=//p' "$place/service" | tail -n 1)
+  chown -- "${user:-root}" "$place/work" && chmod 700 "$place/work" || exit 1
+}
+
+start() {
+  systemctl start "$unit" 2>/dev/null
+}
+
+log_excerpt() {
+  grep -v -e '^@@' -e '"level":"info"' "$place/said" | sed 's/,"stacktrace":"[^"]*"//' | head -n 15
+}
+
+place=$1
+unit=$2
+trap clean EXIT
+trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
+umask 077
+write_unit "$3"
 : >"$place/said"
-tear_down  # of a trial that was killed
-mkdir -- "$place/work" || exit 1
-mount -t tmpfs -o size=400m,nosuid,nodev,noexec tmpfs "$place/work" 2>/dev/null
-user=$(sed -n 's/^User=//p' "$place/service" | tail -n 1)
-chown -- "${user:-root}" "$place/work" && chmod 700 "$place/work" || exit 1
-start() { systemctl start "$unit" 2>/dev/null; }
-start || [ "$(systemctl show -p LoadState --value "$unit")" != not-found ] || { systemctl daemon-reload; start; }
-log_excerpt() { grep -v -e '^@@' -e '"level":"info"' "$place/said" | sed 's/,"stacktrace":"[^"]*"//' | head -n 15; }
+tear_down # of a trial that was killed
+make_work_directory
+start || [ "$(systemctl show -p LoadState --value "$unit")" != not-found ] || {
+  systemctl daemon-reload
+  start
+}
 end=$(tail -n 1 "$place/said")
 case $end in
   @@0) exit 0 ;;
-  @@*) log_excerpt >&2; exit "${end#@@}" ;;
+  @@*)
+    log_excerpt >&2
+    exit "${end#@@}"
+    ;;
 esac
 log_excerpt >&2
 journalctl --sync 2>/dev/null

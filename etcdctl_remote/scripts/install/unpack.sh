@@ -10,7 +10,8 @@
 . lib/room.sh
 
 set -eu
-archive=$1 release=$2
+archive=$1
+release=$2
 new="$release.new.$$"
 trap 'rm -rf "$new" "$archive"' EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
@@ -18,15 +19,25 @@ rm -rf "$release".new.*
 mkdir -p "$new"
 require_room $(($(stat -c %s "$archive") / 256 + 65536)) "${release%/*}/"
 tar -xzf "$archive" -C "$new" --strip-components=1 --no-same-owner --no-same-permissions || {
-  rm -rf "$new"; require_room $(($(gzip -dc "$archive" | wc -c) / 1024 + 64)) "${release%/*}/"; exit 1
+  rm -rf "$new"
+  require_room $(($(gzip -dc "$archive" | wc -c) / 1024 + 64)) "${release%/*}/"
+  exit 1
 }
 chmod -R u=rwX,go=rX "$new"
 for program in etcd etcdctl; do
-  [ -f "$new/$program" ] || { echo "the archive has no $program in its top folder" >&2; exit 65; }
+  [ -f "$new/$program" ] || {
+    echo "the archive has no $program in its top folder" >&2
+    exit 65
+  }
 done
-ETCD_UNSUPPORTED_ARCH=arm64 "$new/etcd" --version >/dev/null || { echo "$new/etcd does not run on this host" >&2; exit 65; }
+ETCD_UNSUPPORTED_ARCH=arm64 "$new/etcd" --version >/dev/null || {
+  echo "$new/etcd does not run on this host" >&2
+  exit 65
+}
 rm -f "$archive"
 : >"$new/.complete"
 sync -f "$new"
-if [ -e "$release" ]; then mv -T "$release" "$release.broken.$(date +%Y%m%dT%H%M%S)"; fi
+if [ -e "$release" ]; then
+  mv -T "$release" "$release.broken.$(date +%Y%m%dT%H%M%S)"
+fi
 mv -T "$new" "$release"

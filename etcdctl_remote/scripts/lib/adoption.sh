@@ -10,12 +10,15 @@
 
 # $1 a folder of the record; then paths. Copies those that exist, unless the folder has them.
 keep() {
-  folder=$1; shift
+  folder=$1
+  shift
   mkdir -p -- "$folder" || return
-  for path do
+  for path; do
     copy=$folder/$(printf %s "$path" | tr / '|')
     [ -e "$path" ] || [ -L "$path" ] || continue
-    if [ -e "$copy" ] || [ -L "$copy" ]; then continue; fi
+    if [ -e "$copy" ] || [ -L "$copy" ]; then
+      continue
+    fi
     rm -rf -- "$folder/.new" && cp -aT -- "$path" "$folder/.new" && mv -T -- "$folder/.new" "$copy" || return
   done
   sync -f -- "$folder"
@@ -35,4 +38,6 @@ put_back() {
 }
 
 # $1 a unit file: whether we wrote it
-is_ours() { grep -qs ETCDCTL_REMOTE_DIGEST= -- "$1"; }
+is_ours() {
+  grep -qs ETCDCTL_REMOTE_DIGEST= -- "$1"
+}

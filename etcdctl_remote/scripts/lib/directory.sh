@@ -5,16 +5,26 @@
 # user owns the parent, the directory may become a link at any moment, so it is entered first and then checked. The former
 # owner's files in it change owner too: a user who was deleted and created again has a new id. Of root's, only etcd's do.
 directory() {
-  follow "$1"; set -- "$real" "$2" "$3"
-  up=${1%/*}/
-  [ -d "$1" ] || { (umask 022; mkdir -p -- "$up") && mkdir -- "$1"; } || return
+  follow "$1"
+  set -- "$real_path" "$2" "$3"
+  parent_directory=${1%/*}/
+  [ -d "$1" ] || { (
+    umask 022
+    mkdir -p -- "$parent_directory"
+  ) && mkdir -- "$1"; } || return
   (
     cd -P -- "$1" || exit
-    others "$up"
-    [ -z "$at" ] || [ "$(pwd -P)" = "$(cd -P -- "$up" && pwd -P)/${1##*/}" ] ||
-      { echo "$1 is a symbolic link inside $at, which is not owned by root" >&2; exit 1; }
-    was=$(stat -c %u .) && chown -- "$3" . && chmod -- "$2" . || exit
-    [ "$was" != 0 ] || { hand_over .; exit; }
-    [ -O . ] || [ "$was" = "$(stat -c %u .)" ] || chown -hR --from="$was" -- "$3" .
+    find_user_directory "$parent_directory"
+    [ -z "$user_directory" ] || [ "$(pwd -P)" = "$(cd -P -- "$parent_directory" && pwd -P)/${1##*/}" ] ||
+      {
+        echo "$1 is a symbolic link inside $user_directory, which is not owned by root" >&2
+        exit 1
+      }
+    former_owner=$(stat -c %u .) && chown -- "$3" . && chmod -- "$2" . || exit
+    [ "$former_owner" != 0 ] || {
+      hand_over .
+      exit
+    }
+    [ -O . ] || [ "$former_owner" = "$(stat -c %u .)" ] || chown -hR --from="$former_owner" -- "$3" .
   )
 }

@@ -3,14 +3,20 @@
 
 # One `df` gives both sections, each with the columns of `df -P`.
 disks() {
-  space='' inodes=''
+  space=''
+  inodes=''
   while read -r source size used free full total taken left share mount; do
-    space="$space$source $size $used $free $full $mount$nl" inodes="$inodes$source $total $taken $left $share $mount$nl"
+    space="$space$source $size $used $free $full $mount$nl"
+    inodes="$inodes$source $total $taken $left $share $mount$nl"
   done <<EOF
 $(df -k --output=source,size,used,avail,pcent,itotal,iused,iavail,ipcent,target -- "$data" ${wal:+"$wal"} 2>/dev/null)
 EOF
-  section disk; printf %s "$space"; section inodes; printf %s "$inodes"
+  section disk
+  printf %s "$space"
+  section inodes
+  printf %s "$inodes"
 }
+
 # Mounts that systemd knows but has not mounted, at and above the directories of a member whose log is missing.
 unmounted() {
   set -- "${wal:-$data/member}"/wal/*.wal
@@ -20,7 +26,7 @@ unmounted() {
     while [ -n "$place" ]; do
       name=$(systemd-escape -p --suffix=mount -- "$place") || return 0
       case $(systemctl show -p LoadState -p ActiveState -- "$name") in
-        *=loaded*=inactive*|*=inactive*=loaded*|*=loaded*=failed*|*=failed*=loaded*) printf '%s\n' "$name $place" ;;
+        *=loaded*=inactive* | *=inactive*=loaded* | *=loaded*=failed* | *=failed*=loaded*) printf '%s\n' "$name $place" ;;
       esac
       place=${place%/*}
     done

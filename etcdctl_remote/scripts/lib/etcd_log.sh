@@ -6,6 +6,7 @@
 exit_reason() {
   grep -s -e '"level":"\(fatal\|panic\)' -e '^panic: ' -e '^fatal error: ' -e '^[-0-9]* [:.0-9]* C | ' log || tail -n 5 log
 }
+
 rejection() {
   grep -sh -m 1 'certificate has expired' log said || grep -s -m 1 'rejected connection.*certificate' log
 }

@@ -5,7 +5,10 @@
 
 # $1 the path of etcdctl
 require_installed() {
-  [ -x "$1" ] || { echo "etcdctl is not installed on this host: run \`deploy\`" >&2; exit 127; }
+  [ -x "$1" ] || {
+    echo "etcdctl is not installed on this host: run \`deploy\`" >&2
+    exit 127
+  }
 }
 
 # $1 the flag `--endpoints=` by the inventory: prints it with the running member's URL.

@@ -8,57 +8,90 @@
 . lib/version_of.sh
 
 running_others() {
-  for d in /proc/[0-9]*; do
-    name=; read -r name 2>/dev/null <"$d/comm"
-    case $name in etcd*|k3s*|rke2*) ;; *) continue ;; esac
-    db=$(find "$d/fd" -lname '*/member/snap/db*' -printf '%l\n' -quit 2>/dev/null)
-    case $db in ''|"$own"/*) continue ;; esac
-    tr '\0' '\n' 2>/dev/null <"$d/environ" | grep -q '^ETCDCTL_REMOTE_DIGEST=' && continue
-    print_safe "process=${d#/proc/}"; print_safe "data=${db%/member/snap/db*}"
-    echo "size=$(stat -L -c %s -- "$d/root$db" 2>/dev/null)"
-    print_safe "unit=$(sed -n 's/.*[/]\([^/]*[.]\(service\|scope\)\).*/\1/p' "$d/cgroup" | head -n 1)"
-    grep -q kubepods "$d/cgroup" && echo pod=yes
-    [ "$d/root$db" -ef "$db" ] || echo elsewhere=yes
-    if [ "$d/root/" -ef / ]; then
-      program=$(readlink "$d/exe"); print_safe "program=$program"; version_of "$program"
+  for process in /proc/[0-9]*; do
+    name=
+    read -r name 2>/dev/null <"$process/comm"
+    case $name in
+      etcd* | k3s* | rke2*) ;;
+      *) continue ;;
+    esac
+    db=$(find "$process/fd" -lname '*/member/snap/db*' -printf '%l\n' -quit 2>/dev/null)
+    case $db in
+      '' | "$own"/*) continue ;;
+    esac
+    tr '\0' '\n' 2>/dev/null <"$process/environ" | grep -q '^ETCDCTL_REMOTE_DIGEST=' && continue
+    print_safe "process=${process#/proc/}"
+    print_safe "data=${db%/member/snap/db*}"
+    echo "size=$(stat -L -c %s -- "$process/root$db" 2>/dev/null)"
+    print_safe "unit=$(sed -n 's/.*[/]\([^/]*[.]\(service\|scope\)\).*/\1/p' "$process/cgroup" | head -n 1)"
+    grep -q kubepods "$process/cgroup" && echo pod=yes
+    [ "$process/root$db" -ef "$db" ] || echo elsewhere=yes
+    if [ "$process/root/" -ef / ]; then
+      program=$(readlink "$process/exe")
+      print_safe "program=$program"
+      version_of "$program"
     else
       echo contained=yes
       sed -n 's/^[ -]*image: .*etcd:v\{0,1\}\([0-9.]*\).*/version=\1/p' /etc/kubernetes/manifests/*.yaml | head -n 1
     fi
-    inodes=$(find "$d/fd" -lname 'socket:*' -printf '%l ' 2>/dev/null)
-    grep -h ' 0A ' "$d/net/tcp" "$d/net/tcp6" 2>/dev/null | while read -r _ port _ _ _ _ _ _ _ inode _; do
-      case $inodes in *"[$inode]"*) port=${port##*:} ;; *) continue ;; esac
-      [ "$d/ns/net" -ef /proc/1/ns/net ] || grep -q ":$port 0*:0000 0A " /proc/1/net/tcp /proc/1/net/tcp6 || port=0
+    inodes=$(find "$process/fd" -lname 'socket:*' -printf '%l ' 2>/dev/null)
+    grep -h ' 0A ' "$process/net/tcp" "$process/net/tcp6" 2>/dev/null | while read -r _ port _ _ _ _ _ _ _ inode _; do
+      case $inodes in
+        *"[$inode]"*) port=${port##*:} ;;
+        *) continue ;;
+      esac
+      [ "$process/ns/net" -ef /proc/1/ns/net ] || grep -q ":$port 0*:0000 0A " /proc/1/net/tcp /proc/1/net/tcp6 || port=0
       printf 'port=%d\n' "0x$port"
     done | sort -u
   done
 }
+
 # $1 the setting that names the data directory: `data-dir` or its variable. The last one counts.
 data_dir_in() {
   printf '%s\n' "$1" |
     sed -n 's/.*\(ETCD_DATA_DIR=\|--data-dir[= ]\|^ *data-dir: *\)["'\'']\{0,1\}\([^"'\'' ]*\).*/\2/p' | tail -n 1
 }
+
 idle() {
   [ -e "$1/member/snap/db" ] || [ -e "$1/member/wal" ] || return
-  print_safe "idle=$1"; print_safe "unit=$2"; echo "size=$(stat -c %s -- "$1/member/snap/db" 2>/dev/null)"; version_of "$3"
+  print_safe "idle=$1"
+  print_safe "unit=$2"
+  echo "size=$(stat -c %s -- "$1/member/snap/db" 2>/dev/null)"
+  version_of "$3"
 }
+
 idle_others() {
   for unit in $(cd / && grep -lsE '^[^#]*[/ ]etcd([ :"\\]|$)' etc/systemd/system/*.service run/systemd/system/*.service \
     usr/lib/systemd/system/*.service lib/systemd/system/*.service | sed 's/.*[/]//' | sort -u); do
-    says=$(systemctl show "$unit" -p ExecStart -p Environment -p EnvironmentFiles -p MainPID)
-    case $says in *MainPID=0*) ;; *) continue ;; esac
-    start=$(printf '%s\n' "$says" | sed -n 's/^ExecStart=//p')
+    settings=$(systemctl show "$unit" -p ExecStart -p Environment -p EnvironmentFiles -p MainPID)
+    case $settings in
+      *MainPID=0*) ;;
+      *) continue ;;
+    esac
+    start=$(printf '%s\n' "$settings" | sed -n 's/^ExecStart=//p')
     printf '%s\n' "$start" | grep -qE '[/ ]etcd([ :"]|$)' || continue
-    more=$(printf '%s\n' "$says" | sed -n 's/^EnvironmentFiles=\([^ ]*\).*/\1/p'
-      printf '%s\n' "$start" | sed -n 's/.*--config-file[= ]\([^ ;]*\).*/\1/p')
-    for file in $more; do says=$says$nl$(grep -v '^ *#' -- "$file" 2>/dev/null); done
-    program=${start#*path=}; idle "$(data_dir_in "$says")" "$unit" "${program%% *}"
+    settings_files=$(
+      printf '%s\n' "$settings" | sed -n 's/^EnvironmentFiles=\([^ ]*\).*/\1/p'
+      printf '%s\n' "$start" | sed -n 's/.*--config-file[= ]\([^ ;]*\).*/\1/p'
+    )
+    for file in $settings_files; do
+      settings=$settings$nl$(grep -v '^ *#' -- "$file" 2>/dev/null)
+    done
+    program=${start#*path=}
+    idle "$(data_dir_in "$settings")" "$unit" "${program%% *}"
   done
-  for f in /etc/kubernetes/manifests/*.yaml; do
-    [ -e "$f" ] && grep -qE '^[ -]*image: .*etcd' "$f" && idle "$(data_dir_in "$(cat -- "$f")")" "$f"
+  for path in /etc/kubernetes/manifests/*.yaml; do
+    [ -e "$path" ] && grep -qE '^[ -]*image: .*etcd' "$path" && idle "$(data_dir_in "$(cat -- "$path")")" "$path"
   done
-  for f in "$data"/*/member; do
-    case $f in "$data"/moved-aside.*|"$data"/restored*) ;; *) idle "${f%/member}" ;; esac
+  for path in "$data"/*/member; do
+    case $path in
+      "$data"/moved-aside.* | "$data"/restored*) ;;
+      *) idle "${path%/member}" ;;
+    esac
   done
 }
-others_etcd() { running_others; idle_others; }
+
+others_etcd() {
+  running_others
+  idle_others
+}

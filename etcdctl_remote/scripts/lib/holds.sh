@@ -6,39 +6,69 @@
 # follows no link and waits for no pipe. Every gate runs this, so it starts few programs.
 
 # $1 a file, $2 the offset, $3 the number of bytes. For `$(…)` only: it ends its shell.
-read_bytes() { exec dd if="$1" skip="$2" count="$3" bs=32768 iflag=nofollow,nonblock,skip_bytes,count_bytes status=none; }
+read_bytes() {
+  exec dd if="$1" skip="$2" count="$3" bs=32768 iflag=nofollow,nonblock,skip_bytes,count_bytes status=none
+}
+
 holds() {
-  [ ! -L "$1" ] || set -- "$1/" "$2"  # a link to nothing is absent
+  [ ! -L "$1" ] || set -- "$1/" "$2" # a link to nothing is absent
   seen=$(ls -A -- "$1" 2>&1) || {
-    case $seen in *"No such file"*) echo absent ;; *) echo unknown ;; esac
+    case $seen in
+      *"No such file"*) echo absent ;;
+      *) echo unknown ;;
+    esac
     return
   }
   found=empty
   while IFS= read -r name; do
-    case $name in ''|"$2"|lost+found|wal.tmp|.touch|moved-aside.*|restored|restored.new) ;; *) found=other ;; esac
+    case $name in
+      '' | "$2" | lost+found | wal.tmp | .touch | moved-aside.* | restored | restored.new) ;;
+      *) found=other ;;
+    esac
   done <<EOF
 $seen
 EOF
   echo "$found"
 }
+
 unread() {
-  while IFS= read -r line; do case $line in ''|*"No such file"*) ;; *) echo "unread $line" ;; esac; done <<EOF
+  while IFS= read -r line; do
+    case $line in
+      '' | *"No such file"*) ;;
+      *) echo "unread $line" ;;
+    esac
+  done <<EOF
 $1
 EOF
 }
+
 data_holds() {
-  log=${wal:-$data/member}/wal db=$data/member/snap/db first=0000000000000000-0000000000000000.wal
-  holds "$data" member; [ -z "$wal" ] || holds "$wal" wal
+  log=${wal:-$data/member}/wal
+  db=$data/member/snap/db
+  first=0000000000000000-0000000000000000.wal
+  holds "$data" member
+  [ -z "$wal" ] || holds "$wal" wal
   unread "$(ls -A -- "$data/member" "$data/member/snap" "$log" 2>&1 >/dev/null)"
-  if size=$(stat -c %s -- "$db" 2>&1); then echo "db $size"; else unread "$size"; fi
+  if size=$(stat -c %s -- "$db" 2>&1); then
+    echo "db $size"
+  else
+    unread "$size"
+  fi
   set -- "$log"/*.wal
   [ -e "$1" ] || return 0
   # The head of a log (sum, ids, empty snapshot) ends within 80 bytes in 3.4 to 3.7. What cannot be read counts as a record.
   # The shell drops the zeros.
-  if [ $# = 1 ] && [ "$1" = "$log/$first" ] && { records=$(read_bytes "$1" 80 4016); } 2>/dev/null && [ -z "$records" ]
-  then echo "log bare"; return 0; fi
+  if [ $# = 1 ] && [ "$1" = "$log/$first" ] && { records=$(read_bytes "$1" 80 4016); } 2>/dev/null && [ -z "$records" ]; then
+    echo "log bare"
+    return 0
+  fi
   echo "log -"
-  case ${unit-} in *ActiveState=activating*) starting=yes ;; *) starting= ;; esac
-  if [ -n "${places-}$starting" ] || [ "${pid:-0}" = 0 ] || [ ! -L "${config-}/${marker-}" ] || [ ! -s "$config/$marker" ]
-  then shift $(($# - 1)); echo "begins $(read_bytes "$1" 0 256 2>/dev/null | base64 -w0)"; fi
+  case ${unit-} in
+    *ActiveState=activating*) starting=yes ;;
+    *) starting= ;;
+  esac
+  if [ -n "${places-}$starting" ] || [ "${pid:-0}" = 0 ] || [ ! -L "${config-}/${marker-}" ] || [ ! -s "$config/$marker" ]; then
+    shift $(($# - 1))
+    echo "begins $(read_bytes "$1" 0 256 2>/dev/null | base64 -w0)"
+  fi
 }

@@ -6,10 +6,13 @@
 # it at once. Only root sees all open files, so root passes the list to the directory's owner.
 
 open=$(cat)
+
 # $1 the data directory, $2 a function that gets each copy
 each_copy() {
   for copy in "$1"/member/snap/db.tmp.*; do
-    case $open in *"/${copy##*/}"*) continue ;; esac
+    case $open in
+      *"/${copy##*/}"*) continue ;;
+    esac
     [ ! -f "$copy" ] || [ $(($(date +%s) - $(stat -c %Y -- "$copy"))) -lt 10 ] || "$2" "$copy"
   done
 }

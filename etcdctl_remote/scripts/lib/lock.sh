@@ -8,9 +8,14 @@
 exit_locked() {
   tries=10
   while
-    { read -r holder; read -r process; } <"$1"
+    {
+      read -r holder
+      read -r process
+    } <"$1"
     [ ! "/proc/$process/fd/9" -ef "$1" ] && [ $((tries -= 1)) -gt 0 ]
-  do sleep 0.1; done
+  do
+    sleep 0.1
+  done
   [ $tries = 0 ] || printf '%s\n%s\n' "$holder" "$process" >&2
   exit 75
 }

@@ -14,7 +14,10 @@ tell() {
 
 # Opens $1 as 9 and $2 as 8. Only root may read them: reading a file is enough to lock it.
 open_both() {
-  command -v flock >/dev/null || { echo "there is no flock command: install util-linux" >&2; exit 1; }
+  command -v flock >/dev/null || {
+    echo "there is no flock command: install util-linux" >&2
+    exit 1
+  }
   umask 077
   exec 9<>"$1" 8<>"$2"
   chmod 600 "$1" "$2" || exit 1

@@ -3,54 +3,84 @@
 # Part of `observe/host.sh`, whose variables and functions they use.
 
 next_start() {
-  after "$unit" User=; account=$rest
-  after "$unit" Group=; crew=${rest:-$account}
-  printf '%s\n' "user=$account" "group=$crew" "flags=$flag_names"
+  find_value "$unit" User=
+  account=$value
+  find_value "$unit" Group=
+  account_group=${value:-$account}
+  printf '%s\n' "user=$account" "group=$account_group" "flags=$flag_names"
   denied || accounts
-  for f in "$data" $wal; do
-    [ ! -d "$f" ] || [ -w "$f" ] || findmnt -n -O ro -o TARGET -T "$f" | sed 's/^/read-only=/'
+  for path in "$data" $wal; do
+    [ ! -d "$path" ] || [ -w "$path" ] || findmnt -n -O ro -o TARGET -T "$path" | sed 's/^/read-only=/'
   done
-  f=$unit_file; each_line "$installed" limit
-  for f in $dropins; do each_line "$(cat -- "$f")" limit; done
+  path=$unit_file
+  each_line "$installed" limit
+  for path in $dropins; do
+    each_line "$(cat -- "$path")" limit
+  done
   each_line "$unit" needed
   [ ! -s "$data/member/snap/db" ] || meta_at 0 || meta_at 4096 || meta_at 16384 || meta_at 65536 || echo database=damaged
 }
+
 accounts() {
   absent=
   getent passwd "$account" >/dev/null || absent=user
-  getent group "$crew" >/dev/null || absent="$absent group"
-  [ -z "$absent" ] || { printf '%s\n' "absent=$absent"; stat -L -c 'owner=%u %g %U %G' -- "$data"; }
+  getent group "$account_group" >/dev/null || absent="$absent group"
+  [ -z "$absent" ] || {
+    printf '%s\n' "absent=$absent"
+    stat -L -c 'owner=%u %g %U %G' -- "$data"
+  }
 }
+
 limit() {
   line=${1#"${1%%[![:blank:]]*}"}
-  case $line in Memory*|LimitNOFILE*|TasksMax*) printf '%s\n' "limit=$f|${line%"${line##*[![:blank:]]}"}" ;; esac
+  case $line in
+    Memory* | LimitNOFILE* | TasksMax*) printf '%s\n' "limit=$path|${line%"${line##*[![:blank:]]}"}" ;;
+  esac
 }
+
 # The first path that etcd's user may not use. Fails if root cannot become that user, or if the unit grants more groups
 # or capabilities.
 denied() {
-  case $nl$unit in *"$nl"SupplementaryGroups=[!"$nl"]*|*"$nl"AmbientCapabilities=[!"$nl"]*) return 1 ;; esac
-  { read -r binary; read -r keys; read -r top; read -r logs; } <<EOF
+  case $nl$unit in
+    *"$nl"SupplementaryGroups=[!"$nl"]* | *"$nl"AmbientCapabilities=[!"$nl"]*) return 1 ;;
+  esac
+  {
+    read -r binary
+    read -r keys
+    read -r top
+    read -r logs
+  } <<EOF
 $(readlink -m -- "${etcdctl%ctl}" "$config/$current" "$data" "${wal:-$data/member}")
 EOF
-  f=$(setpriv --reuid="$account" --regid="$crew" --init-groups -- sh -c "$(cat observe/denied.owner.sh)" sh \
+  path=$(setpriv --reuid="$account" --regid="$account_group" --init-groups -- sh -c "$(cat observe/denied.owner.sh)" sh \
     "$binary" "$keys" "$top" "$logs" 9>&-) || return
-  case $f/ in
-    /|*"$nl"*) ;;
-    "$top"/*|"$logs"/*) printf '%s\n' "denied-data=$f" ;;
-    *) printf '%s\n' "denied=$f" ;;
+  case $path/ in
+    / | *"$nl"*) ;;
+    "$top"/* | "$logs"/*) printf '%s\n' "denied-data=$path" ;;
+    *) printf '%s\n' "denied=$path" ;;
   esac
 }
+
 # $1 a line of `systemctl show`: the file or program that it requires, if that is absent, and which drop-in says so
 needed() {
   case $1 in
-    EnvironmentFiles=/*' (ignore_errors=no)') f=${1#*=} f=${f% (*} ;;
-    ExecStartP*'={ path=/'*' ; ignore_errors=no ; '*) f=${1#*path=} f=${f%% ; *} ;;
+    EnvironmentFiles=/*' (ignore_errors=no)')
+      path=${1#*=}
+      path=${path% (*}
+      ;;
+    ExecStartP*'={ path=/'*' ; ignore_errors=no ; '*)
+      path=${1#*path=}
+      path=${path%% ; *}
+      ;;
     *) return ;;
   esac
-  case $f in *[*?]*|/run/*) return ;; esac
+  case $path in
+    *[*?]* | /run/*) return ;;
+  esac
   # shellcheck disable=SC2086 # one path a line
-  [ -e "$f" ] || printf '%s\n' "needs=$f|$(grep -lF -- "$f" /dev/null $dropins | tail -n 1)"
+  [ -e "$path" ] || printf '%s\n' "needs=$path|$(grep -lF -- "$path" /dev/null $dropins | tail -n 1)"
 }
+
 # $1 an offset in the database: whether one of its two meta pages begins there, in either byte order, or that
 # cannot be read
 meta_at() {

@@ -5,11 +5,15 @@
 
 # $1 the release's directory. Sets `new` to an empty directory beside it, which is removed at the end.
 begin_release() {
-  release=$1 new=$1.new.$$
+  release=$1
+  new=$1.new.$$
   trap 'rm -rf -- "$new"' EXIT
   trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
   rm -rf -- "$release".new.*
-  (umask 022; mkdir -p -- "$new") && require_room 262144 "${release%/*}/"
+  (
+    umask 022
+    mkdir -p -- "$new"
+  ) && require_room 262144 "${release%/*}/"
 }
 
 # $1 the package's version, or nothing. Each program takes its place by a rename, so a link to it always leads to one. A
@@ -18,8 +22,14 @@ finish_release() {
   chmod 755 -- "$new"/etcd* || return
   ETCD_UNSUPPORTED_ARCH=arm64 setpriv --reuid=65534 --regid=65534 --clear-groups --no-new-privs /proc/self/fd/8 \
     --version 8<"$new/etcd" | grep -q "^etcd Version: ${release##*/v}" ||
-    { echo "the program is not etcd ${release##*/v}, or does not run on this host" >&2; return 65; }
-  sync -- "$new"/etcd* && (umask 022; mkdir -p -- "$release") || return
+    {
+      echo "the program is not etcd ${release##*/v}, or does not run on this host" >&2
+      return 65
+    }
+  sync -- "$new"/etcd* && (
+    umask 022
+    mkdir -p -- "$release"
+  ) || return
   if [ -e "$release/etcd" ]; then
     rm -rf -- "$release/former" && mkdir -- "$release/former" && ln -- "$release"/etcd* "$release/former/" || return
   fi

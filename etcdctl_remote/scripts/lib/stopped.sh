@@ -6,7 +6,10 @@ require_stopped() {
   active=$(systemctl show -p ActiveState --value etcd.service)
   case $active in
     inactive | failed) ;;
-    *) echo "systemd reports that etcd.service is ${active:-in an unknown state}" >&2; exit 73 ;;
+    *)
+      echo "systemd reports that etcd.service is ${active:-in an unknown state}" >&2
+      exit 73
+      ;;
   esac
 }
 
@@ -14,7 +17,13 @@ require_stopped() {
 require_unlocked() {
   db=$1/member/snap/db
   if [ -f "$db" ]; then
-    [ -r "$db" ] || { echo "the owner of the data directory cannot read $db: run \`sudo chown -R --reference=$1 $1\`" >&2; exit 1; }
-    flock -n "$db" true || { echo "$db is locked: an etcd that systemd did not start has it open" >&2; exit 73; }
+    [ -r "$db" ] || {
+      echo "the owner of the data directory cannot read $db: run \`sudo chown -R --reference=$1 $1\`" >&2
+      exit 1
+    }
+    flock -n "$db" true || {
+      echo "$db is locked: an etcd that systemd did not start has it open" >&2
+      exit 73
+    }
   fi
 }

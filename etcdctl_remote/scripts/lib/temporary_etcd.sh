@@ -17,8 +17,15 @@ make_place() {
 
 # $1 the KiB that have to be free there.
 require_room() {
-  free=$(df -Pk -- "$place" | { read -r _; read -r _ _ _ free _; echo "$free"; })
-  [ "$free" -ge "$1" ] || { echo "${place%/*} has $free KiB free, but the copy needs $1 KiB" >&2; exit 1; }
+  free=$(df -Pk -- "$place" | {
+    read -r _
+    read -r _ _ _ free _
+    echo "$free"
+  })
+  [ "$free" -ge "$1" ] || {
+    echo "${place%/*} has $free KiB free, but the copy needs $1 KiB" >&2
+    exit 1
+  }
 }
 
 # $1 what `temporary_root` takes; then more flags for etcd. Returns once `ask` gets answers.
@@ -32,7 +39,10 @@ start_etcd() {
     --cert-file="$pki/server.crt" --key-file="$pki/server.key" --trusted-ca-file="$pki/ca.crt" >log 2>&1 &
   etcd=$!
   until [ -S localhost:0 ] && ask get etcdctl-remote --limit=1 >/dev/null 2>said; do
-    kill -0 "$etcd" 2>/dev/null || { exit_reason >&2; exit 1; }
+    kill -0 "$etcd" 2>/dev/null || {
+      exit_reason >&2
+      exit 1
+    }
     ! rejection >&2 || exit 1
     sleep 0.1
   done

@@ -2,7 +2,10 @@
 # Functions that tell whether a release is installed and intact.
 
 # $1 a program: whether it can be started at all
-runs() { [ -s "$1" ] && [ -x "$1" ]; }
+runs() {
+  [ -s "$1" ] && [ -x "$1" ]
+}
+
 # $1 a release's directory: whether it was unpacked completely, and its binaries have not changed since
 unpacked() {
   [ -e "$1/.complete" ] && runs "$1/etcd" && runs "$1/etcdctl" &&

@@ -20,21 +20,30 @@ set -eu
 umask 077
 
 # A trap cannot rely on "$@", so the temporary directories stand in a list. A newline alone could be part of a name.
-asides='' separator='//
+asides=''
+separator='//
 '
+
 discard() {
   set --
-  while [ -n "$asides" ]; do set -- "$@" "${asides%%"$separator"*}"; asides=${asides#*"$separator"}; done
+  while [ -n "$asides" ]; do
+    set -- "$@" "${asides%%"$separator"*}"
+    asides=${asides#*"$separator"}
+  done
   rm -rf -- "$@"
 }
 
 # $1 a prefix, $2 a function; then the entries. Calls the function once, with the values of all entries that
 # begin so: one `chown` or `mv` serves many files.
 with() {
-  prefix=$1 call=$2; shift 2
-  for word do
+  prefix=$1
+  call=$2
+  shift 2
+  for word; do
     shift
-    case $word in "$prefix"*) set -- "$@" "${word#*=}" ;; esac
+    case $word in
+      "$prefix"*) set -- "$@" "${word#*=}" ;;
+    esac
   done
   [ $# = 0 ] || "$call" "$@"
 }
@@ -44,14 +53,22 @@ receive() {
   trap discard EXIT
   trap 'trap "" HUP INT TERM; exit 143' HUP INT TERM
   trap '' PIPE
-  for entry do
-    case $entry in sum=*) sum=${entry#*=} ;; need=*) need=${entry#*=} ;; esac
+  for entry; do
+    case $entry in
+      sum=*) sum=${entry#*=} ;;
+      need=*) need=${entry#*=} ;;
+    esac
   done
   with dir= make_directories "$@"
   with aside= unpack "$@"
   with file= verify "$@"
-  for entry do
-    case $entry in owner=*) owner=${entry#*=}; with "$owner=" set_owner "$@" ;; esac
+  for entry; do
+    case $entry in
+      owner=*)
+        owner=${entry#*=}
+        with "$owner=" set_owner "$@"
+        ;;
+    esac
   done
   with file= to_disk "$@"
 }
@@ -61,8 +78,13 @@ put_in_place() {
   former=
   with generations= note_current "$@"
   for kind in file link; do
-    for entry do
-      case $entry in aside=*) aside=${entry#*=}; with "$kind=$aside/" move "$@" ;; esac
+    for entry; do
+      case $entry in
+        aside=*)
+          aside=${entry#*=}
+          with "$kind=$aside/" move "$@"
+          ;;
+      esac
     done
   done
   ! command -v restorecon >/dev/null || with path= relabel "$@"
@@ -71,29 +93,55 @@ put_in_place() {
 }
 
 make_directories() {
-  while [ $# -gt 0 ]; do directory "$1" "$2" "$3"; shift 3; done
+  while [ $# -gt 0 ]; do
+    directory "$1" "$2" "$3"
+    shift 3
+  done
 }
 
 unpack() {
-  for aside do
+  for aside; do
     asides=$asides$aside$separator
-    [ -d "${aside%/*}/" ] || (umask 022; mkdir -p -- "${aside%/*}/")
+    [ -d "${aside%/*}/" ] || (
+      umask 022
+      mkdir -p -- "${aside%/*}/"
+    )
     sweep "${aside%/*}"
   done
   mkdir -- "$@"
-  tar -xmpf - -C / --no-same-owner || { require_room "$need" "$@"; exit 65; }
+  tar -xmpf - -C / --no-same-owner || {
+    require_room "$need" "$@"
+    exit 65
+  }
 }
 
 verify() {
-  got=$(cat -- "$@" | sha256sum)
-  [ "${got%% *}" = "$sum" ] || { echo "the upload arrived with a wrong checksum" >&2; exit 65; }
+  checksum=$(cat -- "$@" | sha256sum)
+  [ "${checksum%% *}" = "$sum" ] || {
+    echo "the upload arrived with a wrong checksum" >&2
+    exit 65
+  }
 }
 
-set_owner() { chown -h -- "$owner" "$@"; }
-to_disk() { sync -- "$@"; }
-move() { mv -f -t "${aside%/*}/" -- "$@"; }
-relabel() { restorecon -- "$@"; }
-note_current() { former=$(readlink -- "$1/current" || :); }
+set_owner() {
+  chown -h -- "$owner" "$@"
+}
+
+to_disk() {
+  sync -- "$@"
+}
+
+move() {
+  mv -f -t "${aside%/*}/" -- "$@"
+}
+
+relabel() {
+  restorecon -- "$@"
+}
+
+note_current() {
+  former=$(readlink -- "$1/current" || :)
+}
 
 # $1 a directory of generations, with the link `current` to one of them. That one stays, and so does `$former`, which
 # the link named before. Only names of 16 hexadecimal digits are removed.
@@ -101,7 +149,9 @@ retire() {
   now=$(readlink -- "$1/current") || return 0
   [ -n "$former" ] && [ "$former" != "$now" ] || return 0
   for old in "$1"/????????????????; do
-    case ${old##*/} in *[!0-9a-f]* | "$now" | "$former") continue ;; esac
+    case ${old##*/} in
+      *[!0-9a-f]* | "$now" | "$former") continue ;;
+    esac
     [ ! -d "$old" ] || [ -L "$old" ] || rm -rf -- "$old"
   done
 }

@@ -24,4 +24,7 @@ while [ $heard = 0 ]; do
   (exec timeout "$4" sh -c 'read -r _' 9>&- >/dev/null 2>&1)
   heard=$?
 done
-[ $heard != 124 ] || { echo "the host received nothing from this computer for $4 s" >&2; exit 1; }
+[ $heard != 124 ] || {
+  echo "the host received nothing from this computer for $4 s" >&2
+  exit 1
+}

@@ -13,7 +13,10 @@ umask 077
 exec 9>>"$1"
 umask 022
 flock -w 5 -s 9 || exit_locked "$2"
-{ ! flock -n -s 7; } 7<"$2" || { echo lost >&2; exit 75; }
+{ ! flock -n -s 7; } 7<"$2" || {
+  echo lost >&2
+  exit 75
+}
 read -r _holder <"$2"
 [ "$_holder" = "$3" ] || exit_locked "$2"
 read -r _self _ </proc/self/stat

@@ -11,15 +11,22 @@
 ask_systemd 2>/dev/null
 installed=$(cat -- "$unit_file" 2>/dev/null)
 named=$(printf '%s\n' "$installed" | sed -n "s|^ *--cert-file=\(/.*\)/$current/.*|\1|p" | head -n 1)
-after "$installed" Environment=ETCDCTL_REMOTE_DIGEST=
-section facts; date +clock=%s.%N
-printf '%s\n' "config=${named:-$config}" "wanted=$rest" "MainPID=$pid" "started=$digest"
+find_value "$installed" Environment=ETCDCTL_REMOTE_DIGEST=
+section facts
+date +clock=%s.%N
+printf '%s\n' "config=${named:-$config}" "wanted=$value" "MainPID=$pid" "started=$digest"
 if cd "${named:-$config}/$current" 2>/dev/null; then
-  section stat; stat -L -c '%n|%a|%U|%G' -- *.crt *.key 2>/dev/null
-  section sums; sha256sum -- *.key 2>/dev/null
+  section stat
+  stat -L -c '%n|%a|%U|%G' -- *.crt *.key 2>/dev/null
+  section sums
+  sha256sum -- *.key 2>/dev/null
   section certificates
-  for f in *.crt; do
-    [ -f "$f" ] && [ "$(stat -L -c %s "$f")" -le 262144 ] && { printf '%s|' "$f"; base64 -w0 <"$f"; echo; }
+  for file in *.crt; do
+    [ -f "$file" ] && [ "$(stat -L -c %s "$file")" -le 262144 ] && {
+      printf '%s|' "$file"
+      base64 -w0 <"$file"
+      echo
+    }
   done
 fi
 section end

@@ -6,16 +6,20 @@
 
 # $1 a test such as -r; then paths. One that does not exist is no matter of permission.
 may() {
-  how=$1; shift
-  for path do
+  how=$1
+  shift
+  for path; do
     test "$how" "$path" && continue
     seen=$path
-    while [ -n "$seen" ] && [ ! -e "$seen" ]; do seen=${seen%/*}; done
+    while [ -n "$seen" ] && [ ! -e "$seen" ]; do
+      seen=${seen%/*}
+    done
     [ "$seen" != "$path" ] && [ -x "$seen/" ] && continue
     printf '%s\n' "$seen"
     exit 0
   done
 }
+
 may -x "$1"
 may -r "$2/ca.crt" "$2/peer-ca.crt" "$2/server.crt" "$2/server.key" "$2/peer.crt" "$2/peer.key"
 for test in -r -w; do

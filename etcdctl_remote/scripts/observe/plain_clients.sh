@@ -27,6 +27,9 @@ while (defined recv($packets, my $ip, 160, 0)) {
   my $line = (substr($tcp, ($header >> 4) * 4) =~ /^[\x14-\x17]\x03/ ? "tls" : "plain") . " $server:$to $client:$from\n";
   print $line if keys %said < 100000 && !$said{$line}++;
 }'
-section before; sockets "$1" || exit
-section packets; perl -e "$watch" "$1" "$2" 2>/dev/null
-section after; sockets "$1"
+section before
+sockets "$1" || exit
+section packets
+perl -e "$watch" "$1" "$2" 2>/dev/null
+section after
+sockets "$1"

@@ -5,6 +5,10 @@
 
 cd "$1" || exit 1
 shift
-for f do
-  [ ! -f "$f" ] || [ "$(stat -L -c %s "$f")" -gt 1048576 ] || { printf '%s|' "$f"; base64 -w0 <"$f"; echo; }
+for file; do
+  [ ! -f "$file" ] || [ "$(stat -L -c %s "$file")" -gt 1048576 ] || {
+    printf '%s|' "$file"
+    base64 -w0 <"$file"
+    echo
+  }
 done

@@ -3,6 +3,6 @@
 # Arguments: the peers' addresses.
 # Writes: nothing.
 
-for peer do
+for peer; do
   ip -o route get "$peer" | sed -n 's/.* src \([^ ]*\).*/\1/p'
 done

@@ -8,15 +8,21 @@
 # that it failed.
 
 exec 3<&0 </dev/null
-limit=$1; shift; left=$#
+limit=$1
+shift
+left=$#
 {
-  for way do
+  for connection; do
     (
-      number=${way%% *} to=${way#* }; to=/dev/tcp/${to% *}/${to##* }
-      if exec 4<>"$to"; then
-        echo "$number open"; read -r <&3
+      number=${connection%% *}
+      target=${connection#* }
+      target=/dev/tcp/${target% *}/${target##* }
+      if exec 4<>"$target"; then
+        echo "$number open"
+        read -r <&3
       else
-        said=$( (exec 4<>"$to") 2>&1 ); said=${said%%$'\n'*}
+        said=$( (exec 4<>"$target") 2>&1)
+        said=${said%%$'\n'*}
         echo "$number ${said##*: }"
       fi 2>/dev/null
     ) &
@@ -25,9 +31,11 @@ limit=$1; shift; left=$#
   # shellcheck disable=SC2046 # a list
   kill $(jobs -p)
 } 2>/dev/null | {
-  said=dialled end=$((SECONDS + limit))
+  said=dialled
+  end=$((SECONDS + limit))
   while [ "$left" != 0 ] && read -r -t "$((end > SECONDS ? end - SECONDS : 1))" line; do
-    said="$said|$line"; left=$((left - 1))
+    said="$said|$line"
+    left=$((left - 1))
   done
   echo "$said"
   cat >/dev/null

@@ -3,5 +3,6 @@
 # Arguments: $1 the seconds; then its arguments.
 # Writes: nothing.
 
-life=$1; shift
+life=$1
+shift
 exec timeout "$life" bash -c "$(cat preflight/dial.bash.sh)" bash "$@"

@@ -11,100 +11,222 @@
 . lib/packaged.sh
 . lib/recorded.sh
 
-user=$1 listening=$2 names=$3 needed=$4 optional=$5 firewalls=$6 sandboxed=$7 sandbox_keys=$8
-others() {
+# $1 a directory, $2 a pattern for the names that belong there
+print_other_names() {
   # shellcheck disable=SC2010 # the names are only shown
   found=$(ls -A -- "$1/" 2>/dev/null | grep -vxE "$2" | head -n 4 | tr '\n' /)
   [ -z "$found" ] || echo "$(stat -L -c '%04a %U:%G' -- "$1") $1//$found"
 }
-ask_systemd 2>/dev/null; basics
-[ "$pid" = 0 ] || { section flags; print_safe "$(tr '\0' '\n' 2>/dev/null <"/proc/$pid/cmdline")"; }
-section id; id -u; id -u "$user" 2>/dev/null
-section recorded; recorded
-section packaged; packaged "$data"
-section os
-# shellcheck source=/dev/null
-(PRETTY_NAME=unknown; . /etc/os-release 2>/dev/null; echo "$PRETTY_NAME"); uname -r
-section init; cat /proc/1/comm; systemctl --version 2>/dev/null | head -n 1
-section missing; for c in $needed; do command -v "$c" >/dev/null || echo "$c"; done
-section have; for c in $optional; do command -v "$c" >/dev/null && echo "$c"; done
-for p in /usr/lib/systemd /lib/systemd; do [ -x $p/systemd-socket-proxyd ] && echo systemd-socket-proxyd; done
-section foreign
-{ [ -e "$unit_file" ] || [ -L "$unit_file" ]; } && ! grep -q ETCDCTL_REMOTE_DIGEST= "$unit_file" 2>/dev/null && echo "$unit_file"
-for p in etcd etcdctl etcdutl; do p=$bin/$p; [ -e "$p" ] && [ ! -L "$p" ] && echo "$p"; done
-section config
-if ! readlink -- "$config/$current" | grep -qxE '[0-9a-f]{16}' && [ "$(readlink -- "$config/$marker")" != identity ]; then
-  others "$config" 'pki|member|identity|etcdctl[.]env|backup[.]sh|etcd[.]conf.*|lost[+]found|[.]etcdctl-remote[.].*'
-  others "$config/${current%/*}" 'current|[0-9a-f]{16}|[.]etcdctl-remote[.].*'
-fi
-section token; sed -n 's/.*--initial-cluster-token=\([^" \\]*\).*/\1/p' "$unit_file" 2>/dev/null
-section sent; for f in "$unit_file" /usr/lib/systemd/system/etcd.service.d/*.conf /run/systemd/system/etcd.service.d/*.conf \
-  "$unit_file".d/*.conf; do
-  sed -n 's/^[^#]*--data-dir=\([^" \\]*\).*/\1/p' "$f" 2>/dev/null | while read -r there; do
-    [ "${there%/}" = "$data" ] || [ "$there" -ef "$data" ] || echo "$f $([ -d "$there/member" ] && echo member || echo nothing) ${there%/}"
+
+describe_system() {
+  section id
+  id -u
+  id -u "$user" 2>/dev/null
+  section recorded
+  recorded
+  section packaged
+  packaged "$data"
+  section os
+  # shellcheck source=/dev/null
+  (
+    PRETTY_NAME=unknown
+    . /etc/os-release 2>/dev/null
+    echo "$PRETTY_NAME"
+  )
+  uname -r
+  section init
+  cat /proc/1/comm
+  systemctl --version 2>/dev/null | head -n 1
+}
+
+describe_programs() {
+  section missing
+  for tool in $needed; do
+    command -v "$tool" >/dev/null || echo "$tool"
   done
-done
-section owners; for p in "$data" "$wal"; do
-  [ -d "$p" ] || continue
-  [ ! -L "$p" ] || p=$p/
-  # What tasks moved aside, or prepared and left, is root's: etcd never looks there.
-  find "$p" -maxdepth 3 \( -name lost+found -o -name 'moved-aside.*' -o -name restored -o -name restored.new \) -prune \
-    -o ! -user "$user" -print0 2>/dev/null | tr '\n\0' '?\n' | head -n 1
-done
-section listen; found=$(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | grep -E "$listening"); printf '%s\n' "$found"
-section sockets; if [ -n "$found" ]; then
-  inodes=$(printf '%s\n' "$found" | while read -r _ _ _ _ _ _ _ _ _ inode _; do printf '|socket:.%s[]]' "$inode"; done)
-  # shellcheck disable=SC2010 # one process reads all links
-  ls -l /proc/[0-9]*/fd 2>/dev/null | grep -E "^/proc/${inodes}" | while read -r first rest; do
-    case $first in
-      /proc/*) p=${first#/proc/}; p=${p%%/*} ;;
-      *) printf '%s %s %s\n' "${rest##*socket:}" "$p" "$(cat "/proc/$p/comm" 2>/dev/null)" ;;
+  section have
+  for tool in $optional; do
+    command -v "$tool" >/dev/null && echo "$tool"
+  done
+  for path in /usr/lib/systemd /lib/systemd; do
+    [ -x $path/systemd-socket-proxyd ] && echo systemd-socket-proxyd
+  done
+}
+
+describe_foreign_files() {
+  section foreign
+  { [ -e "$unit_file" ] || [ -L "$unit_file" ]; } && ! grep -q ETCDCTL_REMOTE_DIGEST= "$unit_file" 2>/dev/null && echo "$unit_file"
+  for path in "$bin/etcd" "$bin/etcdctl" "$bin/etcdutl"; do
+    [ -e "$path" ] && [ ! -L "$path" ] && echo "$path"
+  done
+  section config
+  if ! readlink -- "$config/$current" | grep -qxE '[0-9a-f]{16}' && [ "$(readlink -- "$config/$marker")" != identity ]; then
+    print_other_names "$config" 'pki|member|identity|etcdctl[.]env|backup[.]sh|etcd[.]conf.*|lost[+]found|[.]etcdctl-remote[.].*'
+    print_other_names "$config/${current%/*}" 'current|[0-9a-f]{16}|[.]etcdctl-remote[.].*'
+  fi
+  section token
+  sed -n 's/.*--initial-cluster-token=\([^" \\]*\).*/\1/p' "$unit_file" 2>/dev/null
+}
+
+describe_data() {
+  section sent
+  for file in "$unit_file" /usr/lib/systemd/system/etcd.service.d/*.conf /run/systemd/system/etcd.service.d/*.conf \
+    "$unit_file".d/*.conf; do
+    sed -n 's/^[^#]*--data-dir=\([^" \\]*\).*/\1/p' "$file" 2>/dev/null | while read -r unit_data; do
+      [ "${unit_data%/}" = "$data" ] || [ "$unit_data" -ef "$data" ] || echo "$file $([ -d "$unit_data/member" ] && echo member || echo nothing) ${unit_data%/}"
+    done
+  done
+  section owners
+  for path in "$data" "$wal"; do
+    [ -d "$path" ] || continue
+    [ ! -L "$path" ] || path=$path/
+    # What tasks moved aside, or prepared and left, is root's: etcd never looks there.
+    find "$path" -maxdepth 3 \( -name lost+found -o -name 'moved-aside.*' -o -name restored -o -name restored.new \) -prune \
+      -o ! -user "$user" -print0 2>/dev/null | tr '\n\0' '?\n' | head -n 1
+  done
+}
+
+describe_listeners() {
+  section listen
+  found=$(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | grep -E "$listening")
+  printf '%s\n' "$found"
+  section sockets
+  if [ -n "$found" ]; then
+    inodes=$(printf '%s\n' "$found" | while read -r _ _ _ _ _ _ _ _ _ inode _; do
+      printf '|socket:.%s[]]' "$inode"
+    done)
+    # shellcheck disable=SC2010 # one process reads all links
+    ls -l /proc/[0-9]*/fd 2>/dev/null | grep -E "^/proc/${inodes}" | while read -r first rest; do
+      case $first in
+        /proc/*)
+          holder=${first#/proc/}
+          holder=${holder%%/*}
+          ;;
+        *) printf '%s %s %s\n' "${rest##*socket:}" "$holder" "$(cat "/proc/$holder/comm" 2>/dev/null)" ;;
+      esac
+    done
+  fi
+  section last
+  [ -z "$found" ] || systemctl show -p ExecMainPID --value etcd.service 2>/dev/null
+}
+
+describe_disks() {
+  section places
+  set --
+  for path in "$data" "${wal:-$data}" "$config" "$bin" "$releases" "${unit_file%/*}"; do
+    while [ ! -e "$path" ]; do
+      path=${path%/*}
+      path=${path:-/}
+    done
+    set -- "$@" "$path"
+  done
+  space=$(df -Pk -- "$@" | sed 1d)
+  printf '%s\n' "$space"
+  section inodes
+  df -Pi -- "$@" | sed 1d
+  section types
+  stat -f -c %T -- "$@"
+  section mounts
+  while read -r _ mount type options _; do
+    case $space$nl in
+      *"% $mount$nl"*) echo "$mount $type $options" ;;
     esac
+  done </proc/self/mounts
+}
+
+describe_sandbox() {
+  section links
+  for path in $sandboxed; do
+    echo "$path $(readlink -m -- "$path")"
   done
-fi
-section last; [ -z "$found" ] || systemctl show -p ExecMainPID --value etcd.service 2>/dev/null
-section places; set --
-for p in "$data" "${wal:-$data}" "$config" "$bin" "$releases" "${unit_file%/*}"; do
-  while [ ! -e "$p" ]; do p=${p%/*}; p=${p:-/}; done
-  set -- "$@" "$p"
-done
-space=$(df -Pk -- "$@" | sed 1d); printf '%s\n' "$space"
-section inodes; df -Pi -- "$@" | sed 1d
-section types; stat -f -c %T -- "$@"
-section mounts
-while read -r _ mount type options _; do
-  case $space$nl in *"% $mount$nl"*) echo "$mount $type $options" ;; esac
-done </proc/self/mounts
-section links; for p in $sandboxed; do echo "$p $(readlink -m -- "$p")"; done
-section closed
-# shellcheck disable=SC2086 # a list
-closed "$user" $sandboxed 2>/dev/null
-section dropins; for d in /usr/lib/systemd/system /run/systemd/system "${unit_file%/*}"; do
-  grep -shE "^($sandbox_keys|SupplementaryGroups) *=" "$d/${unit_file##*/}.d"/*.conf
-done
-section memory; grep -E '^(MemTotal|MemAvailable):' /proc/meminfo
-section files; sed -n 's/^Max open files  *[^ ]*  *\([^ ]*\).*/\1/p' /proc/1/limits
-section addresses; if command -v ip >/dev/null; then
-  ip -o addr show | while read -r _ name family address _; do case $family in inet*) echo "$name $address" ;; esac; done
-else
-  before=; while read -r a b _; do
-    case $a in '|--') before=$b ;; esac
-    case "$a $b" in "/32 host") echo "- $before" ;; esac
-  done </proc/net/fib_trie
-  while read -r a _ _ _ _ name; do
-    echo "$name $(echo "$a" | sed 's/..../&:/g;s/:$//')"
-  done </proc/net/if_inet6 2>/dev/null
-fi
-section names
-# All at once: a name server that is down takes seconds for each.
-[ -z "$names" ] || for n in $names; do
-  echo "$n $(timeout 8 getent ahosts "$n" | while read -r a _; do printf '%s ' "$a"; done)" &
-done | sort
-section hosts; for n in $names; do grep -niwF -e "$n" /etc/hosts 2>/dev/null; done | sort -un
-[ -z "$names" ] || sed -n 's/^#.* \(\/etc\/cloud\/templates\/[a-z.]*\).*/0:\1/p' /etc/hosts
-section firewalls
-# shellcheck disable=SC2086 # a list
-systemctl is-active $firewalls 2>/dev/null
-section proxies; systemctl show-environment 2>/dev/null | sed -n 's/^\([a-zA-Z]*_[pP][rR][oO][xX][yY]\)=.*/\1/p'
-section selinux; cat /sys/fs/selinux/enforce 2>/dev/null
+  section closed
+  # shellcheck disable=SC2086 # a list
+  closed "$user" $sandboxed 2>/dev/null
+  section dropins
+  for folder in /usr/lib/systemd/system /run/systemd/system "${unit_file%/*}"; do
+    grep -shE "^($sandbox_keys|SupplementaryGroups) *=" "$folder/${unit_file##*/}.d"/*.conf
+  done
+}
+
+describe_limits() {
+  section memory
+  grep -E '^(MemTotal|MemAvailable):' /proc/meminfo
+  section files
+  sed -n 's/^Max open files  *[^ ]*  *\([^ ]*\).*/\1/p' /proc/1/limits
+}
+
+describe_addresses() {
+  section addresses
+  if command -v ip >/dev/null; then
+    ip -o addr show | while read -r _ name family address _; do
+      case $family in
+        inet*) echo "$name $address" ;;
+      esac
+    done
+  else
+    before=
+    while read -r first second _; do
+      case $first in
+        '|--') before=$second ;;
+      esac
+      case "$first $second" in
+        "/32 host") echo "- $before" ;;
+      esac
+    done </proc/net/fib_trie
+    while read -r address _ _ _ _ name; do
+      echo "$name $(echo "$address" | sed 's/..../&:/g;s/:$//')"
+    done </proc/net/if_inet6 2>/dev/null
+  fi
+}
+
+describe_names() {
+  section names
+  # All at once: a name server that is down takes seconds for each.
+  [ -z "$names" ] || for host_name in $names; do
+    echo "$host_name $(timeout 8 getent ahosts "$host_name" | while read -r address _; do
+      printf '%s ' "$address"
+    done)" &
+  done | sort
+  section hosts
+  for host_name in $names; do
+    grep -niwF -e "$host_name" /etc/hosts 2>/dev/null
+  done | sort -un
+  [ -z "$names" ] || sed -n 's/^#.* \(\/etc\/cloud\/templates\/[a-z.]*\).*/0:\1/p' /etc/hosts
+}
+
+describe_restrictions() {
+  section firewalls
+  # shellcheck disable=SC2086 # a list
+  systemctl is-active $firewalls 2>/dev/null
+  section proxies
+  systemctl show-environment 2>/dev/null | sed -n 's/^\([a-zA-Z]*_[pP][rR][oO][xX][yY]\)=.*/\1/p'
+  section selinux
+  cat /sys/fs/selinux/enforce 2>/dev/null
+}
+
+user=$1
+listening=$2
+names=$3
+needed=$4
+optional=$5
+firewalls=$6
+sandboxed=$7
+sandbox_keys=$8
+ask_systemd 2>/dev/null
+basics
+[ "$pid" = 0 ] || {
+  section flags
+  print_safe "$(tr '\0' '\n' 2>/dev/null <"/proc/$pid/cmdline")"
+}
+describe_system
+describe_programs
+describe_foreign_files
+describe_data
+describe_listeners
+describe_disks
+describe_sandbox
+describe_limits
+describe_addresses
+describe_names
+describe_restrictions
 exit 0

@@ -8,8 +8,15 @@
 
 . lib/as_owner.sh
 
-p=/$1; while [ ! -d "$p" ]; do p=${p%/*}; p=${p:-/}; done
-up=$(dirname -- "$p")
-if [ "$p" != / ] && [ "$(stat -c %d -- "$p")" = "$(stat -c %d -- "$up")" ]; then p=$up; fi
-shift; set -- "$p" "$@"
+path=/$1
+while [ ! -d "$path" ]; do
+  path=${path%/*}
+  path=${path:-/}
+done
+parent=$(dirname -- "$path")
+if [ "$path" != / ] && [ "$(stat -c %d -- "$path")" = "$(stat -c %d -- "$parent")" ]; then
+  path=$parent
+fi
+shift
+set -- "$path" "$@"
 as_owner "$1" sh -c "$(cat preflight/fsync.owner.sh)" sh "$@"

@@ -4,13 +4,24 @@
 # With the target `-`, connections wait in the kernel's queue.
 # Writes: no file; it occupies the ports.
 
-for p in /usr/lib/systemd /lib/systemd; do [ -x $p/systemd-socket-proxyd ] && proxyd=$p/systemd-socket-proxyd; done
-exec 3<&0; life=$1; shift; wanted=$#
+for folder in /usr/lib/systemd /lib/systemd; do
+  [ -x $folder/systemd-socket-proxyd ] && proxyd=$folder/systemd-socket-proxyd
+done
+exec 3<&0
+life=$1
+shift
+wanted=$#
 {
-  for door do
-    at=${door% *} to=${door##* }
-    if [ "$to" = - ]; then set -- sleep "$life"; else set -- "$proxyd" "$to"; fi
-    systemd-socket-activate -l "$at" "$@" </dev/null 3<&- 2>&1 & pids="$pids $!"
+  for listener; do
+    address=${listener% *}
+    target=${listener##* }
+    if [ "$target" = - ]; then
+      set -- sleep "$life"
+    else
+      set -- "$proxyd" "$target"
+    fi
+    systemd-socket-activate -l "$address" "$@" </dev/null 3<&- 2>&1 &
+    pids="$pids $!"
   done
   timeout "$life" cat <&3 >/dev/null
   # shellcheck disable=SC2086 # a list
@@ -19,10 +30,18 @@ exec 3<&0; life=$1; shift; wanted=$#
   said=
   while read -r line; do
     case $line in
-      'Listening on '*) said="$said|"; wanted=$((wanted - 1)) ;;
-      'Failed to listen on '*) said="$said|${line#Failed to listen on }"; wanted=$((wanted - 1)) ;;
+      'Listening on '*)
+        said="$said|"
+        wanted=$((wanted - 1))
+        ;;
+      'Failed to listen on '*)
+        said="$said|${line#Failed to listen on }"
+        wanted=$((wanted - 1))
+        ;;
       *) continue ;;
     esac
-    if [ $wanted = 0 ]; then echo "doors$said"; fi
+    if [ $wanted = 0 ]; then
+      echo "doors$said"
+    fi
   done
 }

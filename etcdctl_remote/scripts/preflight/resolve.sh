@@ -3,5 +3,7 @@
 # Arguments: the names.
 # Writes: nothing.
 
-for name do timeout 8 getent ahosts "$name"; done
+for name; do
+  timeout 8 getent ahosts "$name"
+done
 exit 0

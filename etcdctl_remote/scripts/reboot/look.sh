@@ -12,7 +12,12 @@ echo "boot $boot $(set -- ${stat##*) } && echo "${20}")"
 if [ $# != 0 ]; then
   stat -f -c 'filesystem %T' -- "$@" 2>/dev/null
   # It also exits 1 on an error, which costs a needless reboot at worst.
-  if command -v needs-restarting >/dev/null; then needs-restarting -r >/dev/null 2>&1 || echo needed
-  elif [ -d /var/lib/rpm ] && [ ! -d /var/lib/dpkg ]; then echo unknown; fi
+  if command -v needs-restarting >/dev/null; then
+    needs-restarting -r >/dev/null 2>&1 || echo needed
+  elif [ -d /var/lib/rpm ] && [ ! -d /var/lib/dpkg ]; then
+    echo unknown
+  fi
 fi
-case $(systemctl list-jobs --plain --no-legend etcd.service) in *waiting*) echo booting ;; esac
+case $(systemctl list-jobs --plain --no-legend etcd.service) in
+  *waiting*) echo booting ;;
+esac

@@ -5,14 +5,18 @@
 #
 # The files are named TERM-INDEX.snap, both in 16 hexadecimal digits, so they compare as texts.
 
-n=0
+tries=0
 while :; do
   for file in "$1"/member/snap/*.snap; do
-    index=${file%.snap} index=${index##*-}
+    index=${file%.snap}
+    index=${index##*-}
     # shellcheck disable=SC3012 # dash has `>`, as POSIX has since 2024
     [ ! -e "$file" ] || [ ! "$index" \> "$2" ] || exit 0
   done
-  n=$((n + 1))
-  [ "$n" -lt 150 ] || { echo "no snapshot beyond index $2 in $1/member/snap within 15 s" >&2; exit 1; }
+  tries=$((tries + 1))
+  [ "$tries" -lt 150 ] || {
+    echo "no snapshot beyond index $2 in $1/member/snap within 15 s" >&2
+    exit 1
+  }
   sleep 0.1
 done

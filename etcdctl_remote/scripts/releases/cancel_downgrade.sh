@@ -6,4 +6,6 @@
 . lib/login.sh
 log_in "$@"
 status=$("$@" endpoint status -w json) || exit
-case $status in *'"enabled":true'*) exec "$@" downgrade cancel >/dev/null ;; esac
+case $status in
+  *'"enabled":true'*) exec "$@" downgrade cancel >/dev/null ;;
+esac

@@ -3,5 +3,6 @@
 # Arguments: $1 the user; then etcdutl and its arguments.
 # Writes: nothing of its own; etcdutl opens the member's data.
 
-user=$1; shift
+user=$1
+shift
 (exec runuser -u "$user" -- "$@" 9>&-)

@@ -5,7 +5,10 @@
 
 . lib/login.sh
 log_in "$@"
-to=$1; shift
+version=$1
+shift
 status=$("$@" endpoint status -w json) || exit
-case $status in *'"enabled":true,"targetVersion":"'"$to".0'"'*) exit 0 ;; esac
-"$@" downgrade validate "$to" >/dev/null && exec "$@" downgrade enable "$to" >/dev/null
+case $status in
+  *'"enabled":true,"targetVersion":"'"$version".0'"'*) exit 0 ;;
+esac
+"$@" downgrade validate "$version" >/dev/null && exec "$@" downgrade enable "$version" >/dev/null

@@ -11,17 +11,26 @@
 . lib/compressed.sh
 . lib/login.sh
 log_in "$@"
-own=$1 need=$2; shift 2
+own=$1
+need=$2
+shift 2
 umask 077
 mkdir -p -- "$own" || exit 1
 rm -rf -- "$own"/snapshot.*
 find /var/tmp -maxdepth 1 -type d -user 0 -name 'etcdctl-remote-snapshot.*' -exec rm -rf -- {} + 2>/dev/null
 free=$(df --output=avail -B1 -- "$own" | tail -n 1) || exit
-[ "$free" -ge "$need" ] || { echo "$own has $free bytes free, and $need are needed" >&2; exit 1; }
+[ "$free" -ge "$need" ] || {
+  echo "$own has $free bytes free, and $need are needed" >&2
+  exit 1
+}
 place=$(mktemp -d "$own/snapshot.XXXXXX") || exit 1
 trap 'rm -rf -- "$place"' EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 1' HUP INT TERM PIPE
 "$@" --dial-timeout=5s --command-timeout=1h snapshot save "$place/db" >/dev/null || exit
-tool=${1%ctl}utl; [ -x "$tool" ] || tool=$1
-said=$("$tool" snapshot status "$place/db" 2>&1) || { echo "the saved snapshot cannot be read: $said" >&2; exit 1; }
+tool=${1%ctl}utl
+[ -x "$tool" ] || tool=$1
+said=$("$tool" snapshot status "$place/db" 2>&1) || {
+  echo "the saved snapshot cannot be read: $said" >&2
+  exit 1
+}
 compressed <"$place/db"

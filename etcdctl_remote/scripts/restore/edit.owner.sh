@@ -6,7 +6,9 @@
 . lib/piped.sh
 . lib/temporary_etcd.sh
 
-place=$1/restored.new tool=$3 programs=${3%/*}
+place=$1/restored.new
+tool=$3
+programs=${3%/*}
 make_place
 require_room "$5"
 cd -- "$place" || exit 1
@@ -27,7 +29,11 @@ while IFS= read -r request; do
   printf '\n%s\n\n\n' "$request" | ask --command-timeout=60s txn >/dev/null || exit 1
 done <requests
 if [ -n "$user" ]; then
-  if ask user get "$user" >/dev/null 2>&1; then verb=passwd; else verb=add; fi
+  if ask user get "$user" >/dev/null 2>&1; then
+    verb=passwd
+  else
+    verb=add
+  fi
   printf '%s\n' "$password" | ask --command-timeout=60s user "$verb" --interactive=false "$user" >/dev/null || exit 1
   ask --command-timeout=60s user grant-role "$user" root >/dev/null || exit 1
 fi

@@ -3,32 +3,58 @@
 # Arguments: those of `restore/prepare.sh`.
 # Writes: `restored.new`, then `restored`; removes former ones.
 
-data=$1 wal=$2 size=$4 margin=$5; shift 5
+failed() {
+  code=$?
+  [ "$code" -lt 129 ] || {
+    echo "the restore was killed by signal $((code - 128)), possibly for lack of memory" >&2
+    exit 1
+  }
+  printf '%s\n' "$said" >&2
+  case $said in
+    *"no space left"*) exit 28 ;;
+    *) exit 65 ;;
+  esac
+}
+
+data=$1
+wal=$2
+size=$4
+margin=$5
+shift 5
 umask 077
-new=$data/restored.new log=${wal:+$wal/restored.new}
+new=$data/restored.new
+log=${wal:+$wal/restored.new}
 rm -rf -- "$data/restored" "$new" ${wal:+"$wal/restored" "$log"} || exit 1
-free=$(df -Pk -- "$data/" | { read -r _; read -r _ _ _ free _; echo "$free"; })
+free=$(df -Pk -- "$data/" | {
+  read -r _
+  read -r _ _ _ free _
+  echo "$free"
+})
 need=$(((size * 2 + margin) / 1024))
-[ "$free" -ge "$need" ] || { echo "$data has $free KiB free, $need KiB are needed" >&2; exit 28; }
+[ "$free" -ge "$need" ] || {
+  echo "$data has $free KiB free, $need KiB are needed" >&2
+  exit 28
+}
 trap 'rm -rf -- "$new" $log' EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
 mkdir -- "$new" ${wal:+"$log"} && gzip -cdf | cat >"$new/snapshot" || exit 28
-failed() {
-  code=$?
-  [ "$code" -lt 129 ] || { echo "the restore was killed by signal $((code - 128)), possibly for lack of memory" >&2; exit 1; }
-  printf '%s\n' "$said" >&2
-  case $said in *"no space left"*) exit 28 ;; *) exit 65 ;; esac
-}
 tool=$1
-for word do
+for word; do
   shift
-  case $word in --raise-revision=*)
-    above=${word#*:} by=${word#*=} by=${by%:*}
-    said=$("$tool" snapshot status "$new/snapshot" -w json 2>&1) || failed
-    revision=$(printf '%s\n' "$said" | tr ',{}' '\n' | sed -n 's/^"revision"://p')
-    [ "$revision" -ge 0 ] 2>/dev/null || { echo "$tool does not report the revision of the snapshot: $said" >&2; exit 1; }
-    [ $((above - revision)) -le "$by" ] || by=$((above - revision))
-    word=--bump-revision=$by ;;
+  case $word in
+    --raise-revision=*)
+      above=${word#*:}
+      bump=${word#*=}
+      bump=${bump%:*}
+      said=$("$tool" snapshot status "$new/snapshot" -w json 2>&1) || failed
+      revision=$(printf '%s\n' "$said" | tr ',{}' '\n' | sed -n 's/^"revision"://p')
+      [ "$revision" -ge 0 ] 2>/dev/null || {
+        echo "$tool does not report the revision of the snapshot: $said" >&2
+        exit 1
+      }
+      [ $((above - revision)) -le "$bump" ] || bump=$((above - revision))
+      word=--bump-revision=$bump
+      ;;
   esac
   set -- "$@" "$word"
 done

@@ -17,10 +17,10 @@ hand_over "$1" && { [ -z "$2" ] || hand_over "$2"; } || exit 1
 [ -d "$1" ] || exit 0
 as_owner "$1" sh -c "$(cat restore/put_back_out.owner.sh)" sh "$@" || exit
 [ -d "$1/$4" ] || exit 0
-whose=$1/$4/etcdctl-remote.identity
+identity_file=$1/$4/etcdctl-remote.identity
 if [ -e "$1/$4/whole" ]; then
-  if [ -s "$whose" ]; then
-    as_owner "$1" head -c 4096 -- "$whose" >"$6" && ln -sfT "${6##*/}" "$3" || exit 1
+  if [ -s "$identity_file" ]; then
+    as_owner "$1" head -c 4096 -- "$identity_file" >"$6" && ln -sfT "${6##*/}" "$3" || exit 1
   else
     rm -f -- "$3"
   fi

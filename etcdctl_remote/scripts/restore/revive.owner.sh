@@ -6,20 +6,37 @@
 . lib/piped.sh
 . lib/temporary_etcd.sh
 
-data=$1 wal=$2 programs=$3 root=$4 last=$5 at=$6 record=$7 copy=$8
-place=$data/$copy log=${wal:-$data/member}/wal
+data=$1
+wal=$2
+programs=$3
+root=$4
+last=$5
+offset=$6
+record=$7
+copy=$8
+place=$data/$copy
+log=${wal:-$data/member}/wal
 spare=65536
 if [ "$copy" != restored.new ]; then
   # A backup holds no lock of the host, and the member may run and need room.
   spare=262144
   exec 5<"$data/member"
-  flock -n 5 || { echo "another backup is copying $data" >&2; exit 1; }
+  flock -n 5 || {
+    echo "another backup is copying $data" >&2
+    exit 1
+  }
 fi
 make_place
-need=$(du -skL -- "$data/member/snap" "$log" | { n=$spare; while read -r size _; do n=$((n + size)); done; echo "$n"; })
+need=$(du -skL -- "$data/member/snap" "$log" | {
+  total=$spare
+  while read -r size _; do
+    total=$((total + size))
+  done
+  echo "$total"
+})
 require_room "$need"
 mkdir -- "$place/member" || exit 1
 cp -aL --reflink=auto -- "$data/member/snap" "$log" "$place/member/" || exit 1
-printf %s "$record" | base64 -d | dd of="$place/member/wal/$last" bs=1 seek="$at" conv=notrunc 2>/dev/null || exit 1
+printf %s "$record" | base64 -d | dd of="$place/member/wal/$last" bs=1 seek="$offset" conv=notrunc 2>/dev/null || exit 1
 start_etcd "$root" --force-new-cluster --data-dir="$place" 5<&-
 piped . ask

@@ -15,7 +15,8 @@
 
 require_stopped
 hand_over "$1" && { [ -z "$2" ] || hand_over "$2"; } || exit 1
-identity=/dev/null; [ ! -e "$3" ] || identity=$6
+identity=/dev/null
+[ ! -e "$3" ] || identity=$6
 as_owner "$1" sh -c "$(cat restore/swap_out.owner.sh)" sh "$@" <"$identity" || exit
 [ ! -d "${3%/*}" ] || { printf %s "$7" >"$6" && ln -sfT "${6##*/}" "$3"; } || exit 1
 as_owner "$1" sh -c "$(cat restore/swap_in.owner.sh)" sh "$@"

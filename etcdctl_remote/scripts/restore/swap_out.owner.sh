@@ -7,14 +7,18 @@
 . lib/stopped.sh
 
 require_unlocked "$1"
-log=$data/restored/member; [ -z "$wal" ] || log=$wal/restored
+log=$data/restored/member
+[ -z "$wal" ] || log=$wal/restored
 { [ -d "$data/restored/member" ] && [ -d "$log/wal" ]; } ||
-  { echo "$data/restored is missing: no restored data was prepared" >&2; exit 1; }
+  {
+    echo "$data/restored is missing: no restored data was prepared" >&2
+    exit 1
+  }
 if [ -e "$data/$kept/whole" ]; then
   move_data_to "$made"
 else
-  whose=$data/$kept/etcdctl-remote.identity
-  { mkdir -p -- "$data/$kept" && rm -rf -- "$whose" && cat >"$whose"; } || exit 1
+  identity_file=$data/$kept/etcdctl-remote.identity
+  { mkdir -p -- "$data/$kept" && rm -rf -- "$identity_file" && cat >"$identity_file"; } || exit 1
   move_data_to "$kept"
   : >"$data/$kept/whole" || exit 1
 fi

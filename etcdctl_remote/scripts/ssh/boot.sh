@@ -6,11 +6,14 @@
 #
 # The script runs in a subshell, so that an `exec` or a kill in it still gives 128+N. These lines are joined into
 # one word that any login shell reads alike: they must hold no single quote, backslash or exclamation mark.
+# shellcheck disable=SC2034 # the script reads the variables
 
 umask 022
 cd /
-# shellcheck disable=SC2034 # the script reads them
-asks=$3 stdin=$4 stdout=$5 login=$6
+asks=$3
+stdin=$4
+stdout=$5
+login=$6
 echo "$1"
 echo "$1" >&2
 (eval "$(dd bs="$2" count=1 iflag=fullblock status=none)")

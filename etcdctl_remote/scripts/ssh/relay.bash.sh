@@ -7,8 +7,13 @@
 # Not `wait -n`: it misses a job that ended before it was called.
 
 exec 3<&0 4<>"/dev/tcp/$1/$2" || exit 1
-cat <&4 & answers=$!
-{ cat >&4 || cat; kill "$answers"; } <&3 >/dev/null 2>&1 & requests=$!
+cat <&4 &
+answers=$!
+{
+  cat >&4 || cat
+  kill "$answers"
+} <&3 >/dev/null 2>&1 &
+requests=$!
 wait "$answers" 2>/dev/null
 kill "$requests" 2>/dev/null
 exit 0

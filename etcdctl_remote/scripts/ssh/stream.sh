@@ -9,15 +9,22 @@
 
 exec 3<&0
 : | {
-exec 5<&0 4>/proc/self/fd/0 </dev/null
-setsid sh -c "$2" <&5 3<&- 4>&- 5<&- & p=$!
-{
-  exec 5<&-
-  while read -r n && [ "${n:-0}" -gt 0 ] && dd bs="$n" count=1 iflag=fullblock status=none >&4; do :; done
-  exec 4>&-
-  cat
-  kill -- -$p && sleep "$1" && kill -s KILL -- -$p
-} <&3 >/dev/null 2>&1 & w=$!
-exec 3<&- 4>&- 5<&-
-wait $p; s=$?; kill $w 2>/dev/null; exit $s
+  exec 5<&0 4>/proc/self/fd/0 </dev/null
+  setsid sh -c "$2" <&5 3<&- 4>&- 5<&- &
+  script_pid=$!
+  {
+    exec 5<&-
+    while read -r size && [ "${size:-0}" -gt 0 ] && dd bs="$size" count=1 iflag=fullblock status=none >&4; do
+      :
+    done
+    exec 4>&-
+    cat
+    kill -- -$script_pid && sleep "$1" && kill -s KILL -- -$script_pid
+  } <&3 >/dev/null 2>&1 &
+  reader_pid=$!
+  exec 3<&- 4>&- 5<&-
+  wait $script_pid
+  code=$?
+  kill $reader_pid 2>/dev/null
+  exit $code
 }

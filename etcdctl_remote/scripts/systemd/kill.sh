@@ -9,7 +9,9 @@
 systemctl stop --no-block "$1" || exit
 tries=20
 while [ $((tries -= 1)) -ge 0 ]; do
-  case $(systemctl show -p ActiveState --value "$1") in inactive | failed) exit 0 ;; esac
+  case $(systemctl show -p ActiveState --value "$1") in
+    inactive | failed) exit 0 ;;
+  esac
   sleep 0.05
 done
 systemctl kill --signal=KILL "$1" 2>/dev/null

@@ -9,6 +9,8 @@
 systemctl restart --no-block "$1" || exit
 tries=60
 while [ $((tries -= 1)) -gt 0 ]; do
-  case $(systemctl show -p Job --value "$1") in "" | 0) break ;; esac
+  case $(systemctl show -p Job --value "$1") in
+    "" | 0) break ;;
+  esac
   sleep 0.05
 done

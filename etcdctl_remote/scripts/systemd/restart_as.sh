@@ -9,9 +9,10 @@
 . lib/directory.sh
 
 trap '' HUP INT TERM PIPE
-owner=$1:$1; shift
+owner=$1:$1
+shift
 systemctl stop etcd.service || exit
-for place do
+for place; do
   directory "$place" 00700 "$owner" && hand_over "$place" || exit
 done
 exec systemctl start --no-block etcd.service

@@ -7,7 +7,9 @@
 . lib/lint.sh
 . lib/write.sh
 
-ignorable=$1 name=$2; shift 2
+ignorable=$1
+name=$2
+shift 2
 receive "$@"
 with file= lint_each "$@"
 put_in_place "$@"

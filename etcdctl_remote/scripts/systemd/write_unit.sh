@@ -7,7 +7,10 @@
 . lib/lint.sh
 . lib/write.sh
 
-linted=$1 ignorable=$2 name=$3; shift 3
+linted=$1
+ignorable=$2
+name=$3
+shift 3
 receive "$@"
 [ -z "$linted" ] || with file= lint_each "$@"
 put_in_place "$@"

@@ -3,4 +3,5 @@
 # Arguments: $1 the bytes a second; then those of that script.
 # Writes: nothing.
 
-export LINE_SPEED="$1"; shift
+export LINE_SPEED="$1"
+shift

@@ -160,7 +160,7 @@ def test_only_regular_manifest_files_with_a_backup_are_read(place: Path) -> None
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
-@runs("backups/list")
+@runs("backups/list", "backups/list.owner")
 def test_symlinked_manifest_is_read_with_the_rights_of_the_folder_owner(place: Path) -> None:
     """Who owns the folder could have root read him any file."""
     folder, secret = place / "backups", place / "secret"

@@ -231,6 +231,8 @@ def test_dropping_comments_changes_no_program() -> None:
 
     sent = [scripts._UNSENT.sub("", text) for text in TEXTS.values()]
     assert parsed(sent) == parsed(list(TEXTS.values()))
+    flat = parsed([scripts._INDENTATION.sub("", text) for text in sent])
+    assert [line.lstrip() for line in flat] == [line.lstrip() for line in parsed(sent)]
 
 
 def test_loading_a_missing_script_fails() -> None:

@@ -15,7 +15,7 @@ def member(place):
     return place
 
 
-@runs("data/moved", "data/move_back")
+@runs("data/moved", "data/move_back", "data/move_back.owner")
 @pytest.mark.parametrize("aside", [f"etcd.{DATE}", f"etcd/moved-aside.{DATE}"])
 def test_data_comes_back_once_and_that_of_a_restore_is_not_listed(host, tmp_path, aside):
     host.add("systemctl", "echo inactive")
