@@ -1,0 +1,24 @@
+"""A reader can tell the classes and the folders of the package apart."""
+
+from __future__ import annotations
+
+import ast
+from collections import Counter
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+PACKAGE = ROOT / "etcdctl_remote"
+MODULES = sorted(PACKAGE.rglob("*.py"))
+
+
+def test_no_two_public_classes_have_the_same_name():
+    """A reader who meets the name should not have to look at the imports."""
+    tops = (node for path in MODULES for node in ast.parse(path.read_text("utf-8")).body)
+    names = Counter(node.name for node in tops if isinstance(node, ast.ClassDef) and node.name[0] != "_")
+    assert [name for name, count in names.items() if count > 1] == []
+
+
+def test_every_folder_of_the_package_says_what_it_is_for():
+    """In the docstring of its `__init__.py`."""
+    inits = sorted({path.with_name("__init__.py") for path in MODULES})
+    assert [path for path in inits if not ast.get_docstring(ast.parse(path.read_text("utf-8")))] == []
