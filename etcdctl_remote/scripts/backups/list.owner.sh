@@ -4,10 +4,11 @@
 # Writes: nothing.
 
 for manifest in "$1"/*.json; do
-  [ -f "${manifest%.json}" ] && [ -f "$manifest" ] || continue
+  [ -f "${manifest%.json}" ] || continue
+  [ -f "$manifest" ] || continue
   name=${manifest##*/}
   case $name in
-    *[!A-Za-z0-9._-]*) name=? ;;
+    *[!A-Za-z0-9._-]*) name='?' ;;
   esac
   printf " %s " "$name"
   head -c 65536 -- "$manifest" | tr "\n" " "
