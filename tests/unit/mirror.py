@@ -5,6 +5,7 @@ from __future__ import annotations
 import ssl
 import threading
 from base64 import b64encode
+from contextlib import suppress
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -79,6 +80,10 @@ def serve(
     """Serve a mirror on a free port of the loopback, or of this computer's address in a lab's network."""
 
     class Handler(BaseHTTPRequestHandler):
+        def handle(self) -> None:
+            with suppress(ConnectionError, ssl.SSLError):  # a client may hang up once it has the status
+                super().handle()
+
         def do_GET(self) -> None:
             mirror.answer(self)
 
