@@ -99,7 +99,6 @@ def bucket(kind: str, request: pytest.FixtureRequest, monkeypatch: pytest.Monkey
 def test_large_small_and_empty_objects_round_trip(
     server: int, bucket: Open, source: Path, tmp_path: Path
 ) -> None:
-    """In parts, in one request, and empty."""
     store = bucket(server)
     assert store.sizes() == {}
     small, empty = tmp_path / "small", tmp_path / "empty"
@@ -128,7 +127,6 @@ def test_large_small_and_empty_objects_round_trip(
 def test_upload_refuses_to_overwrite_a_different_object(
     server: int, bucket: Open, source: Path, tmp_path: Path
 ) -> None:
-    """The same again is fine, also where it came in other parts."""
     store, other = bucket(server), tmp_path / "other"
     other.write_bytes(os.urandom(SIZE))
     for path, another in ((source, other), (other, source)):
@@ -163,7 +161,6 @@ def test_upload_works_on_a_bucket_with_object_lock(
 def test_transfers_survive_dropped_connections(
     server: int, bucket: Open, source: Path, tmp_path: Path
 ) -> None:
-    """Three on the way there, three on the way back."""
     there = Relay(server, cuts=[PART // 2, 2 * PART, 4 * PART])
     bucket(there.port).put(NAME, source, nothing)
     back = Relay(server, cuts=[PART // 2, 2 * PART, 4 * PART], back=True)
@@ -176,7 +173,6 @@ def test_transfers_survive_dropped_connections(
 def test_store_outage_leaves_no_partial_file_and_a_retry_succeeds(
     server: int, bucket: Open, source: Path, tmp_path: Path
 ) -> None:
-    """Given up after a while; nothing has the name there, or here, and running again completes it."""
     with pytest.raises(Unreachable, match=r"cannot be .*: Connection refused"):
         bucket(Relay(server, dies=2 * PART).port, patience=QUICK).put(NAME, source, nothing)
     store = bucket(server)
@@ -215,7 +211,6 @@ print(next(line.split()[1] for line in open("/proc/self/status") if line.startsw
 def test_transfer_of_200_mib_uses_less_than_150_mib_of_memory(
     server: int, bucket: Open, tmp_path: Path
 ) -> None:
-    """200 MiB come and go in less than 150."""
     large = tmp_path / "large"
     with large.open("wb") as file:
         file.truncate(200 << 20)

@@ -58,7 +58,6 @@ def there(server: Sshd, where: str = "backups") -> list[str]:
 def test_file_round_trips_with_mode_600_and_full_progress(
     start: Start, ssh_config: Path, source: Path, tmp_path: Path, options: tuple[str, ...]
 ) -> None:
-    """The server hashes what it got, or gives it back where it runs no commands."""
     server = start("nas", SUBSYSTEM, *options)
     known(ssh_config, server)
     store, sent = folder_on(server), list[int]()
@@ -79,7 +78,6 @@ def test_file_round_trips_with_mode_600_and_full_progress(
 
 
 def test_upload_refuses_to_overwrite_a_different_file(start: Start, ssh_config: Path, tmp_path: Path) -> None:
-    """The same again is fine; an empty one is a file, too."""
     server = start("nas", SUBSYSTEM)
     known(ssh_config, server)
     store = folder_on(server)
@@ -114,7 +112,6 @@ class Cutting:
 def test_transfers_resume_after_dropped_connections(
     start: Start, ssh_config: Path, source: Path, tmp_path: Path
 ) -> None:
-    """Three on the way there, three on the way back: it goes on where it was, and every byte is right."""
     server = start("nas", SUBSYSTEM)
     known(ssh_config, server)
     store = folder_on(server)
@@ -130,7 +127,6 @@ def test_transfers_resume_after_dropped_connections(
 def test_server_outage_leaves_no_final_file_and_a_retry_succeeds(
     start: Start, ssh_config: Path, source: Path, tmp_path: Path
 ) -> None:
-    """Given up after a few tries; nothing has the final name, and running again completes it."""
     server = start("nas", SUBSYSTEM)
     known(ssh_config, server)
     store = folder_on(server)
@@ -152,7 +148,6 @@ def test_server_outage_leaves_no_final_file_and_a_retry_succeeds(
 
 
 def test_upload_removes_only_stale_partial_backups(start: Start, ssh_config: Path, tmp_path: Path) -> None:
-    """A day later; no stranger's file is touched."""
     server = start("nas", SUBSYSTEM)
     known(ssh_config, server)
     place = server.folder / "backups"
@@ -167,7 +162,6 @@ def test_upload_removes_only_stale_partial_backups(start: Start, ssh_config: Pat
 
 
 def test_an_unknown_host_key_is_refused(start: Start, ssh_config: Path, tmp_path: Path) -> None:
-    """As that of a node is, and at once."""
     server = start("nas", SUBSYSTEM)
     known(ssh_config, server)
     server.known_hosts.write_text("")
@@ -176,7 +170,6 @@ def test_an_unknown_host_key_is_refused(start: Start, ssh_config: Path, tmp_path
 
 
 def test_store_is_reached_through_proxy_jump(start: Start, ssh_config: Path, tmp_path: Path) -> None:
-    """The operator's own ProxyJump leads to a store, too."""
     server, bastion = start("nas", SUBSYSTEM), start("bastion")
     share_keys(server, bastion)
     known(
@@ -192,7 +185,6 @@ def test_store_is_reached_through_proxy_jump(start: Start, ssh_config: Path, tmp
 def test_missing_sftp_subsystem_or_parent_folder_is_reported(
     start: Start, ssh_config: Path, tmp_path: Path
 ) -> None:
-    """No SFTP, no folder to lie in, a full disk: where, what, and a way out."""
     (tmp_path / "one").write_bytes(b"one")
     server = start("plain")
     known(ssh_config, server)

@@ -72,8 +72,6 @@ def test_default_timeout_detects_a_frozen_peer_before_the_lock_expires() -> None
 
 
 def test_silent_command_on_a_responsive_peer_completes(server: Sshd, connect: Connect) -> None:
-    """Silence of the command is not silence of the peer: it answers, on a busy machine within some seconds."""
-
     def answers(seconds: float) -> bool:
         host = connect(server, patience=replace(PATIENT, ask_after=0.5, lost_after=seconds)).hosts["n1"]
         with suppress(ConnectionLost):
@@ -85,7 +83,6 @@ def test_silent_command_on_a_responsive_peer_completes(server: Sshd, connect: Co
 
 
 def test_cut_link_during_a_command_raises_connection_lost(server: Sshd, host: SshHost) -> None:
-    """The session's process dies: ConnectionLost at once, with the step's name, not an exit code."""
     step = under_way(lambda: signal_sessions(server, signal.SIGKILL))
     with pytest.raises(ConnectionLost, match="during: a long step") as caught:
         host.run(step)
@@ -93,7 +90,6 @@ def test_cut_link_during_a_command_raises_connection_lost(server: Sshd, host: Ss
 
 
 def test_every_call_after_a_cut_link_raises_connection_lost(server: Sshd, host: SshHost) -> None:
-    """Everything on a dead connection says that it is dead."""
     signal_sessions(server, signal.SIGKILL)
     for attempt in (
         lambda: host.run(SLEEP),
@@ -106,7 +102,6 @@ def test_every_call_after_a_cut_link_raises_connection_lost(server: Sshd, host: 
 
 
 def test_cut_link_ends_a_stream(server: Sshd, host: SshHost) -> None:
-    """A stream does not end as if it were complete."""
     stream = host.lines(Command("echo one; sleep 600", root=False, writes=False))
     assert next(stream) == "one"
     signal_sessions(server, signal.SIGKILL)
@@ -115,7 +110,6 @@ def test_cut_link_ends_a_stream(server: Sshd, host: SshHost) -> None:
 
 
 def test_refused_connection_names_the_port_and_sshd(server: Sshd, connect: Connect) -> None:
-    """A refused connection names the address, the port and what to look at."""
     server.stop()
     with pytest.raises(
         Unreachable, match=f"cannot connect to .*:{server.port}: Connection refused"
@@ -126,7 +120,6 @@ def test_refused_connection_names_the_port_and_sshd(server: Sshd, connect: Conne
 
 
 def test_silent_server_fails_at_the_connect_timeout(server: Sshd, connect: Connect) -> None:
-    """A port that accepts and stays silent ends within the connect timeout, and is told so."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         began = time.monotonic()
         with pytest.raises(Unreachable, match="the port is open, but there was no response for 1 s"):
@@ -144,7 +137,6 @@ def test_silent_server_fails_at_the_connect_timeout(server: Sshd, connect: Conne
 def test_stalled_handshake_reports_the_stage_reached(
     server: Sshd, connect: Connect, said: bytes, seen: str
 ) -> None:
-    """How far it came is told in our words, not in a library's."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         open_ones: list[socket.socket] = []
 

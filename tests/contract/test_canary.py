@@ -74,7 +74,6 @@ def so_far(canary: Canary) -> CanaryReport:
 
 @pytest.mark.usefixtures("long_timeouts")
 def test_healthy_member_loses_no_writes_and_canary_keys_are_removed(etcd: TlsMember) -> None:
-    """Every write is found again, nothing stopped, and no key and no lease is left."""
     etcd.etcdctl("put", "mine", "stays")
     heard: list[Event] = []
     with with_canary(etcd.session(heard), RESTARTS) as canary:
@@ -90,7 +89,6 @@ def test_healthy_member_loses_no_writes_and_canary_keys_are_removed(etcd: TlsMem
 
 
 def test_writes_are_read_back_across_pages(etcd: TlsMember, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Those of the last page as those of the first."""
     monkeypatch.setattr(operation, "PAGE", 3)
     heard: list[Event] = []
     with with_canary(etcd.session(heard), RESTARTS) as canary:
@@ -99,7 +97,6 @@ def test_writes_are_read_back_across_pages(etcd: TlsMember, monkeypatch: pytest.
 
 
 def test_deleted_and_changed_keys_count_as_lost_writes(etcd: TlsMember) -> None:
-    """A key that is gone, and one that has another value; the reader finds those that go in front of it."""
     heard: list[Event] = []
     with with_canary(etcd.session(heard), RESTARTS) as canary:
         sung(canary)
@@ -111,7 +108,6 @@ def test_deleted_and_changed_keys_count_as_lost_writes(etcd: TlsMember) -> None:
 
 
 def test_paused_member_is_measured_as_a_gap_without_lost_writes(etcd: TlsMember) -> None:
-    """The gap, and the stop of the member, are as long as that took; then it goes on."""
     heard: list[Event] = []
     began = time.monotonic()
     with with_canary(etcd.session(heard), RESTARTS) as canary:
@@ -132,7 +128,6 @@ def test_paused_member_is_measured_as_a_gap_without_lost_writes(etcd: TlsMember)
 def test_member_paused_until_the_end_leaves_lost_writes_unknown(
     etcd: TlsMember, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It counts; what cannot be read back is not called lost, and nobody is waited for longer than is set."""
     monkeypatch.setattr(operation, "END", 0.5)
     heard: list[Event] = []
     with with_canary(etcd.session(heard), RESTARTS) as canary:
@@ -166,7 +161,6 @@ def auth_on(etcd: TlsMember, *users: str) -> Iterator[None]:
 
 
 def test_canary_reports_that_auth_denies_it_and_writes_nothing(etcd: TlsMember) -> None:
-    """The node has no user."""
     heard: list[Event] = []
     with auth_on(etcd), with_canary(etcd.session(heard), RESTARTS) as canary:
         until(lambda: "auth" in canary.trouble)
@@ -175,7 +169,6 @@ def test_canary_reports_that_auth_denies_it_and_writes_nothing(etcd: TlsMember) 
 
 @pytest.mark.usefixtures("long_timeouts")
 def test_canary_works_with_auth_on(etcd: TlsMember) -> None:
-    """By gRPC, where the node's certificate names its user."""
     heard: list[Event] = []
     before = etcd.left()
     with auth_on(etcd, "etcdctl-n1"), with_canary(etcd.session(heard), RESTARTS) as canary:
@@ -215,7 +208,6 @@ def test_canary_does_not_delay_the_shutdown_of_a_member(
 
 @pytest.mark.usefixtures("long_timeouts")
 def test_canary_works_without_the_gateway(programs: Release, tmp_path: Path) -> None:
-    """By gRPC."""
     version = FOR_TESTS[0]
     with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as found:
         heard: list[Event] = []
@@ -227,7 +219,6 @@ def test_canary_works_without_the_gateway(programs: Release, tmp_path: Path) -> 
 def test_canary_reports_a_refused_connection_without_waiting(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """No member, no certificates: a word about it, and no time."""
     cluster = ClusterSpec("demo", Version(3, 6, 14), NODES, tmp_path / "inventory.yaml")
     heard: list[Event] = []
     session = Session(

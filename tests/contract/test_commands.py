@@ -41,7 +41,6 @@ def command(script: str, *args: str, timeout: float = PATIENCE) -> Command:
 
 
 def test_output_of_eight_megabytes_is_exact(host: SshHost, tmp_path: Path) -> None:
-    """Both outputs are read at once, all of it, undecoded."""
     script = 'head -c 8388608 /dev/urandom >"$1"; tee /dev/stderr <"$1"'
     result = host.run(command(script, str(tmp_path / "random")))
     assert len(result.stdout) == 8388608
@@ -49,7 +48,6 @@ def test_output_of_eight_megabytes_is_exact(host: SshHost, tmp_path: Path) -> No
 
 
 def test_input_is_binary_safe(host: SshHost) -> None:
-    """Every byte value goes in and comes out, with and without a thread for the input."""
     for size in (1, 100_000, 3_000_000):
         data = (bytes(range(256)) * (size // 256 + 1))[:size]
         assert host.run(command("cat"), data).stdout == data
@@ -57,7 +55,6 @@ def test_input_is_binary_safe(host: SshHost) -> None:
 
 
 def test_progress_callback_counts_every_input_byte(host: SshHost) -> None:
-    """`sent` hears of every byte."""
     sizes: list[int] = []
     host.run(command("sha256sum"), b"x" * 1_000_000, sent=sizes.append)
     assert sum(sizes) == 1_000_000
@@ -65,14 +62,11 @@ def test_progress_callback_counts_every_input_byte(host: SshHost) -> None:
 
 
 def test_unread_input_does_not_block_the_command(host: SshHost) -> None:
-    """Input nobody reads blocks nothing; the exit code tells."""
     result = host.run(command("exit 7"), b"x" * 9_000_000, check=False)
     assert result.exit == 7
 
 
 def test_input_may_be_closed_once_run_returns(host: SshHost) -> None:
-    """A command that stops reading early leaves no thread that still reads the input."""
-
     class Slow(io.BytesIO):
         def read(self, size: int | None = -1, /) -> bytes:
             time.sleep(0.01)
@@ -84,13 +78,11 @@ def test_input_may_be_closed_once_run_returns(host: SshHost) -> None:
 
 
 def test_arguments_are_never_read_by_a_shell(host: SshHost) -> None:
-    """Quotes, dollars, backslashes, newlines: as given."""
     assert host.run(command('printf %s "$1"', ODD)).text == ODD
 
 
 @pytest.mark.parametrize("shell", ["sh", "bash", "dash", "zsh", "tcsh", "fish"])
 def test_command_runs_the_same_in_every_login_shell(start: Start, connect: Connect, shell: str) -> None:
-    """The line means the same to each shell, though it chatters at login."""
     path = shutil.which(shell)
     if path is None:
         pytest.skip(f"{shell} is not installed: `scripts/setup test` installs it")
@@ -101,7 +93,6 @@ def test_command_runs_the_same_in_every_login_shell(start: Start, connect: Conne
 
 
 def test_command_does_not_inherit_the_login_environment(start: Start, connect: Connect) -> None:
-    """No proxy, no locale, no PATH, no umask of the login is seen by a command."""
     server = start("env", "SetEnv http_proxy=http://x LANG=de_DE.UTF-8 LC_ALL=de_DE.UTF-8 PATH=/nowhere")
     text = connect(server).hosts["n1"].run(command("env | sort; umask; pwd")).text
     assert "proxy" not in text
@@ -119,14 +110,12 @@ def test_killed_process_has_128_plus_n(host: SshHost, signal: str, code: int) ->
 
 
 def test_failure_reports_host_command_code_and_message(host: SshHost) -> None:
-    """CommandFailed carries all four."""
     with pytest.raises(CommandFailed) as caught:
         host.run(command("echo alas >&2; exit 5"))
     assert str(caught.value) == "n1: the test: exit 5: alas"
 
 
 def test_timeout_ends_the_remote_process_too(host: SshHost, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A command over its time is ended by the host itself: TimedOut, and nothing of it is left there."""
     monkeypatch.setattr(ssh_host, "GRACE", PATIENCE)
     began, long = time.monotonic(), long_sleep(1)
     with pytest.raises(TimedOut, match="timed out after 1 s"):
@@ -136,14 +125,12 @@ def test_timeout_ends_the_remote_process_too(host: SshHost, monkeypatch: pytest.
 
 
 def test_background_child_with_open_output_does_not_block_the_command(host: SshHost) -> None:
-    """A daemon started by a command does not hold us up."""
     daemon = int(host.run(command(f"{long_sleep(2)} & echo $!")).text)
     assert is_sleeping(long_sleep(2))
     os.kill(daemon, signal.SIGKILL)
 
 
 def test_read_only_refuses_to_write_and_names_the_command(server: Sshd, connect: Connect) -> None:
-    """On a connection that only reads, a command that writes is refused before it is sent."""
     host = connect(server, read_only=True).hosts["n1"]
     marker = server.folder / "written"
     wants = Command('touch "$1"', (str(marker),), about="touch the marker", root=False)
@@ -158,7 +145,6 @@ WAIT = 'until [ -e "$1" ]; do sleep 0.05; done'
 
 
 def test_lines_come_as_they_are_written(host: SshHost, tmp_path: Path) -> None:
-    """A stream yields each line at once, and the last one without its newline."""
     heard = tmp_path / "heard"
     stream = host.lines(command(f"echo a; {WAIT}; echo b; printf ü", str(heard)))
     assert next(stream) == "a"
@@ -167,7 +153,6 @@ def test_lines_come_as_they_are_written(host: SshHost, tmp_path: Path) -> None:
 
 
 def test_closed_stream_ends_its_command(host: SshHost) -> None:
-    """Following stops on the host when we stop listening."""
     stream = host.lines(command(f"echo going; {long_sleep(3)}"))
     assert next(stream) == "going"
     until(lambda: is_sleeping(long_sleep(3)))
@@ -176,7 +161,6 @@ def test_closed_stream_ends_its_command(host: SshHost) -> None:
 
 
 def test_failed_stream_raises_with_the_exit_code(host: SshHost) -> None:
-    """A stream's exit code is not lost."""
     stream = host.lines(command("echo one; echo alas >&2; exit 4"))
     assert next(stream) == "one"
     with pytest.raises(CommandFailed, match="exit 4: alas"):
@@ -184,7 +168,6 @@ def test_failed_stream_raises_with_the_exit_code(host: SshHost) -> None:
 
 
 def test_stream_delivers_stdout_and_stderr_as_they_arrive(host: SshHost, tmp_path: Path) -> None:
-    """Both of them, with the exit code, and the input where there is any; however long it takes."""
     out, err, heard = bytearray(), bytearray(), tmp_path / "heard"
     script = f"echo a; echo alas >&2; {WAIT}; sleep 0.5; cat; exit 7"
 
@@ -200,7 +183,6 @@ def test_stream_delivers_stdout_and_stderr_as_they_arrive(host: SshHost, tmp_pat
 
 @pytest.mark.parametrize("given", ["nothing", "an end", "no end"])
 def test_ctrl_c_during_a_stream_ends_the_remote_command(host: SshHost, given: str) -> None:
-    """Ctrl-C on a watch leaves nothing running, whatever our own input is."""
     reading, writing = os.pipe()
     with os.fdopen(reading, "rb", buffering=0) as pipe, os.fdopen(writing, "wb", buffering=0) as end:
         stdin = {"nothing": None, "an end": io.BytesIO(b"given"), "no end": pipe}[given]
@@ -215,8 +197,6 @@ def test_ctrl_c_during_a_stream_ends_the_remote_command(host: SshHost, given: st
 
 
 def test_a_cut_link_ends_a_streamed_command(server: Sshd, host: SshHost) -> None:
-    """Nothing runs on when the laptop is gone, not even what ignores SIGTERM."""
-
     def cut(data: bytes) -> None:
         for pid in server.sessions():
             os.kill(pid, signal.SIGKILL)
@@ -227,7 +207,6 @@ def test_a_cut_link_ends_a_streamed_command(server: Sshd, host: SshHost) -> None
 
 
 def test_a_stream_takes_input_of_any_size(host: SshHost) -> None:
-    """Every byte arrives; a command that does not read it all gives its exit code as ever."""
     data, got = os.urandom(3_000_000), bytearray()
     assert host.stream(command("cat"), io.BytesIO(data), got.extend, got.extend) == 0
     assert got == data
@@ -237,7 +216,6 @@ def test_a_stream_takes_input_of_any_size(host: SshHost) -> None:
 
 
 def test_account_without_a_shell_is_a_login_failure(start: Start, connect: Connect) -> None:
-    """An account without a usable shell is a login failure that quotes what it said."""
     server = start("nologin", "ForceCommand echo This account is not available; exit 1")
     with pytest.raises(LoginFailed, match="This account is not available"):
         connect(server).hosts["n1"].run(command("true"))
@@ -267,7 +245,6 @@ def test_channel_refused_without_a_reason_is_retried(host: SshHost, monkeypatch:
 
 
 def test_parallel_commands_share_one_connection(host: SshHost) -> None:
-    """Threads may share a host."""
     from concurrent.futures import ThreadPoolExecutor
 
     def digest(number: int) -> bool:

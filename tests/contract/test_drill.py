@@ -91,7 +91,6 @@ newest = pytest.mark.parametrize("made", [NEWEST], indirect=True)
 
 
 def test_drill_reports_revision_key_count_and_hash(saved: Saved) -> None:
-    """Its revision, its keys, and another hash where more is compacted."""
     found = saved.drill()
     assert (found.content.revision, found.content.compacted, found.content.keys) == (6, 3, 3)
     assert (found.alarms, found.auth, found.where) == ((), False, "laptop")
@@ -103,7 +102,6 @@ def test_drill_reports_revision_key_count_and_hash(saved: Saved) -> None:
 
 
 def test_snapshot_with_invalid_pages_is_unrestorable(saved: Saved) -> None:
-    """Though its sum is right: pages that are none."""
     body = b"\1" * 8192
     saved.snapshot.write_bytes(body + hashlib.sha256(body).digest())
     with pytest.raises(Unrestorable, match=r"saved\.db cannot be restored \(this computer\): \S+"):
@@ -121,7 +119,6 @@ def program(folder: Path, name: str, text: str) -> None:
 def test_full_disk_is_reported_as_no_room(
     saved: Saved, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Known before, or found out half-way: says nothing about the snapshot."""
     own = tmp_path / "bin"
     monkeypatch.setenv("PATH", str(own), prepend=":")
     program(own, "df", "printf '%s\\n' head '/dev/vdb 1 1 1024 1% /'")
@@ -143,7 +140,6 @@ def test_full_disk_is_reported_as_no_room(
 def test_killed_process_does_not_mark_the_snapshot_unrestorable(
     saved: Saved, tmp_path: Path, killed: str
 ) -> None:
-    """By the kernel, or by anybody: that says nothing about the snapshot."""
     own = tmp_path / "bin"
     program(own, killed, "kill -9 $$")
     for name in {"etcd", "etcdctl", "etcdutl"} - {killed}:
@@ -156,7 +152,6 @@ def test_killed_process_does_not_mark_the_snapshot_unrestorable(
 
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_drill_reads_a_snapshot_with_auth_on_as_root(programs: Release, tmp_path: Path, version: str) -> None:
-    """No user of ours needs to be in it."""
     with running_member(programs(version), tmp_path, version) as etcd:
         for words in ("put a 1", "user add root:x", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
@@ -191,7 +186,6 @@ def under_way(saved: Saved, tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]
 def test_interrupted_drill_leaves_no_files_or_processes(
     saved: Saved, under_way: subprocess.Popen[bytes]
 ) -> None:
-    """Only we are told, and not what we have started: nothing stays behind, no process either."""
     under_way.send_signal(signal.SIGINT)
     under_way.wait(PATIENCE)
     assert saved.left() == []
@@ -199,7 +193,6 @@ def test_interrupted_drill_leaves_no_files_or_processes(
 
 @newest
 def test_next_drill_cleans_up_after_a_killed_drill(saved: Saved, under_way: subprocess.Popen[bytes]) -> None:
-    """The run, and the shell that would clear up: the next drill finds their etcd, and ends it."""
     (folder,) = saved.place.glob("drill.*")
     under_way.kill()
     under_way.wait()

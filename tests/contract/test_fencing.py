@@ -76,7 +76,6 @@ def connect(hosts: list[Sshd]) -> Iterator[Callable[[], Fleet]]:
 def test_only_one_of_twenty_concurrent_runs_gets_the_lock(
     connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
-    """The others exit 4 and name it, its task and since when; nobody waits for another."""
     fleets = [connect() for _ in range(RUNS)]
     together, ended = threading.Barrier(RUNS), threading.Semaphore(0)
     proceeded, refused = list[int](), list[Locked]()
@@ -198,7 +197,6 @@ def is_free(host: Sshd) -> bool:
 def test_suspended_run_is_refused_after_another_run_takes_the_lock(
     laptop: Laptop, connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
-    """Its connections stand, and its next step is refused on each host, which names the other."""
     laptop.process.send_signal(signal.SIGSTOP)
     for host in hosts:
         free(host)
@@ -214,7 +212,6 @@ def test_suspended_run_is_refused_after_another_run_takes_the_lock(
 
 
 def test_suspended_run_is_refused_on_a_host_that_freed_its_lock(laptop: Laptop, hosts: list[Sshd]) -> None:
-    """Nobody else has come yet: it does nothing all the same where the lock is gone."""
     laptop.process.send_signal(signal.SIGSTOP)
     free(hosts[1])
     laptop.process.send_signal(signal.SIGCONT)
@@ -261,7 +258,6 @@ def test_stale_run_is_refused_despite_same_user_task_and_start_time(
 def test_command_is_not_run_after_its_safety_check_expired(
     connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
-    """By its host's own clock; what a step does after its first command is not late for that."""
     fleet, made = connect(), hosts[0].folder / "made"
     up = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
     make = Command(':>"$1"', ("@/made",), about="restart etcd")

@@ -54,7 +54,6 @@ def digest(path: Path) -> str:
 
 
 def test_many_files_dirs_and_links_in_one_round_trip(host: SshHost, tmp_path: Path) -> None:
-    """All of it lands: contents byte for byte, owners, modes, links; nothing else stays behind."""
     root = tmp_path / "node"
     began = time.time()
     files.write(
@@ -80,7 +79,6 @@ def test_many_files_dirs_and_links_in_one_round_trip(host: SshHost, tmp_path: Pa
 
 
 def test_paths_with_special_characters_are_written_literally(host: SshHost, tmp_path: Path) -> None:
-    """Quotes, dollars, spaces, backslashes, a leading dash and a newline are only names."""
     for name in (ODD, "-rf", "two\nlines", "end\n", " "):
         place = f"{tmp_path}/{name}"
         files.write(
@@ -92,13 +90,11 @@ def test_paths_with_special_characters_are_written_literally(host: SshHost, tmp_
 
 @pytest.mark.parametrize("path", ["relative", "/ends/", "/nul\0"])
 def test_invalid_paths_are_refused(host: SshHost, path: str) -> None:
-    """A path that is no absolute path of a file is refused before anything is sent."""
     with pytest.raises(UsageError):
         files.write(host, [FileSpec(path, b"x")])
 
 
 def test_existing_entries_are_replaced_not_followed(host: SshHost, tmp_path: Path) -> None:
-    """A link over a link swaps the link; a file over a link replaces it and leaves its target alone."""
     target = tmp_path / "target"
     target.mkdir()
     (tmp_path / "kept").write_text("kept")
@@ -115,7 +111,6 @@ def test_existing_entries_are_replaced_not_followed(host: SshHost, tmp_path: Pat
 
 
 def test_file_or_link_over_a_directory_fails(host: SshHost, tmp_path: Path) -> None:
-    """A file or link where a directory stands fails; the directory stays as it was."""
     (tmp_path / "dir").mkdir()
     with pytest.raises(CommandFailed):
         files.write(host, [FileSpec(f"{tmp_path}/dir", b"x")])
@@ -136,7 +131,6 @@ def test_unknown_owner_fails_before_the_old_file_is_touched(host: SshHost, tmp_p
 
 
 def test_key_is_never_readable_by_others(host: SshHost, tmp_path: Path) -> None:
-    """Watched while it is written over and over, a key never has a mode it should not have."""
     seen: set[int] = set()
     stop = threading.Event()
 
@@ -162,7 +156,6 @@ def test_secret_is_in_no_argument(host: SshHost, tmp_path: Path) -> None:
 
 
 def test_interrupted_write_leaves_the_old_file(server: Sshd, host: SshHost, tmp_path: Path) -> None:
-    """The link dies in the middle of the contents: the old file stays, the temporary one goes."""
     old = tmp_path / "old"
     old.write_text("old")
     command, payload = files.written([FileSpec(str(old), b"n" * 5_000_000)], [], [], "77")
@@ -179,7 +172,6 @@ def test_interrupted_write_leaves_the_old_file(server: Sshd, host: SshHost, tmp_
 
 
 def test_truncated_write_is_noticed(host: SshHost, tmp_path: Path) -> None:
-    """Fewer bytes than announced, or others: nothing takes its place."""
     old = tmp_path / "old"
     old.write_text("old")
     command, payload = files.written([FileSpec(str(old), b"n" * 5000)], [], [], "78")
@@ -191,7 +183,6 @@ def test_truncated_write_is_noticed(host: SshHost, tmp_path: Path) -> None:
 
 
 def test_upload_is_verified_and_replaces_atomically(host: SshHost, tmp_path: Path) -> None:
-    """A big file arrives exactly, progress adds up, a second upload replaces it."""
     local, remote = tmp_path / "local", tmp_path / "opt" / ODD / "release"
     local.write_bytes(os.urandom(3_000_001))
     sizes: list[int] = []
@@ -204,7 +195,6 @@ def test_upload_is_verified_and_replaces_atomically(host: SshHost, tmp_path: Pat
 
 
 def test_upload_with_a_wrong_sum_leaves_the_old_file(host: SshHost, tmp_path: Path) -> None:
-    """What arrived is not what was promised: refused, and said so."""
     local, remote = tmp_path / "local", tmp_path / "remote"
     local.write_bytes(b"new" * 100_000)
     remote.write_text("old")
@@ -216,7 +206,6 @@ def test_upload_with_a_wrong_sum_leaves_the_old_file(host: SshHost, tmp_path: Pa
 
 
 def test_interrupted_upload_leaves_the_old_file(server: Sshd, host: SshHost, tmp_path: Path) -> None:
-    """The link dies half-way through: ConnectionLost, the old file stays, the part goes."""
     local, remote = tmp_path / "local", tmp_path / "remote"
     with local.open("wb") as file:
         file.truncate(400_000_000)
@@ -235,7 +224,6 @@ def test_interrupted_upload_leaves_the_old_file(server: Sshd, host: SshHost, tmp
 
 
 def test_full_disk_is_named(host: SshHost, tmp_path: Path) -> None:
-    """No space left: the error names the file system, what it has and what is needed; nothing is left."""
     small = tmp_path / "small"
     small.mkdir()
     mounted = subprocess.run(
@@ -277,7 +265,6 @@ fleet.close()
 
 
 def test_memory_is_flat_for_200_megabytes(server: Sshd, tmp_path: Path) -> None:
-    """Sending 200 MB grows the tool by no more than a few pieces."""
     local = tmp_path / "local"
     with local.open("wb") as file:
         file.truncate(200_000_000)
@@ -328,7 +315,6 @@ def test_the_parent_of_a_link_is_made_and_an_existing_one_left_alone(host: SshHo
 
 
 def test_a_switch_retires_old_generations(host: SshHost, tmp_path: Path) -> None:
-    """With the write that switches the link: the new one and the one before stay."""
     for digit in "123":
         place = f"{tmp_path}/pki/{digit * 16}"
         files.write(

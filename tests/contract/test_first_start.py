@@ -98,7 +98,6 @@ def member(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) ->
 def test_killed_first_start_is_recognised_and_etcd_starts_after_cleanup(
     member: tuple[Path, Path], seen: str
 ) -> None:
-    """Killed once this is there: never taken for somebody's data; cleared, etcd forms its cluster."""
     programs, data = member
     with running_etcd(programs, data):
         wait_for(data / seen)
@@ -136,7 +135,6 @@ def test_data_directory_in_use_by_etcd_is_not_moved_aside(member: tuple[Path, Pa
 
 
 def test_only_a_log_without_a_record_is_set_aside(member: tuple[Path, Path]) -> None:
-    """The first record behind the head makes a member; what is set aside is kept whole."""
     programs, data = member
     assert comes_up(programs, data)
     segment, kept = (data / SEGMENT).read_bytes(), (data / "member/snap/db").read_bytes()

@@ -31,7 +31,6 @@ def command(script: str, *args: str) -> Command:
 
 
 def test_every_unreachable_host_is_named(server: Sshd) -> None:
-    """Two of three fail in different ways: one error, exit code 3, a line for each."""
     cluster = server.cluster("n1", "n2", "n3")
     nodes = list(cluster.nodes)
     nodes[1] = replace(nodes[1], ssh=replace(nodes[1].ssh, port=free_port()))
@@ -51,7 +50,6 @@ def test_every_unreachable_host_is_named(server: Sshd) -> None:
 
 
 def test_silent_hosts_are_waited_for_all_at_once(server: Sshd, monkeypatch: pytest.MonkeyPatch) -> None:
-    """However many: before the first is given up, the last was dialled. Each is told of as it is given up."""
     monkeypatch.setattr(fleets, "SOON", 0.0)
     assert any(dialled_at_the_first_end(server, connect) == 30 for connect in (3.0, 30.0)), (
         "however busy we are"
@@ -86,7 +84,6 @@ def dialled_at_the_first_end(server: Sshd, seconds: float) -> int:
 
 
 def test_each_returns_results_in_order(server: Sshd, connect: Connect) -> None:
-    """By name, in the inventory's order; a part of the hosts can be chosen."""
     fleet = connect(server, "c", "a", "b")
     found = fleet.each(lambda host: host.run(command('echo "$1"', host.name)).text)
     assert list(found.items()) == [("c", "c\n"), ("a", "a\n"), ("b", "b\n")]
@@ -96,7 +93,6 @@ def test_each_returns_results_in_order(server: Sshd, connect: Connect) -> None:
 
 
 def test_each_keeps_every_failure_and_finishes_the_others(server: Sshd, connect: Connect) -> None:
-    """The first failure stops nobody, the second is not lost."""
     fleet = connect(server, "n1", "n2", "n3")
     done: list[str] = []
 
@@ -117,7 +113,6 @@ def test_each_keeps_every_failure_and_finishes_the_others(server: Sshd, connect:
 
 
 def test_hosts_run_in_parallel(server: Sshd, connect: Connect, tmp_path: Path) -> None:
-    """Six steps, each of which ends only once all of them have begun."""
     fleet = connect(server, *(f"n{number}" for number in range(6)))
     meet = 'cd "$1" && : >"here.$2" && until [ "$(ls here.* | wc -l)" = 6 ]; do sleep 0.05; done'
     exits = fleet.each(lambda host: host.run(command(meet, str(tmp_path), host.name)).exit)
@@ -125,7 +120,6 @@ def test_hosts_run_in_parallel(server: Sshd, connect: Connect, tmp_path: Path) -
 
 
 def test_at_most_ten_hosts_run_at_a_time(server: Sshd, connect: Connect) -> None:
-    """Fourteen hosts: all are served, never more than ten at once."""
     fleet = connect(server, *(f"n{number}" for number in range(14)))
     running, most, lock = 0, 0, threading.Lock()
 
@@ -204,7 +198,6 @@ def test_ctrl_c_exits_130_without_waiting_for_running_work(server: Sshd, work: s
 
 
 def test_second_interrupt_ends_at_once(server: Sshd) -> None:
-    """Two Ctrl-C: the second does not wait for anything."""
     with program(server, "local") as running:
         assert running.stdout is not None
         assert running.stdout.readline() == "working\n"
@@ -217,7 +210,6 @@ def test_second_interrupt_ends_at_once(server: Sshd) -> None:
 
 
 def test_program_ends_promptly(server: Sshd) -> None:
-    """Open connections hold nothing up at the end: no thread is waited for."""
     with program(server, "done") as running:
         output, _ = running.communicate(timeout=PATIENCE)
     assert (running.returncode, output) == (0, "['MainThread']\n")

@@ -29,7 +29,6 @@ def found(data: Path, wanted: Path) -> Foreign | None:
 
 
 def test_foreign_etcd_is_detected_running_or_stopped(programs: Release, tmp_path: Path) -> None:
-    """With its version, size and ports, whatever its name and places are; stopped, if it lies where ours would go."""
     data, wanted = tmp_path / "theirs" / "kv", tmp_path / "theirs"
     wanted.mkdir()
     with running_etcd(programs(FOR_TESTS[0]), data) as (process, client):

@@ -54,7 +54,6 @@ def answers_of(etcd: TlsMember) -> Answers:
 def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
     version: str, programs: Release, tmp_path: Path
 ) -> None:
-    """Each release, to the last field; over one connection, and over another once etcd has hung."""
     with running_member(programs(version), tmp_path, version) as etcd:
         etcd.etcdctl("put", "a", "b")
         here, asked, port = Counting(), lines(etcd), etcd.cluster.ports.client
@@ -84,7 +83,6 @@ def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
 def test_without_the_gateway_grpc_gives_the_same_answers(
     version: str, programs: Release, tmp_path: Path
 ) -> None:
-    """Each release, to the last field."""
     with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as etcd:
         asked, port = lines(etcd), etcd.cluster.ports.client
         until(lambda: asked.ask(LoopbackHost(), ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
@@ -122,8 +120,6 @@ def test_a_connection_that_was_opened_ahead_serves_the_first_observation(
 
 
 def test_missing_certificates_give_no_status() -> None:
-    """No member, or no certificate to show one."""
-
     def nothing(node: str, speaks: str) -> None:
         raise Failed(f"there are no certificates for {node} here")
 

@@ -22,7 +22,6 @@ def way(port: int, host: str = "127.0.0.1") -> Connection:
 
 
 def test_open_refused_and_dropped_connections_are_each_reported(server: Sshd, connect: Connect) -> None:
-    """All at once: open, refused, a name that nobody knows, and one whose packets are dropped."""
     fleet = connect(server, "n1")
     with (
         socket.create_server(("127.0.0.1", 0)) as there,
@@ -50,7 +49,6 @@ def test_open_refused_and_dropped_connections_are_each_reported(server: Sshd, co
 def test_open_connection_counts_as_open_after_the_deadline(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its time was up before it could read: no firewall is blamed for that."""
     monkeypatch.setattr(bash_dial, "DIAL_SECONDS", -1.0)
     fleet = connect(server, "n1")
     with socket.create_server(("127.0.0.1", 0)) as there, ExitStack() as stack:

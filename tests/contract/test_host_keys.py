@@ -16,12 +16,10 @@ from .sshd import Sshd, fingerprint, make_key, public
 
 
 def test_known_key_is_accepted(server: Sshd, connect: Connect) -> None:
-    """A host whose key is in known_hosts connects."""
     assert list(connect(server).hosts) == ["n1"]
 
 
 def test_unknown_key_is_refused_with_fingerprint_and_hint(server: Sshd, connect: Connect) -> None:
-    """Nothing known: the offered fingerprint, the file, ssh-keyscan and accept-new are named."""
     server.known_hosts.write_text("")
     with pytest.raises(HostKeyRefused) as caught:
         connect(server)
@@ -36,7 +34,6 @@ def test_unknown_key_is_refused_with_fingerprint_and_hint(server: Sshd, connect:
 def test_changed_key_is_refused_with_both_fingerprints(
     server: Sshd, connect: Connect, tmp_path: Path, policy: str
 ) -> None:
-    """A changed key is refused whatever the policy; both keys and the line of the old one are shown."""
     other = make_key(tmp_path / "other")
     server.known_hosts.write_text(f"# mine\n{server.name} {public(other)}\n")
     with pytest.raises(HostKeyRefused) as caught:
@@ -65,7 +62,6 @@ def test_the_known_kind_of_key_is_asked_for(start: Start, connect: Connect, tmp_
 
 
 def test_revoked_key_is_refused(server: Sshd, connect: Connect) -> None:
-    """A `@revoked` line beats a line that knows the key."""
     with server.known_hosts.open("a") as file:
         file.write(f"@revoked * {public(server.host_key)}\n")
     with pytest.raises(HostKeyRefused, match="revoked"):
@@ -73,14 +69,12 @@ def test_revoked_key_is_refused(server: Sshd, connect: Connect) -> None:
 
 
 def test_hashed_names_are_found(server: Sshd, connect: Connect) -> None:
-    """`ssh-keygen -H` output works."""
     subprocess.run(["ssh-keygen", "-q", "-H", "-f", str(server.known_hosts)], check=True, capture_output=True)
     assert server.name not in server.known_hosts.read_text()
     assert list(connect(server).hosts) == ["n1"]
 
 
 def test_garbage_lines_are_skipped(server: Sshd, connect: Connect) -> None:
-    """Truncated keys, authorities, unknown markers and binary noise never stop the reader."""
     noise = (
         b"# comment\n\n@cert-authority *.example.com ssh-ed25519 AAAA\n@strange x ssh-ed25519 AAAA\n"
         b"host ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIE\nonly-a-name\n\xff\xfe\x00 ssh-rsa \xff\n"
@@ -97,7 +91,6 @@ def test_garbage_lines_are_skipped(server: Sshd, connect: Connect) -> None:
 def test_known_hosts_patterns_match_as_in_openssh(
     server: Sshd, connect: Connect, pattern: str, known: bool
 ) -> None:
-    """Wildcards, negation, and a key filed without its port behave as in OpenSSH."""
     names = pattern.format(port=server.port, name=server.name)
     server.known_hosts.write_text(f"{names} {public(server.host_key)}\n")
     if known:
@@ -108,7 +101,6 @@ def test_known_hosts_patterns_match_as_in_openssh(
 
 
 def test_accept_new_records_all_of_twenty_parallel_hosts(server: Sshd) -> None:
-    """Twenty hosts noted at once: every line is there, the comments too, and a second run is strict-proof."""
     server.known_hosts.write_text("# mine\nelsewhere ssh-ed25519 AAAA # kept as it is")
     addresses = [f"127.0.0.{number}" for number in range(1, 21)]
 
@@ -129,7 +121,6 @@ def test_accept_new_records_all_of_twenty_parallel_hosts(server: Sshd) -> None:
 
 
 def test_alias_of_the_ssh_config_is_looked_up(server: Sshd, connect: Connect, ssh_config: Path) -> None:
-    """HostKeyAlias names the line."""
     ssh_config.write_text("Host 127.0.0.1\n  HostKeyAlias the-node\n")
     server.known_hosts.write_text(f"the-node {public(server.host_key)}\n")
     assert list(connect(server).hosts) == ["n1"]

@@ -42,7 +42,6 @@ def test_two_hops_in_openssh_order(chain: tuple[Sshd, Sshd, Sshd], connect: Conn
 
 
 def test_hops_in_reverse_order_fail(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
-    """The order is proven by its reverse not working; the error names the jump host."""
     first, second, target = chain
     with pytest.raises(Unreachable, match="jump host"):
         connect(target, jump=(jump_address(second), jump_address(first)))
@@ -51,7 +50,6 @@ def test_hops_in_reverse_order_fail(chain: tuple[Sshd, Sshd, Sshd], connect: Con
 def test_proxy_jump_of_the_ssh_config_is_used(
     chain: tuple[Sshd, Sshd, Sshd], connect: Connect, ssh_config: Path
 ) -> None:
-    """The operator's own ProxyJump is honoured, the hops' aliases too."""
     first, second, target = chain
     ssh_config.write_text(
         f"Host bastion\n  HostName 127.0.0.1\n  Port {first.port}\n  User {USER}\n"
@@ -62,7 +60,6 @@ def test_proxy_jump_of_the_ssh_config_is_used(
 
 
 def test_one_login_on_the_jump_host_for_all_nodes(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
-    """Six nodes behind a bastion cost it one session."""
     _, second, target = chain
     fleet = connect(target, *(f"n{number}" for number in range(6)), jump=(jump_address(second),))
     assert len(fleet.each(lambda host: host.run(WHO).text)) == 6
@@ -73,7 +70,6 @@ def test_one_login_on_the_jump_host_for_all_nodes(chain: tuple[Sshd, Sshd, Sshd]
 def test_changed_key_on_the_jump_host_is_refused(
     chain: tuple[Sshd, Sshd, Sshd], connect: Connect, tmp_path: Path
 ) -> None:
-    """A hop gets no more trust than a target, and nothing goes through it."""
     _, second, target = chain
     known = target.known_hosts.read_text().replace(
         public(second.host_key), public(make_key(tmp_path / "evil"))
@@ -85,7 +81,6 @@ def test_changed_key_on_the_jump_host_is_refused(
 
 
 def test_unknown_key_on_the_jump_host_is_refused(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
-    """Strict is strict on hops."""
     _, second, target = chain
     target.known_hosts.write_text(f"{target.name} {public(target.host_key)}\n")
     with pytest.raises(HostKeyRefused, match=f"{second.port} is unknown"):
@@ -93,7 +88,6 @@ def test_unknown_key_on_the_jump_host_is_refused(chain: tuple[Sshd, Sshd, Sshd],
 
 
 def test_jump_host_without_forwarding_is_named_as_the_cause(start: Start, connect: Connect) -> None:
-    """A bastion with forwarding off is named as the cause."""
     target = start("target")
     bastion = start("bastion", "AllowTcpForwarding no")
     share_keys(bastion, target)
@@ -104,7 +98,6 @@ def test_jump_host_without_forwarding_is_named_as_the_cause(start: Start, connec
 def test_frozen_target_is_detected_behind_a_responsive_jump_host(
     chain: tuple[Sshd, Sshd, Sshd], connect: Connect
 ) -> None:
-    """The bastion's answers do not count as the target's."""
     _, second, target = chain
     host = connect(target, jump=(jump_address(second),)).hosts["n1"]
     assert isinstance(host, SshHost)
@@ -114,7 +107,6 @@ def test_frozen_target_is_detected_behind_a_responsive_jump_host(
 
 
 def test_proxy_command_is_expanded_as_in_openssh(server: Sshd, connect: Connect, ssh_config: Path) -> None:
-    """ProxyCommand is run as OpenSSH runs it: its own %h and %p, the user's quotes, once expanded."""
     script = (
         "import socket,sys,threading,os\n"
         "assert sys.argv[3]=='%h'\n"

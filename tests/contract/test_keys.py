@@ -97,7 +97,6 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
 
 
 def test_a_damaged_file_is_refused_or_read_but_raises_nothing_else(programs, tmp_path):
-    """Damage goes where the structure is: the headers of pages, and the tables behind them."""
     with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0]) as etcd:
         connect = partial(admin.as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
         write(connect, [KeyValue(b"/%d" % n, bytes(n * n % 5000)) for n in range(60)])

@@ -48,7 +48,6 @@ def waited_for(path: Path) -> bool:
 
 
 def test_second_run_is_refused_with_the_name_of_the_lock_holder(server: Sshd, connect: Connect) -> None:
-    """Refused names the holder, the task, the time and the way out; then it is free again."""
     ours, theirs = connect(server), connect(server)
     with hold(ours, "ann@laptop", "deploy", SINCE, each_own(server)) as lock:
         assert lock.alive()
@@ -99,7 +98,6 @@ def test_two_nodes_on_the_same_host_are_a_usage_error(server: Sshd, connect: Con
 
 
 def test_killing_the_process_in_the_hint_frees_the_lock(server: Sshd, connect: Connect) -> None:
-    """The way out for a laptop that is gone without a goodbye works as printed."""
     with hold(connect(server), "ann", "deploy", SINCE, each_own(server)):
         with pytest.raises(Refused) as caught:
             hold(connect(server), "bob", "deploy", SINCE, each_own(server)).__enter__()
@@ -114,7 +112,6 @@ def notices(lock: Lock) -> None:
 
 
 def test_lock_is_released_when_the_connection_is_cut(server: Sshd, connect: Connect) -> None:
-    """The holder's link is cut: it is told so, and the next run gets the lock."""
     with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock:
         for pid in server.sessions():
             os.kill(pid, signal.SIGKILL)
@@ -127,7 +124,6 @@ def test_lock_is_released_when_the_connection_is_cut(server: Sshd, connect: Conn
 def test_ctrl_c_waits_for_no_frozen_host(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """At a question no connection is closed yet: the locks are given back within the same second."""
     monkeypatch.setattr(locks, "RELEASE", PATIENCE)
     fleet = connect(server)
     holding = hold(fleet, "ann", "deploy", SINCE, each_own(server))
@@ -159,7 +155,6 @@ def test_lock_expires_without_heartbeats(
 
 
 def test_heartbeats_keep_the_lock(server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch) -> None:
-    """However long a task takes, or a question stands."""
     monkeypatch.setattr(locks, "BEAT", 0.1)
 
     def outlasts(silence: float) -> bool:
@@ -194,7 +189,6 @@ with hold(fleet, "ann", "deploy", path=path):
 
 
 def test_lock_is_released_when_the_program_is_killed(server: Sshd, connect: Connect) -> None:
-    """kill -9 of the whole tool frees the lock."""
     words = [
         str(word)
         for word in (server.ssh().user, server.port, server.key, server.known_hosts, each_own(server))
@@ -310,7 +304,6 @@ def finish(pipe: Path) -> None:
 def test_new_run_waits_for_the_command_of_a_dead_run(
     server: Sshd, connect: Connect, work: tuple[Path, int]
 ) -> None:
-    """The lock is taken once the work has ended, and the operator is told what is waited for."""
     pipe, process = work
     messages: list[str] = []
 
@@ -330,7 +323,6 @@ def test_new_run_waits_for_the_command_of_a_dead_run(
 def test_wait_for_the_command_of_a_dead_run_times_out_with_its_pid(
     server: Sshd, connect: Connect, work: tuple[Path, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Refused names it, and the process that ends it: as printed that frees the host."""
     monkeypatch.setattr(locks, "PATIENCE", 0.0)
     with pytest.raises(Refused, match=rf"unpack etcd, since .* \(process {work[1]}\)") as caught:
         hold(connect(server), "bob", "deploy", SINCE, each_own(server)).__enter__()
@@ -344,7 +336,6 @@ def test_wait_for_the_command_of_a_dead_run_times_out_with_its_pid(
 def test_read_only_command_does_not_take_the_busy_lock(
     server: Sshd, connect: Connect, work: tuple[Path, int]
 ) -> None:
-    """A command that only reads runs beside the work, and is nothing that others wait for."""
     with hold(connect(server), "bob", "deploy", SINCE, f"{each_own(server)}-other") as lock:
         host = lock.fenced(connect(server)).hosts["n1"]
         assert host.run(Command("ls -l /proc/self/fd", writes=False)).text.count("busy") == 0
@@ -355,7 +346,6 @@ def test_read_only_command_does_not_take_the_busy_lock(
 def test_command_is_refused_after_another_run_took_the_lock(
     server: Sshd, connect: Connect, check: bool
 ) -> None:
-    """A command of a run whose lock went to another is refused on the host, naming the other."""
     made = server.folder / "made"
     touch = Command('touch -- "$1"', (str(made),), about="touch")
     with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lost:
@@ -395,7 +385,6 @@ def test_preflight_listeners_and_the_lock_exclude_each_other(server: Sshd, conne
 
 
 def test_command_waits_while_a_check_briefly_holds_the_busy_lock(server: Sshd, connect: Connect) -> None:
-    """For a moment it has the file that a command wants: the command waits for it."""
     with (
         hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock,
         ThreadPoolExecutor() as pool,
@@ -409,7 +398,6 @@ def test_command_waits_while_a_check_briefly_holds_the_busy_lock(server: Sshd, c
 
 
 def test_a_command_keeps_its_arguments_and_its_exit_code(server: Sshd, connect: Connect) -> None:
-    """The lock changes nothing of what a command sees and says."""
     with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock:
         host = lock.fenced(connect(server)).hosts["n1"]
         seen = host.run(Command('cat; printf "%s|" "$#" "$@"; exit 7', ("a b", "c")), b"in ", check=False)

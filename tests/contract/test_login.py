@@ -40,14 +40,12 @@ def let_in(server: Sshd, key: Path) -> None:
 
 @pytest.mark.parametrize("kind", ["ed25519", "ecdsa", "rsa"])
 def test_every_key_type_logs_in(server: Sshd, connect: Connect, tmp_path: Path, kind: str) -> None:
-    """The kinds ssh-keygen makes log in."""
     key = make_key(tmp_path / "key", kind=kind)
     let_in(server, key)
     assert connect(server, key=key).hosts["n1"].run(HELLO).text == "hello\n"
 
 
 def test_passphrase_is_asked_once_for_all_hosts(server: Sshd, connect: Connect, tmp_path: Path) -> None:
-    """Five hosts, one question, which names the key."""
     key = make_key(tmp_path / "locked", passphrase="open sesame")
     let_in(server, key)
     asked = RecordingPrompt("open sesame")
@@ -57,7 +55,6 @@ def test_passphrase_is_asked_once_for_all_hosts(server: Sshd, connect: Connect, 
 
 
 def test_wrong_passphrase_fails_before_any_login(server: Sshd, connect: Connect, tmp_path: Path) -> None:
-    """A mistyped passphrase is said to be one; the server saw no failed login."""
     key = make_key(tmp_path / "locked", passphrase="open sesame")
     with pytest.raises(LoginFailed, match=f"wrong passphrase for the key {key}"):
         connect(server, key=key, password=RecordingPrompt("wrong"))
@@ -67,7 +64,6 @@ def test_wrong_passphrase_fails_before_any_login(server: Sshd, connect: Connect,
 def test_encrypted_key_without_a_terminal_suggests_ssh_add(
     server: Sshd, connect: Connect, tmp_path: Path
 ) -> None:
-    """Without a terminal the way out is the agent."""
     key = make_key(tmp_path / "locked", passphrase="open sesame")
     with pytest.raises(LoginFailed, match="needs a passphrase") as caught:
         connect(server, key=key)
@@ -78,7 +74,6 @@ def test_encrypted_key_without_a_terminal_suggests_ssh_add(
 def test_public_key_given_as_private_key_is_refused_with_a_hint(
     server: Sshd, connect: Connect, tmp_path: Path, name: str
 ) -> None:
-    """It is said to be that, and the other half is named where the name tells it."""
     key = make_key(tmp_path / "key")
     given = tmp_path / name
     given.write_text(public(key) + " me@here\n")
@@ -93,7 +88,6 @@ def test_public_key_given_as_private_key_is_refused_with_a_hint(
 def test_garbage_key_file_is_not_mistaken_for_a_public_key(
     server: Sshd, connect: Connect, tmp_path: Path
 ) -> None:
-    """It is not taken for a public one, whatever is in it."""
     for content in (b"", b"hello aGVsbG8=\n", b"\xff\x00\n", b"ssh-ed25519 AAAA\n"):
         (tmp_path / "key").write_bytes(content)
         with pytest.raises(LoginFailed, match="is not a private key in a supported format"):
@@ -103,7 +97,6 @@ def test_garbage_key_file_is_not_mistaken_for_a_public_key(
 def test_encrypted_key_in_the_agent_needs_no_passphrase(
     server: Sshd, connect: Connect, tmp_path: Path, agent: Path
 ) -> None:
-    """A locked key that the agent holds is not asked for, even without its .pub file."""
     key = make_key(tmp_path / "locked")
     let_in(server, key)
     add(agent, key)
@@ -121,7 +114,6 @@ def test_encrypted_key_in_the_agent_needs_no_passphrase(
 def test_identity_agent_of_the_ssh_config_is_used(
     server: Sshd, connect: Connect, agent: Path, ssh_config: Path
 ) -> None:
-    """IdentityAgent is honoured though SSH_AUTH_SOCK names none; no key file is needed."""
     add(agent, server.key)
     ssh_config.write_text(f"Host *\n  IdentityAgent {agent}\n  IdentityFile /no/such/file\n")
     assert connect(server, key=None).hosts["n1"].run(HELLO).text == "hello\n"
@@ -149,20 +141,17 @@ def test_missing_identity_files_are_ignored(server: Sshd, connect: Connect, ssh_
 
 
 def test_key_of_the_inventory_must_exist(server: Sshd, connect: Connect, tmp_path: Path) -> None:
-    """A key named in the inventory that is not there is an error, not a fall-back."""
     with pytest.raises(LoginFailed, match="cannot be read: No such file"):
         connect(server, key=tmp_path / "nope")
 
 
 def test_text_file_given_as_key_is_refused(server: Sshd, connect: Connect, tmp_path: Path) -> None:
-    """Said plainly."""
     (tmp_path / "text").write_text("hello")
     with pytest.raises(LoginFailed, match="not a private key in a supported format"):
         connect(server, key=tmp_path / "text")
 
 
 def test_refused_key_is_named(server: Sshd, connect: Connect, tmp_path: Path) -> None:
-    """The error has the fingerprint that was tried, the user, and the command to try by hand."""
     key = make_key(tmp_path / "other")
     with pytest.raises(LoginFailed) as caught:
         connect(server, key=key)
@@ -172,7 +161,6 @@ def test_refused_key_is_named(server: Sshd, connect: Connect, tmp_path: Path) ->
 
 
 def test_user_certificate_beside_the_key_logs_in(server: Sshd, connect: Connect, tmp_path: Path) -> None:
-    """A user certificate `<key>-cert.pub` logs in where only its CA is trusted."""
     ca, key = make_key(tmp_path / "ca"), make_key(tmp_path / "key")
     subprocess.run(
         ["ssh-keygen", "-q", "-s", str(ca), "-I", "x", "-n", server.ssh().user or "", str(key)], check=True
@@ -182,7 +170,6 @@ def test_user_certificate_beside_the_key_logs_in(server: Sshd, connect: Connect,
 
 
 def test_ssh_config_gives_user_port_and_name(server: Sshd, connect: Connect, ssh_config: Path) -> None:
-    """A name of the operator's own configuration is enough."""
     user = server.ssh().user
     ssh_config.write_text(
         f"Host 127.0.0.1\n  Port {server.port}\n  User {user}\n  IdentityFile {server.key}\n"
@@ -193,7 +180,6 @@ def test_ssh_config_gives_user_port_and_name(server: Sshd, connect: Connect, ssh
 
 
 def test_inventory_wins_over_the_ssh_config(server: Sshd, connect: Connect, ssh_config: Path) -> None:
-    """User, port, key and known_hosts of the inventory beat those of the configuration."""
     ssh_config.write_text(
         "Host *\n  Port 1\n  User nobody\n  IdentityFile /no/such\n  UserKnownHostsFile /dev/null\n"
     )
@@ -201,7 +187,6 @@ def test_inventory_wins_over_the_ssh_config(server: Sshd, connect: Connect, ssh_
 
 
 def test_broken_ssh_config_is_quoted(server: Sshd, connect: Connect, ssh_config: Path) -> None:
-    """OpenSSH's own message is shown."""
     ssh_config.write_text("Port twenty\n")
     with pytest.raises(UsageError, match=r"ssh -G could not read the OpenSSH configuration: .*line 1"):
         connect(server)
@@ -210,6 +195,5 @@ def test_broken_ssh_config_is_quoted(server: Sshd, connect: Connect, ssh_config:
 def test_login_works_without_an_openssh_client(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The inventory alone is enough where there is no ssh program."""
     monkeypatch.setenv("PATH", "/no/where")
     assert list(connect(server).hosts) == ["n1"]

@@ -78,7 +78,6 @@ def test_public_identity_file_selects_the_key_in_the_agent(server, connect, ssh_
 def test_agent_with_key_and_certificate_logs_in_with_either(
     server, connect, ssh_config, agent, tmp_path, kind, trusted
 ):
-    """Neither hides the other, whichever the host trusts."""
     ca, key = make_key(tmp_path / "ca"), make_key(tmp_path / "id", kind=kind)
     signed(ca, key, "-n", USER)
     let_in(server, public(key) if trusted == "key" else f"cert-authority {public(ca)}")
@@ -88,7 +87,6 @@ def test_agent_with_key_and_certificate_logs_in_with_either(
 
 
 def test_unusable_keys_before_a_good_key_are_skipped(server, connect, ssh_config, tmp_path):
-    """They are passed over: nobody is there to be asked for a passphrase."""
     locked = make_key(tmp_path / "locked", passphrase="secret", kind="rsa")
     garbage = tmp_path / "token"
     garbage.write_text("-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n-----END OPENSSH PRIVATE KEY-----\n")
@@ -99,7 +97,6 @@ def test_unusable_keys_before_a_good_key_are_skipped(server, connect, ssh_config
 
 
 def test_a_passphrase_is_not_asked_for_without_need(server, connect, ssh_config, tmp_path):
-    """A key that opens by itself is tried before one that does not."""
     locked = make_key(tmp_path / "locked", passphrase="secret")
     configured(server, ssh_config, f"IdentityFile {locked}", f"IdentityFile {server.key}")
 
@@ -110,7 +107,6 @@ def test_a_passphrase_is_not_asked_for_without_need(server, connect, ssh_config,
 
 
 def test_failed_login_names_every_unusable_key(server, connect, ssh_config, tmp_path):
-    """Once none has logged in."""
     locked, other = make_key(tmp_path / "locked", passphrase="secret"), make_key(tmp_path / "other")
     server.key.chmod(0o644)
     configured(server, ssh_config, *(f"IdentityFile {path}" for path in (locked, other, server.key)))
@@ -133,7 +129,6 @@ def test_failed_login_names_every_unusable_key(server, connect, ssh_config, tmp_
     ],
 )
 def test_login_works_on_hardened_servers(start, connect, ssh_config, tmp_path, option):
-    """Whatever a guide has its readers write."""
     server, second = start("hardened", option), make_key(tmp_path / "second")
     let_in(server, public(server.key), public(second))
     configured(server, ssh_config, f"IdentityFile {server.key}", f"IdentityFile {second}")
@@ -141,7 +136,6 @@ def test_login_works_on_hardened_servers(start, connect, ssh_config, tmp_path, o
 
 
 def test_changed_host_key_is_refused_when_falling_back_to_openssh(start, connect, tmp_path):
-    """It is said to be that, and no advice leads past it."""
     server = start("hardened", "Ciphers chacha20-poly1305@openssh.com")
     server.known_hosts.write_text(f"{server.name} {public(make_key(tmp_path / 'evil'))}\n")
     with pytest.raises(HostKeyRefused, match="ssh does not trust the host key"):
@@ -151,7 +145,6 @@ def test_changed_host_key_is_refused_when_falling_back_to_openssh(start, connect
 def test_cipher_mismatch_without_openssh_names_the_ciphers_of_both_sides(
     start, connect, ssh_config, monkeypatch
 ):
-    """The message names what the server offers, what we have, and where to put it."""
     server = start("hardened", "Ciphers chacha20-poly1305@openssh.com")
     ssh_config.write_text("Ciphers aes256-ctr\n")
     with pytest.raises(Unreachable, match=r"logging in with ssh also failed: .* no matching cipher found"):
@@ -167,7 +160,6 @@ def test_cipher_mismatch_without_openssh_names_the_ciphers_of_both_sides(
 
 
 def test_host_certificate_is_accepted_only_from_a_known_ca(start, connect, ssh_config, tmp_path):
-    """`@cert-authority` in known_hosts; another authority's host stays unknown."""
     server, ca = (
         start("certified", f"HostCertificate {tmp_path}/certified/host-cert.pub"),
         make_key(tmp_path / "ca"),
@@ -186,7 +178,6 @@ def test_host_certificate_is_accepted_only_from_a_known_ca(start, connect, ssh_c
 def test_ssh_config_paths_may_have_tokens_variables_and_spaces(
     server, connect, ssh_config, tmp_path, monkeypatch
 ):
-    """As ssh_config(5) has them, in each option that names a file."""
     monkeypatch.setenv("KEYS", str(tmp_path / "my keys"))
     (tmp_path / "my keys").mkdir()
     server.key.rename(tmp_path / "my keys" / f"{USER}-{server.port}")
@@ -213,7 +204,6 @@ def test_accept_new_in_ssh_config_records_the_host_key(server, connect, ssh_conf
 
 
 def test_changed_host_key_is_refused_even_without_strict_checking(server, connect, ssh_config, tmp_path):
-    """Whatever the configuration allows ssh: a second file with a relative name hides none."""
     lines = (f"IdentityFile {server.key}", "StrictHostKeyChecking no")
     server.known_hosts.write_text(f"{server.name} {public(make_key(tmp_path / 'evil'))}\n")
     configured(server, ssh_config, *lines)
@@ -226,7 +216,6 @@ def test_changed_host_key_is_refused_even_without_strict_checking(server, connec
 
 
 def test_host_key_listed_in_revoked_host_keys_is_refused(server, connect, ssh_config, tmp_path):
-    """RevokedHostKeys counts, in whatever form ssh reads."""
     revoked = tmp_path / "revoked"
     revoked.write_text(f"{public(server.key)}\n")
     configured(server, ssh_config, f"IdentityFile {server.key}", f"RevokedHostKeys {revoked}")
@@ -261,7 +250,6 @@ def test_bind_address_sets_the_source_address(start, connect, ssh_config):
 
 
 def test_slow_proxy_command_may_exceed_the_connect_timeout(server, connect, ssh_config):
-    """One that logs in somewhere first takes as long as it takes; it ends with the connection."""
     way = f"-F none -i {server.key} -p {server.port} -o UserKnownHostsFile={server.known_hosts} {USER}@127.0.0.1"
     slow = f"sleep 3; exec ssh -W 127.0.0.1:{server.port} {way}"
     configured(server, ssh_config, f"IdentityFile {server.key}", f"ProxyCommand sh -c '{slow}'")
@@ -269,7 +257,6 @@ def test_slow_proxy_command_may_exceed_the_connect_timeout(server, connect, ssh_
 
 
 def test_known_hosts_set_to_dev_null_connects_with_a_warning(server, connect, ssh_config):
-    """They are taken, as by ssh, and it is said what that means."""
     lines = (f"IdentityFile {server.key}", "StrictHostKeyChecking no", "UserKnownHostsFile /dev/null")
     configured(server, ssh_config, *lines)
     text = ssh_config.read_text().replace(f"  UserKnownHostsFile {server.known_hosts}\n", "")
@@ -291,14 +278,12 @@ def test_openssh_fallback_works_with_a_long_temp_directory(start, connect, monke
 
 
 def test_openssh_fallback_accepts_a_key_path_with_a_space(start, connect, tmp_path):
-    """By ssh, too."""
     server = start("hardened", "Ciphers chacha20-poly1305@openssh.com")
     key = server.key.rename(tmp_path / "my key")
     assert connect(server, key=key).hosts["n1"].run(HELLO).text == "hello\n"
 
 
 def test_openssh_fallback_works_through_a_jump_host(start, connect, tmp_path):
-    """The inventory's key and known hosts count on the whole way, whoever logs in."""
     bastion, server = start("bastion"), start("hardened", "Ciphers chacha20-poly1305@openssh.com")
     (bastion.folder / "authorized_keys").write_text(f"{public(server.key)}\n")
     with server.known_hosts.open("a") as file:
@@ -309,7 +294,6 @@ def test_openssh_fallback_works_through_a_jump_host(start, connect, tmp_path):
 
 
 def test_key_that_the_agent_refuses_to_sign_with_is_skipped(server, connect, ssh_config, agent, tmp_path):
-    """A key that is bound to another host makes way for a good one."""
     bound, other = make_key(tmp_path / "bound"), tmp_path / "other"
     let_in(server, public(bound), public(server.key))
     other.write_text(f"elsewhere.example {public(make_key(tmp_path / 'host'))}\n")
@@ -332,7 +316,6 @@ def by_ssh(start, connect):
 
 
 def test_openssh_fallback_carries_large_data_but_cannot_listen_on_the_host(by_ssh):
-    """Megabytes in and out of a command, and a connection from the host; the host cannot listen for us."""
     server, host = by_ssh
     data = os.urandom(3 << 20)
     assert host.run(Command("cat", root=False, writes=False), stdin=data).stdout == data
@@ -343,7 +326,6 @@ def test_openssh_fallback_carries_large_data_but_cannot_listen_on_the_host(by_ss
 
 
 def test_openssh_fallback_detects_a_frozen_peer(by_ssh):
-    """As on a connection of our own."""
     server, host = by_ssh
     freeze(server, host)
     with pytest.raises(ConnectionLost, match=r"n1: .*no response for 2 s"):
@@ -351,7 +333,6 @@ def test_openssh_fallback_detects_a_frozen_peer(by_ssh):
 
 
 def test_closing_the_openssh_fallback_ends_its_session(by_ssh):
-    """The ssh that logged in ends at once, also while a command runs on the host."""
     server, host = by_ssh
     with ThreadPoolExecutor(1) as beside:
         long = Command(f"echo >&2; {long_sleep(8)}", root=False, writes=False, timeout=PATIENCE)

@@ -34,7 +34,6 @@ def endless(script: str) -> Command:
 
 @pytest.mark.parametrize("script", ANSWERS)
 def test_endless_command_output_is_stopped_at_16_mib(host: SshHost, script: str) -> None:
-    """It is an error that names the host, and nothing of it goes on there."""
     with pytest.raises(Failed, match="n1: the test: stopped after more than 16 MiB") as caught:
         host.run(endless(script))
     assert "check the host" in caught.value.hint
@@ -42,7 +41,6 @@ def test_endless_command_output_is_stopped_at_16_mib(host: SshHost, script: str)
 
 
 def test_stream_limits_the_line_length_but_not_the_total(host: SshHost) -> None:
-    """Lines that come one by one have no limit together; one line has."""
     with pytest.raises(Failed, match="more than 16 MiB"):
         next(host.lines(endless("cat /dev/zero")))
     count = 3 * LARGEST // 1000
@@ -52,7 +50,6 @@ def test_stream_limits_the_line_length_but_not_the_total(host: SshHost) -> None:
 
 @pytest.mark.parametrize("script", ANSWERS)
 def test_endless_first_line_of_a_held_command_is_stopped(host: SshHost, script: str) -> None:
-    """What is held open says one line first, and that has an end, too."""
     if script == "yes":
         held = host.hold(endless(script))
         assert held.first_line == "y"
@@ -97,7 +94,6 @@ def announce(caller: socket.socket) -> None:
 def test_server_that_does_not_speak_ssh_fails_before_the_timeout(
     server: Sshd, say: Callable[[socket.socket], None], seen: str
 ) -> None:
-    """It is told as soon as little of it was read, and not when we have lost our patience."""
     began = time.monotonic()
     with talking(say) as port, pytest.raises(Unreachable, match=seen):
         Fleet.connect(server.cluster(port=port), patience=PATIENT)
@@ -107,7 +103,6 @@ def test_server_that_does_not_speak_ssh_fails_before_the_timeout(
 def test_too_much_unread_data_closes_the_connection(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The watchdog counts what has come and was not read: sshd keeps to its window, so here the limit is below that."""
     monkeypatch.setattr(connection, "UNREAD", 1 << 20)
     host = connect(server).hosts["n1"]
     assert isinstance(host, SshHost)

@@ -147,13 +147,11 @@ def _await_health(member: Member, process: subprocess.Popen[bytes], log: Path) -
 
 
 def test_etcdctl_writes_and_reads(member: Member) -> None:
-    """gRPC with the node's own client certificate, by the name localhost."""
     assert member.etcdctl("put", "greeting", "hello").stdout == "OK\n"
     assert member.etcdctl("get", "greeting").stdout == "greeting\nhello\n"
 
 
 def test_health_needs_a_client_certificate(member: Member) -> None:
-    """With one the answer is good, without one there is no answer; 127.0.0.1 is a name of it."""
     trust = member.generation.ca_bundle
     status, answer = member.ask(member.client_port, "/health", member.generation.client("n2"), trust)
     assert (status, json.loads(answer)["health"]) == (200, "true")
@@ -221,7 +219,6 @@ def test_peer_connecting_from_its_own_address_is_accepted(member: Member) -> Non
 
 
 def test_peer_certificate_of_another_node_is_refused(member: Member) -> None:
-    """A certificate of the right CA, but of another node: stolen, it opens nothing from here."""
     own = member.generation.credential("n2", Kind.PEER)
     with pytest.raises((ssl.SSLError, ConnectionError, http.client.RemoteDisconnected)):
         member.ask(member.peer_port, "/members", own, member.generation.peer_ca_bundle)
@@ -229,14 +226,12 @@ def test_peer_certificate_of_another_node_is_refused(member: Member) -> None:
 
 @pytest.mark.parametrize("kind", [Kind.CLIENT, Kind.SERVER])
 def test_the_peer_port_refuses_the_client_ca(member: Member, kind: Kind) -> None:
-    """Clients, and servers, never speak raft."""
     own = member.generation.credential("n1", kind)
     with pytest.raises((ssl.SSLError, ConnectionError)):
         member.ask(member.peer_port, "/members", own, member.generation.peer_ca_bundle)
 
 
 def test_the_client_port_refuses_the_peer_ca(member: Member) -> None:
-    """And peers never read keys with that certificate."""
     own = member.generation.credential("n1", Kind.PEER)
     with pytest.raises((ssl.SSLError, ConnectionError)):
         member.ask(member.client_port, "/health", own, member.generation.ca_bundle)
@@ -259,7 +254,6 @@ dd if=/dev/zero of="$file" bs=4096 seek=2 count=9 conv=notrunc status=none
 
 
 def test_snapshot_is_verified_before_download(member: Member, tmp_path: Path) -> None:
-    """By the release's own tool: a sound one arrives as it was saved, one with damaged pages is told."""
     host: Any = LocalHost("n1")
     flags = (
         f"--endpoints=https://localhost:{member.client_port}",

@@ -38,7 +38,6 @@ def write(client: str, value: str) -> None:
 def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
     programs: Release, tmp_path: Path
 ) -> None:
-    """That of a stopped member has all; one whose halves are of two times is refused before any host hears of it."""
     release, data, spool = programs(NEWEST), tmp_path / "data", tmp_path / "spool"
     for folder in (data, spool, tmp_path / "drills"):
         folder.mkdir(mode=0o700)

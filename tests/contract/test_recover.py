@@ -135,7 +135,6 @@ def test_recovery_includes_log_entries_not_marked_committed(survivor: Survivor) 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_recovery_from_a_learner_has_all_writes(version: str, programs: Release, tmp_path: Path) -> None:
-    """It had no vote, and has the data."""
     release = programs(version)
     with in_memory(tmp_path) as place:
         one, two = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
@@ -181,7 +180,6 @@ def listening(peer: str) -> tuple[str, str]:
 
 
 def test_recovery_keeps_all_entries_before_a_hole_in_the_log(survivor: Survivor) -> None:
-    """A sector is missing, and what was written behind it is there: all before that is taken out, committed or not."""
     begins, end = row(survivor.log)
     hole = (begins + end) // 2 // 512 * 512
     survivor.cut(survivor.log[:hole] + bytes(512) + survivor.log[hole + 512 : end])
@@ -214,7 +212,6 @@ newest = pytest.mark.parametrize("survivor", [NEWEST], indirect=True)
 @newest
 @runs("restore/revive", "restore/revive.owner")
 def test_recovery_reads_a_wal_on_a_separate_disk(survivor: Survivor) -> None:
-    """It goes into the copy, and stays where it is."""
     survivor.apart = survivor.data.with_name("disk")
     survivor.apart.mkdir()
     (survivor.data / "member/wal").rename(survivor.apart / "wal")
@@ -223,7 +220,6 @@ def test_recovery_reads_a_wal_on_a_separate_disk(survivor: Survivor) -> None:
 
 @newest
 def test_damaged_database_is_reported_with_the_etcd_error(survivor: Survivor) -> None:
-    """In etcd's own words, not by the last lines of a stack; nothing is left of it."""
     database = survivor.data / "member/snap/db"
     whole = database.read_bytes()
     for damaged, why in ((b"torn" * 4096, "invalid database"), (whole[:8192], "fault")):
@@ -233,7 +229,6 @@ def test_damaged_database_is_reported_with_the_etcd_error(survivor: Survivor) ->
 
 
 def test_damaged_log_is_reported_with_the_etcd_error(survivor: Survivor) -> None:
-    """One bit of a written value, then the first byte of its record: each release says so in its own way."""
     tail, whole = survivor.tail, survivor.log
     value = whole.index(b"fresh/", tail.end // 2)
     record = max(end for _, _, end in records(whole) if end < value) + FRAME
@@ -261,7 +256,6 @@ def test_database_above_the_default_quota_is_recovered_without_an_alarm(survivor
 
 @newest
 def test_recovery_kills_the_process_left_by_a_killed_run(survivor: Survivor) -> None:
-    """With the shell that would have ended it: the next run does, before it makes its own."""
     left = survivor.data / "restored.new"
     left.mkdir()
     with subprocess.Popen(["sleep", "60"], cwd=left) as process:

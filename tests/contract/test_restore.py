@@ -32,7 +32,6 @@ def quiet(done: int, total: int) -> None:
 def test_restore_and_undo_work_with_a_wal_on_a_separate_disk(
     version: str, programs: Release, tmp_path: Path
 ) -> None:
-    """What the snapshot has is there, and what came later after an undo."""
     release, data, log, config = programs(version), *(tmp_path / name for name in ("data", "disk", "config"))
     for folder in (data, log, config, tmp_path / "stubs"):
         folder.mkdir(mode=0o700)
@@ -69,7 +68,6 @@ raising = pytest.mark.parametrize("version", [each for each in FOR_TESTS if can_
 def test_revisions_are_raised_from_those_of_the_snapshot(
     version: str, programs: Release, tmp_path: Path
 ) -> None:
-    """Each host sees them when it has it: also those that a restore had raised before, and to which nobody wrote since."""
     release, found, above = programs(version), [], (5_000_000, 8_000_000, 8_000_050)
     host: Any = LocalHost("n1")
     for number in range(len(above) + 1):
@@ -98,7 +96,6 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
 def test_restored_cluster_starts_at_the_predicted_revision(
     version: str, keys: int, programs: Release, tmp_path: Path
 ) -> None:
-    """Also one to which nobody has ever written: a new cluster's first backup."""
     release, found = programs(version), []
     for name in ("before", "after"):
         (tmp_path / name).mkdir(mode=0o700, exist_ok=True)

@@ -164,7 +164,6 @@ def flags(member: Member) -> list[str]:
 
 
 def test_revoked_client_certificate_is_refused_without_a_restart(member: Member) -> None:
-    """In gRPC and in HTTP, without a restart; others are not."""
     one = issue(member.cluster, IssueOptions("app"), datetime.now(UTC)).certificate
     assert one.credential
     assert member.accepts("client", one.credential) == {True}
@@ -175,7 +174,6 @@ def test_revoked_client_certificate_is_refused_without_a_restart(member: Member)
 
 
 def test_revoked_peer_certificate_is_refused_on_the_peer_port(member: Member) -> None:
-    """By the list of the peer port, and there only: the certificate of another node's."""
     good = member.held.credential("n1", Kind.PEER)
     stolen = member.held.authorities.peer.issue(
         replace(profile(member), common_name="etcd-peer-gone"), datetime.now(UTC)
@@ -188,7 +186,6 @@ def test_revoked_peer_certificate_is_refused_on_the_peer_port(member: Member) ->
 
 
 def test_unreadable_crl_makes_etcd_refuse_a_valid_client(member: Member) -> None:
-    """So it must never be; and the dial tells a refusal from silence."""
     kept = (member.pki / "ca.crl").read_bytes()
     (member.pki / "ca.crl").write_bytes(b"garbage")
     assert member.accepts("client", member.held.client("n1")) == {False}

@@ -106,7 +106,6 @@ CAT = Command("cat; env", about="the step")
 
 
 def test_passwordless_sudo_is_called_once_per_command(prepare: Prepare, tmp_path: Path) -> None:
-    """Without a password every command is one sudo call, the first too; proxies sudo keeps are dropped."""
     (host,) = prepare("free")
     for _ in range(3):
         result = host.run(CAT, b"data\n")
@@ -116,7 +115,6 @@ def test_passwordless_sudo_is_called_once_per_command(prepare: Prepare, tmp_path
 
 
 def test_password_is_asked_once_for_all_hosts(prepare: Prepare, tmp_path: Path) -> None:
-    """Three hosts, several commands each: one question; payloads arrive without the password in them."""
     asked = RecordingPrompt(PASSWORD)
     hosts = prepare("password", "n1", "n2", "n3", password=asked)
     data = bytes(range(256)) * 4000
@@ -140,14 +138,12 @@ def test_sudo_lecture_and_prompt_are_removed_from_stderr(prepare: Prepare, mode:
 
 
 def test_wrong_password_is_detected_with_sudo_rs(prepare: Prepare) -> None:
-    """It is known as such, by the second prompt."""
     (host,) = prepare("rs", password=RecordingPrompt("wrong"))
     with pytest.raises(LoginFailed, match="sudo rejected the password"):
         host.run(CAT)
 
 
 def test_secret_is_refused_when_sudo_logs_input(prepare: Prepare, tmp_path: Path) -> None:
-    """Everything else does; the way out is a line for this user, whose sudo asks for no password."""
     (host,) = prepare("records")
     assert host.run(Command("cat"), b"plain").text == "plain"
     command, payload = written([FileSpec("/etc/x.key", Secret(b"PRIVATE"))], (), (), "0" * 12)
@@ -160,7 +156,6 @@ def test_secret_is_refused_when_sudo_logs_input(prepare: Prepare, tmp_path: Path
 
 
 def test_a_plan_with_keys_is_refused_before_its_first_step(prepare: Prepare) -> None:
-    """All hosts at once; one without keys is nobody's business."""
     fleet = Fleet({host.name: host for host in prepare("records", "n1", "n2")})
 
     def plan(content: bytes | Secret) -> Plan:
@@ -176,14 +171,12 @@ def test_a_plan_with_keys_is_refused_before_its_first_step(prepare: Prepare) -> 
 
 @pytest.mark.parametrize("mode", ["free", "password", "records-output"])
 def test_secret_is_sent_when_sudo_does_not_log_input(prepare: Prepare, mode: str) -> None:
-    """Looked at once: the second secret costs nothing."""
     (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
     for _ in range(2):
         assert host.run(Command("cat", secret=True), b"key").text == "key"
 
 
 def test_password_is_in_no_argument_and_no_environment(prepare: Prepare, tmp_path: Path) -> None:
-    """It is typed on standard input only."""
     (host,) = prepare("password", password=RecordingPrompt(PASSWORD))
     text = host.run(Command("env; tr '\\0' ' ' </proc/$PPID/cmdline; tr '\\0' ' ' </proc/$$/cmdline")).text
     assert "ss'w" not in text + (tmp_path / "calls").read_text()
@@ -209,7 +202,6 @@ def test_wrong_password_is_tried_once_in_all(prepare: Prepare, tmp_path: Path) -
 
 
 def test_wrong_password_is_reported_per_host_with_one_hint(prepare: Prepare, tmp_path: Path) -> None:
-    """Each line names its own host first, one says where it was tried, and what to do is said once."""
     hosts = {
         host.name: host for host in prepare("password", "n1", "n2", "n3", password=RecordingPrompt("wrong"))
     }
@@ -244,7 +236,6 @@ def test_sudo_that_ends_after_the_password_is_quoted_for_every_host(
 
 
 def test_password_needed_without_a_terminal_is_a_login_failure(prepare: Prepare, tmp_path: Path) -> None:
-    """Without a terminal: a plain error, and nothing was typed."""
     (host,) = prepare("password")
     with pytest.raises(LoginFailed, match="n1: sudo needs a password, but this run cannot ask for it"):
         host.run(CAT)
@@ -260,7 +251,6 @@ def test_password_needed_without_a_terminal_is_a_login_failure(prepare: Prepare,
     ],
 )
 def test_sudo_that_refuses_is_quoted_with_the_fix(prepare: Prepare, mode: str, seen: str) -> None:
-    """requiretty, missing rights, a host that lacks what we run: sudo's own words, and the sudoers line that mends it."""
     (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
     with pytest.raises(LoginFailed, match=seen) as caught:
         host.run(CAT)
@@ -271,7 +261,6 @@ def test_sudo_that_refuses_is_quoted_with_the_fix(prepare: Prepare, mode: str, s
 def test_missing_sudo_is_reported_as_not_installed(
     prepare: Prepare, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A host without sudo is told from one that refuses."""
     (host,) = prepare("free")
     (tmp_path / "bin" / "sudo").unlink()
     for name in ("sh", "timeout", "dd"):
@@ -282,7 +271,6 @@ def test_missing_sudo_is_reported_as_not_installed(
 
 
 def test_sudo_rights_revoked_during_a_run_fail_the_next_command(prepare: Prepare, tmp_path: Path) -> None:
-    """sudo worked and then does not: nothing runs, and the error says so."""
     (host,) = prepare("free")
     host.run(CAT)
     (tmp_path / "mode").write_text("denied")
@@ -291,14 +279,12 @@ def test_sudo_rights_revoked_during_a_run_fail_the_next_command(prepare: Prepare
 
 
 def test_commands_that_need_no_root_need_no_sudo(prepare: Prepare, tmp_path: Path) -> None:
-    """`root=False` never calls sudo."""
     (host,) = prepare("denied")
     assert host.run(Command("echo on", root=False)).text == "on\n"
     assert not (tmp_path / "calls").exists()
 
 
 def test_streams_and_held_commands_become_root_too(prepare: Prepare) -> None:
-    """With a password as well."""
     (host,) = prepare("password", password=RecordingPrompt(PASSWORD))
     assert list(host.lines(Command("echo one; echo two"))) == ["one", "two"]
     held = host.hold(Command("echo held; cat >/dev/null"))

@@ -73,7 +73,6 @@ def trial(
 def test_trial_start_succeeds_with_quiet_logs_and_slow_elections(
     tmp_path: Path, programs: Release, version: str
 ) -> None:
-    """However little it is to log, and however slow its elections are to be."""
     wanted = {"log-level": "error", "election-timeout": "50000", "heartbeat-interval": "5000"}
     assert trial(tmp_path, programs(version), version, wanted) == (0, "\n")
 
@@ -110,7 +109,6 @@ def test_trial_start_succeeds_with_quiet_logs_and_slow_elections(
 def test_trial_start_with_bad_settings_reports_the_cause(
     tmp_path: Path, programs: Release, version: str, wanted: Mapping[str, str], code: int, why: str
 ) -> None:
-    """Or lives with, and nobody can talk to it."""
     found, text = trial(tmp_path, programs(version), version, wanted)
     assert (found, why in said(text)) == (code, True), text
 
@@ -119,7 +117,6 @@ def test_trial_start_with_bad_settings_reports_the_cause(
 def test_trial_start_detects_a_tls_version_mismatch_with_other_members(
     tmp_path: Path, programs: Release
 ) -> None:
-    """One of them takes nothing newer than TLS 1.2; who is not there says nothing of settings."""
     with socket.create_server(("127.0.0.1", 0)) as door:
         asked = threading.Thread(target=_old, args=(door, tmp_path), daemon=True)
         asked.start()

@@ -58,7 +58,6 @@ def refuses(port: int) -> bool:
 
 
 def test_dial_carries_bytes_both_ways(host: SshHost, echo: int) -> None:
-    """What goes in comes back."""
     tunnel = host.dial("127.0.0.1", echo, PATIENCE)
     tunnel.settimeout(PATIENCE)
     sender = threading.Thread(target=tunnel.send, args=(BYTES,))
@@ -72,7 +71,6 @@ def test_dial_carries_bytes_both_ways(host: SshHost, echo: int) -> None:
 
 
 def test_dial_to_a_closed_port_raises_connection_refused(host: SshHost) -> None:
-    """Nobody listens: ConnectionRefusedError with host and port."""
     port = free_port()
     with pytest.raises(ConnectionRefusedError, match=f"to 127.0.0.1 port {port}"):
         host.dial("127.0.0.1", port, PATIENCE)
@@ -94,7 +92,6 @@ def test_tunnel_carries_tls_records_through_memory_bio(host: SshHost, echo: int)
 
 
 def test_listen_back_carries_bytes_both_ways(host: SshHost) -> None:
-    """A connection to a port of the host arrives here; two listeners do not mix."""
     listeners = [host.listen_back(), host.listen_back()]
     assert listeners[0].port != listeners[1].port
     for number, listener in enumerate(listeners):
@@ -116,7 +113,6 @@ def test_listen_back_carries_bytes_both_ways(host: SshHost) -> None:
 
 
 def test_accept_times_out_without_a_connection(host: SshHost) -> None:
-    """accept ends with TimeoutError."""
     listener = host.listen_back()
     with pytest.raises(TimeoutError, match="no connection arrived"):
         listener.accept(0.1)
@@ -124,7 +120,6 @@ def test_accept_times_out_without_a_connection(host: SshHost) -> None:
 
 
 def test_forbidden_forwarding_is_named(start: Start, connect: Connect) -> None:
-    """AllowTcpForwarding no: both ways raise an OSError that says so, and commands still work."""
     host = connect(start("strict", "AllowTcpForwarding no")).hosts["n1"]
     with pytest.raises(PermissionError, match=r"to .*sshd forbids forwarding"):
         host.dial("127.0.0.1", 22, PATIENCE)
@@ -137,7 +132,6 @@ def test_forbidden_forwarding_is_named(start: Start, connect: Connect) -> None:
 def test_relay_carries_bytes_when_sshd_forbids_forwarding(
     start: Start, connect: Connect, echo: int, shell: str
 ) -> None:
-    """In any login shell, even one that prints: bytes go both ways, a closed port is an end, and nothing stays behind."""
     path = shutil.which(shell)
     if path is None:
         pytest.skip(f"{shell} is not installed: `scripts/setup test` installs it")

@@ -77,7 +77,6 @@ def no_progress(done: int, total: int) -> None:
 
 
 def test_v2_data_is_found_by_etcds_own_tool(begin: Callable[..., Alone], programs: Release) -> None:
-    """Of 3.4 with `enable-v2`: none, and then one key, in a snapshot or in the log alone."""
     member = begin("3.4.23", "n1", "--enable-v2=true", "--snapshot-count=5")
     etcdutl = str(programs("3.5.37") / "etcdutl")
     local: Any = LocalHost("n1")

@@ -11,7 +11,6 @@ pytestmark = pytest.mark.cluster
 
 
 def test_a_cluster_from_kubespray_is_adopted_under_traffic(lab3, tmp_path):
-    """Looking changes nothing; afterwards the members, their settings and their clients are the same."""
     installer = INSTALLERS["kubespray"]
     with installed(lab3, installer, tmp_path):
         members = adopting.member_list(lab3, installer)

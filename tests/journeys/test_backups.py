@@ -14,7 +14,6 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_path: Path) -> None:
-    """What the backup has is there, what came later is not, and an undo brings that back."""
     drive.deploy(lab3)
     clients.equip(lab3, tmp_path)
     drive.put(lab3.nodes[0], "before", "kept")

@@ -16,7 +16,6 @@ pytestmark = pytest.mark.cluster
 
 
 def test_blank_hosts_are_deployed_and_a_setting_is_rolled_out(lab3: Lab, tmp_path: Path) -> None:
-    """Checked, planned, deployed; a second deploy does nothing; a changed setting restarts one member at a time."""
     drive.must(lab3, "check")
     with drive.untouched(lab3):
         assert drive.run(lab3, "plan").code == 5

@@ -20,7 +20,6 @@ WIPE = "systemctl stop etcd && rm -rf /var/lib/etcd/*"
 def test_cluster_grows_and_replaces_two_members_without_lost_writes(
     lab_factory: drive.Factory, tmp_path: Path
 ) -> None:
-    """No acknowledged write is lost from the first member to the last."""
     lab = lab_factory(4)
     drive.shorten_connect_timeout(lab)
     drive.name_only(lab, "n1")

@@ -18,7 +18,6 @@ LOGGED = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cu
 
 
 def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Path) -> None:
-    """What its log has is all there, acknowledged or not."""
     drive.deploy(lab3)
     survivor, *others = lab3.nodes
     drive.fails(lab3, 4, "has a quorum, so there is nothing to recover", "replace-node", task="recover")

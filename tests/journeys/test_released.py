@@ -37,7 +37,6 @@ print(json.dumps({"package": etcdctl_remote.__file__, "flags": flags}))
 
 @pytest.mark.parametrize("former", [OLDEST, LATEST], indirect=True)
 def test_every_task_flag_and_key_is_still_offered(former: released.Installed) -> None:
-    """By the same names, and of the same types."""
     pythons = former.python, (sys.executable,)
     before, now = (said(each, "-c", OFFERED) for each in pythons)
     assert not Path(before["package"]).is_relative_to(drive.ROOT)
@@ -54,7 +53,6 @@ def test_every_task_flag_and_key_is_still_offered(former: released.Installed) ->
 def test_cluster_deployed_by_the_released_commit_needs_no_restart(
     lab_factory: drive.Factory, former: released.Installed, tmp_path: Path
 ) -> None:
-    """Its `tasks.py` still works and no member restarts; the documents of the latest version keep their fields."""
     lab3 = lab_factory(version=compatibility.ETCD)
     drive.must(lab3, "deploy", "-y", program=compatibility.program(former))
     documents = {}

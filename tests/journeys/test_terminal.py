@@ -19,7 +19,6 @@ QUESTION = r"Run these \d+ steps\? \[y/N\]: "
 
 
 def test_passwords_are_asked_for_once_and_never_shown_or_stored(lab3: Lab) -> None:
-    """Each is asked for once for all hosts, a wrong one is tried once in all, and none is ever shown or kept."""
     terminal.login(lab3, "admin", terminal.encrypted(lab3))
     password = access.give_password(lab3)
     drive.fails(lab3, 3, "passphrase", "ssh-add")

@@ -15,7 +15,6 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_upgrade_to_3_6_and_downgrade_lose_no_write(
     lab_factory: drive.Factory, release: Release, tmp_path: Path
 ) -> None:
-    """One member at a time, and the inventory follows."""
     release("3.6.18")
     lab = lab_factory(3, version="3.5.37")
     drive.deploy(lab)

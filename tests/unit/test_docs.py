@@ -83,14 +83,12 @@ def flags(task):
 
 @pytest.mark.parametrize(("subject", "tasks"), GROUPS.items())
 def test_a_subject_has_one_table_with_the_tasks_of_its_help(subject, tasks):
-    """In the same order."""
     section = manual("tasks.md").split(f"\n## {subject}\n")[1].split("\n#")[0]
     assert tuple(re.findall(r"^\| `([^`]+)` \|", section, re.M)) == tasks
 
 
 @pytest.mark.parametrize("task", TASKS)
 def test_a_row_has_the_flags_of_its_task(task):
-    """All of them and no others; -i, -o and --diff are explained once for all."""
     (cell,) = re.findall(rf"^\| `{re.escape(task)}` \|.*?[^\\]\|(.*)\|$", manual("tasks.md"), re.M)
     cell = cell.replace("plan flags", "`--confirm` `-y` `-n` `--diff` `--no-canary`")
     named = set(re.findall(r"`(--?[a-z][\w-]*)", cell))
@@ -123,7 +121,6 @@ def test_commands_in_pages_have_real_tasks_and_flags(path):
 
 
 def test_every_command_of_a_page_is_found():
-    """Two on one line, and the short form."""
     page = (
         "Run `start -n`, not `ls -l`.\n```\netcdctl-remote backup && etcdctl-remote backup.prune --yes\n```"
     )
@@ -132,13 +129,11 @@ def test_every_command_of_a_page_is_found():
 
 @pytest.mark.parametrize("key", tuple(keys(schema.Inventory)))
 def test_the_manual_lists_the_key(key: str) -> None:
-    """Every key of the inventory has a row, or its section's keys have."""
     found = rows(manual("inventory.md"))
     assert key in found or any(row.startswith(f"{key}.") for row in found)
 
 
 def test_the_manual_lists_no_unknown_key() -> None:
-    """A row with a dot in it is a key of the inventory."""
     dotted = {row for row in rows(manual("inventory.md")) if re.fullmatch(r"[\w<>]+\.[\w<>.]+", row)}
     assert dotted <= set(keys(schema.Inventory))
 
@@ -157,7 +152,6 @@ def test_symptoms_quote_what_the_program_prints():
 
 
 def test_headings_that_messages_name_exist():
-    """They are written as `PAGE, "Heading"`."""
     sources = "".join(path.read_text("utf-8") for path in (ROOT / "etcdctl_remote").rglob("*.py"))
     named = re.findall(r"""(?:troubleshooting\.md["']\)|_PAGE)}, "([^"]+)\"""", sources)
     assert len(named) >= 4
@@ -169,7 +163,6 @@ def test_headings_that_messages_name_exist():
 
 @pytest.mark.parametrize("path", documents(), ids=lambda path: str(path.relative_to(ROOT)))
 def test_relative_links_resolve(path: Path) -> None:
-    """Every relative link leads to a file or folder that exists, and to a heading in it."""
     for target in links(path):
         name, _, anchor = target.partition("#")
         place = (path.parent / name).resolve() if name else path
@@ -179,14 +172,12 @@ def test_relative_links_resolve(path: Path) -> None:
 
 
 def test_no_module_is_longer_than_contributing_allows():
-    """A longer one has more than one job."""
     (limit,) = re.findall(r"at most (\d+) lines", (ROOT / "CONTRIBUTING.md").read_text("utf-8"))
     modules = (ROOT / "etcdctl_remote").rglob("*.py")
     assert [path.name for path in modules if len(path.read_text("utf-8").splitlines()) > int(limit)] == []
 
 
 def test_paths_that_the_guides_name_exist():
-    """Files move; the pages for contributors must follow."""
     tracked = [
         str(path) for folder in ("etcdctl_remote", "tests", "scripts") for path in (ROOT / folder).rglob("*")
     ]

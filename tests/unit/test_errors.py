@@ -41,12 +41,10 @@ RANKS: tuple[tuple[type[Problem], ...], ...] = (
     ("kind", "code"), [(Failed, 1), (TimedOut, 1), (UsageError, 2), (Refused, 4), *((k, 3) for k in RANKS[0])]
 )
 def test_each_error_type_has_its_exit_code(kind: type[Problem], code: int) -> None:
-    """What the command line promises."""
     assert kind("x").exit_code == code
 
 
 def test_failed_command_shows_host_action_exit_code_and_stderr() -> None:
-    """Host, what was tried, exit code, what it said."""
     error = CommandFailed("n1", "write /etc/x", 28, "disk full\n", "free space")
     assert str(error) == "n1: write /etc/x: exit 28: disk full\n  → free space"
     assert (error.exit_code, error.exit_status) == (1, 28)
@@ -54,13 +52,11 @@ def test_failed_command_shows_host_action_exit_code_and_stderr() -> None:
 
 
 def test_problem_text_has_message_host_lines_and_hint() -> None:
-    """Message, one line a host, the way out."""
     assert str(Problem("bad", "mend it", {"n1": "a", "n2": "b"})) == "bad\n  n1: a\n  n2: b\n  → mend it"
     assert str(Problem("bad")) == "bad"
 
 
 def test_hosts_are_copied() -> None:
-    """What is changed later changes no error."""
     seen = {"n1": "a"}
     problem = Problem("bad", hosts=seen)
     seen["n2"] = "b"
@@ -71,7 +67,6 @@ def test_hosts_are_copied() -> None:
     ("first", "second"), list(itertools.combinations([kind for rank in RANKS for kind in rank], 2))
 )
 def test_gather_uses_the_most_severe_error_type(first: type[Problem], second: type[Problem]) -> None:
-    """Whatever the order of the hosts; kinds of one rank give the rank's own."""
     rank = next(rank for rank in RANKS if first in rank or second in rank)
     for kinds in ((first, second), (second, first)):
         found = gather({f"n{i}": kind("x") for i, kind in enumerate(kinds)}, "connect")
@@ -80,14 +75,12 @@ def test_gather_uses_the_most_severe_error_type(first: type[Problem], second: ty
 
 
 def test_gather_returns_a_single_failure_unwrapped() -> None:
-    """Nothing is wrapped around it."""
     error = CommandFailed("n1", "x", 1, "no")
     assert gather({"n1": error}, "write") is error
 
 
 @pytest.mark.parametrize("kind", [Failed, TimedOut, Refused, UsageError, *RANKS[0]])
 def test_single_failure_names_its_host_once(kind: type[Problem]) -> None:
-    """To scripts by its host, to a person in its message: said once."""
     found = gather({"n1": kind("n1: no", "mend it")}, "write")
     assert found.by_host == {"n1": "no"}
     assert str(found) == "n1: no\n  → mend it"
@@ -97,14 +90,12 @@ def test_single_failure_names_its_host_once(kind: type[Problem]) -> None:
 
 
 def test_by_host_uses_the_command_host_or_existing_host_lines() -> None:
-    """A command knows its host; lines that were gathered before stay; an error about no host has none."""
     assert CommandFailed("n1", "x", 1, "no").by_host == {"n1": "x: exit 1: no"}
     assert on("n1", Failed("the peers refuse", "", {"p1": "no route"})).by_host == {"p1": "no route"}
     assert Failed("no").by_host == {}
 
 
 def test_unexpected_exception_gets_its_host_and_stays_the_cause() -> None:
-    """An exception that knows nothing of hosts gets one, and stays the cause."""
     bug = KeyError("x")
     found = gather({"n1": bug}, "write")
     assert str(found) == "n1: write: KeyError: 'x'"
@@ -112,20 +103,17 @@ def test_unexpected_exception_gets_its_host_and_stays_the_cause() -> None:
 
 
 def test_host_lines_do_not_repeat_the_host_name() -> None:
-    """The line has the host already."""
     found = gather({"n1": Failed("n1: write: no"), "n2": ValueError("bad")}, "write")
     assert found.hosts == {"n1": "write: no", "n2": "write: ValueError: bad"}
 
 
 def test_gather_keeps_nested_host_lines() -> None:
-    """A failure may itself be about several hosts."""
     inner = Failed("the peers refuse", "hint", {"p1": "no route", "p2": "refused"})
     found = gather({"n1": inner, "n2": Failed("x")}, "probe")
     assert found.hosts["n1"] == "the peers refuse; p1: no route; p2: refused"
 
 
 def test_similar_hints_of_several_hosts_are_merged() -> None:
-    """Ways to trust a key differ only in the address: one is shown, and for whom else it is."""
     raised = {
         f"n{i}": HostKeyRefused(f"n{i}: unknown", f"compare it, then `ssh-keyscan h{i}`") for i in (1, 2, 3)
     }
@@ -147,7 +135,6 @@ KINDS = st.sampled_from([Unreachable, Refused, Failed, UsageError, LoginFailed, 
 def test_gather_keeps_every_host_message_and_hint(
     failures: dict[str, tuple[type[Exception], str, str]],
 ) -> None:
-    """Every host, every message and every different hint is in the one error."""
     raised = {
         host: kind(message, hint) if issubclass(kind, Problem) else kind(message)
         for host, (kind, message, hint) in failures.items()
@@ -161,14 +148,12 @@ def test_gather_keeps_every_host_message_and_hint(
 
 
 def test_every_error_has_a_promised_exit_code() -> None:
-    """Also those that are added later."""
     kinds = [kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, Problem)]
     assert len(kinds) >= 10
     assert {kind.exit_code for kind in kinds} == {1, 2, 3, 4, 130}
 
 
 def test_secret_is_redacted_and_compared_by_content() -> None:
-    """Redacted wherever it is shown; equal by content, so that a plan can be compared."""
     secret = Secret(b"key material")
     assert str(secret) == repr(secret) == "Secret(…)"
     assert "key" not in repr([secret]) + repr({"a": secret})
@@ -177,13 +162,11 @@ def test_secret_is_redacted_and_compared_by_content() -> None:
 
 
 def test_the_claim_that_nothing_was_changed_can_be_left_out() -> None:
-    """A caller that has changed something tells the rest."""
     problem = unchanged(Refused("n1 does not serve"))
     assert (problem.message, problem.what) == ("n1 does not serve; nothing was changed", "n1 does not serve")
 
 
 def test_running_again_is_advised_once() -> None:
-    """Also where the errors of several hosts were folded into one."""
     late = {name: Refused("late", "run the task again", rerun=True) for name in ("n1", "n2")}
     assert gather(late, "restart").with_rerun("run the same again") == "run the task again"
     assert Failed("full", "free space").with_rerun("run the same again") == "free space; run the same again"

@@ -20,7 +20,6 @@ def test_every_task_is_in_one_group():
     ("program", "words"), [(PROGRAM, ["--help"]), (PROGRAM, []), (CHECKOUT, ["help"]), (CHECKOUT, [])]
 )
 def test_the_help_has_every_task_and_fits_one_screen(program, words, tmp_path):
-    """Installed and in a checkout."""
     done = run(*words, folder=tmp_path, program=program)
     lines = done.stdout.splitlines()
     assert (done.returncode, set(namespace.task_names) - set(done.stdout.split())) == (0, set())
@@ -28,7 +27,6 @@ def test_the_help_has_every_task_and_fits_one_screen(program, words, tmp_path):
 
 
 def test_help_shows_a_task_or_a_page(tmp_path):
-    """A page in a pipe is its Markdown."""
     assert "--check" in run("help", "backup", "list", folder=tmp_path).stdout
     assert run("help", "inventory", folder=tmp_path).stdout.startswith("# ")
     assert "did you mean `help restore`?" in run("help", "restor", folder=tmp_path).stderr
@@ -36,7 +34,6 @@ def test_help_shows_a_task_or_a_page(tmp_path):
 
 @pytest.mark.parametrize("program", [PROGRAM, CHECKOUT])
 def test_a_task_shows_its_flags(program, tmp_path):
-    """Its description comes first."""
     shown = run("upgrade", "--help", folder=tmp_path, program=program).stdout
     description, flags = shown.split("\nFlags:\n")
     assert namespace["upgrade"].__doc__.splitlines()[0] in description
@@ -49,6 +46,5 @@ def test_a_repeatable_flag_shows_that_it_takes_a_value(tmp_path):
 
 
 def test_a_checkout_still_lists_one_family(tmp_path):
-    """`invoke --list lab` is left to Invoke."""
     shown = run("--list", "lab", folder=tmp_path, program=CHECKOUT).stdout
     assert re.findall(r"^  \.(\w+)", shown, re.M) == ["down", "list", "up"]

@@ -19,6 +19,5 @@ def test_no_two_public_classes_have_the_same_name():
 
 
 def test_every_folder_of_the_package_says_what_it_is_for():
-    """In the docstring of its `__init__.py`."""
     inits = sorted({path.with_name("__init__.py") for path in MODULES})
     assert [path for path in inits if not ast.get_docstring(ast.parse(path.read_text("utf-8")))] == []

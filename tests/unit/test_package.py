@@ -43,7 +43,6 @@ def stated(requirements: list[str]) -> set[str]:
 
 
 def test_every_import_is_a_stated_dependency() -> None:
-    """Those of an extra are used in one place; everything else works without. None is stated for nothing."""
     core = stated(PROJECT["dependencies"])
     extras = {name: stated(lines) for name, lines in PROJECT["optional-dependencies"].items()}
     known = packages_distributions()
@@ -70,7 +69,6 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> ZipFile:
 
 
 def test_wheel_contains_the_manual_and_its_links_resolve(wheel: ZipFile) -> None:
-    """Every page with its links, and the types; its metadata links to nothing that is not there."""
     names = set(wheel.namelist())
     assert "etcdctl_remote/py.typed" in names
     pages = {name for name in names if name.startswith("etcdctl_remote/manual/") and name.endswith(".md")}
@@ -85,7 +83,6 @@ def test_wheel_contains_the_manual_and_its_links_resolve(wheel: ZipFile) -> None
 
 
 def test_a_wheel_has_every_script(wheel: ZipFile) -> None:
-    """Byte for byte: they are read when a command is built."""
     paths = list(ROOT.glob("etcdctl_remote/**/*.sh"))
     assert paths
     for path in paths:
@@ -106,7 +103,6 @@ def test_manual_pages_are_referenced_only_through_the_page_function() -> None:
 
 
 def test_install_hint_of_an_extra_lists_its_packages() -> None:
-    """To the environment that lacks it, wherever that was installed from."""
     for extra, lines in PROJECT["optional-dependencies"].items():
         words = shlex.split(adding(extra))
         assert words[:4] == [sys.executable, "-m", "pip", "install"]

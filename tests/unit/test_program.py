@@ -35,7 +35,6 @@ MISSING = ("-i", "/nonexistent/inventory.yaml")
     ],
 )
 def test_help_never_does_anything(words: tuple[str, ...], tmp_path: Path) -> None:
-    """It is printed and all is well, although there is no inventory to deploy: nothing was tried."""
     done = run(*words, folder=tmp_path)
     assert done.returncode == 0
     task = "destroy" if "destroy" in words else "deploy"
@@ -64,7 +63,6 @@ def test_unreadable_invoke_config_in_home_is_ignored(tmp_path: Path) -> None:
 
 
 def test_list_and_version_flags_print_tasks_and_version(tmp_path: Path) -> None:
-    """Every task with its first line."""
     done = run("--list", folder=tmp_path, program=PROGRAM)
     assert done.returncode == 0
     assert all(f"  {task} " in done.stdout for task in LISTED)
@@ -81,7 +79,6 @@ def test_only_effective_invoke_core_options_are_offered(tmp_path: Path) -> None:
 
 
 def test_the_checkout_has_the_same_tasks() -> None:
-    """`invoke --list` in the repository."""
     done = subprocess.run(
         [*CHECKOUT, "--list"], capture_output=True, text=True, check=True, env=environment(), cwd=ROOT
     )
@@ -128,7 +125,6 @@ def test_the_checkout_has_the_same_tasks() -> None:
     ],
 )
 def test_wrong_usage_exits_2(words: tuple[str, ...], expected: str, tmp_path: Path) -> None:
-    """It says what was wrong, on standard error, and nothing was done."""
     done = run(*words, folder=tmp_path)
     assert done.returncode == 2, done.stderr
     assert expected in done.stderr
@@ -146,7 +142,6 @@ def test_wrong_usage_exits_2(words: tuple[str, ...], expected: str, tmp_path: Pa
     ],
 )
 def test_an_unknown_flag_names_the_help(words: tuple[str, ...], task: str, tmp_path: Path) -> None:
-    """Of the task it was given to."""
     stderr = run(*words, folder=tmp_path).stderr
     assert (f"`etcdctl-remote {task} --help` lists its flags" in stderr) == bool(task), stderr
 
@@ -161,7 +156,6 @@ def test_invalid_number_under_invoke_exits_2_without_a_traceback() -> None:
 
 
 def test_a_wrong_number_in_json_is_one_document(tmp_path: Path) -> None:
-    """As any other mistake."""
     done = run("certs.issue", "--name", "app", "--days", "0", "-o", "json", folder=tmp_path)
     assert done.returncode == 2
     assert json.loads(done.stdout)["error"] == "--days 0: must be a whole number, 1 or more"
@@ -169,7 +163,6 @@ def test_a_wrong_number_in_json_is_one_document(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("task", ["check", "deploy", "status", "audit"])
 def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
-    """Nothing else is on standard output; the person reads standard error."""
     done = run(task, "-o", "json", *MISSING, folder=tmp_path, program=PROGRAM)
     assert done.returncode == 2
     assert json.loads(done.stdout) == {
@@ -184,7 +177,6 @@ def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
 
 
 def test_the_environment_names_the_inventory(tmp_path: Path) -> None:
-    """The flag wins over it, and it wins over inventory.yaml here."""
     for name in ("inventory.yaml", "env.yaml", "flag.yaml"):
         (tmp_path / name).write_text(f"unknown: {name}\n")
     env = {ENVIRONMENT: "env.yaml"}

@@ -52,7 +52,6 @@ def test_no_text_is_compared_searched_or_cut() -> None:
     ],
 )
 def test_a_planted_use_is_found(planted: str) -> None:
-    """Each kind of text, and each way to depend on one."""
     assert len(uses({"errors": "class Failed(Problem): pass", "planted": planted})) == 1
 
 

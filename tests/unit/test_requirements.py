@@ -31,7 +31,6 @@ def test_every_pin_is_exact_and_has_a_hash() -> None:
 
 
 def test_the_lock_covers_what_pyproject_asks_for() -> None:
-    """No dependency was added without `make lock`."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
     wanted = [
         *project["project"]["dependencies"],

@@ -60,7 +60,6 @@ def test_every_form_of_a_key_is_found(made: Path, kind: str) -> None:
 
 
 def test_certificates_and_unrelated_keys_do_not_match_the_store_keys(made: Path, tmp_path: Path) -> None:
-    """A certificate has the public part; somebody else's key shows by its first line only."""
     keys = secrets.Keys.below(made)
     root = openssl.root(tmp_path, "root", kind="rsa")
     public = openssl.openssl("pkey", "-in", made / "rsa.key", "-pubout")
@@ -75,7 +74,6 @@ def test_certificates_and_unrelated_keys_do_not_match_the_store_keys(made: Path,
 def test_encrypted_key_is_decrypted_and_searched_for(
     made: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, by: str
 ) -> None:
-    """As an argument, say. One that nothing opens could not be searched for: that is said."""
     monkeypatch.setattr(secrets, "_OPENERS", [])
     identity, pem = pyrage.x25519.Identity.generate(), (made / "ec.key").read_bytes()
     sealed, opener = {
@@ -108,7 +106,6 @@ def leak_report(folder: Path, journal: bytes = b"nothing") -> str:
 
 
 def test_private_key_outside_its_allowed_place_is_reported(made: Path, tmp_path: Path) -> None:
-    """In a file, in the journal; not where it belongs, and not what people log in with."""
     keys, forbidden = secrets.Keys.below(made), forms(made / "ec.key")
     login = forms(openssl.root(tmp_path, "another").key)["as it lies"]
     own, writing = "config/pki/0123456789abcdef", ".etcdctl-remote.0123456789ab"
@@ -142,7 +139,6 @@ def test_private_key_outside_its_allowed_place_is_reported(made: Path, tmp_path:
 
 
 def test_ca_key_on_a_node_is_reported(made: Path, tmp_path: Path) -> None:
-    """Not in the place of its own either."""
     shutil.copytree(made, tmp_path / "ca" / "1")
     (tmp_path / "ca" / "1" / "ec384.key").rename(tmp_path / "leaf.key")
     own = "/etc/etcd/pki/0123456789abcdef/peer.key"
@@ -154,7 +150,6 @@ def test_ca_key_on_a_node_is_reported(made: Path, tmp_path: Path) -> None:
 
 
 def test_truncated_or_garbled_node_response_is_an_error(tmp_path: Path) -> None:
-    """Wherever it is cut; nor is one with other characters, or whose tar has ended early or is none."""
     (tmp_path / "tmp").mkdir()
     (tmp_path / "tmp" / "file").write_bytes(b"x" * 3000)
     whole = leak_report(tmp_path).removesuffix("\n")
@@ -176,8 +171,6 @@ def test_truncated_or_garbled_node_response_is_an_error(tmp_path: Path) -> None:
 def test_a_broken_answer_fails_the_test_of_a_node_that_is_up(
     monkeypatch: pytest.MonkeyPatch, broken: str | None
 ) -> None:
-    """One that has gone down meanwhile is quiet, and fails nobody's test; the engine may fail too."""
-
     def answer(*_: object) -> str:
         if broken is None:
             raise Failed("the engine did not run it")
@@ -220,7 +213,6 @@ RIGHT = {
     ],
 )
 def test_wrong_rights_are_named(path: str, about: str) -> None:
-    """Of what is ours: without a folder of certificates it is somebody else's."""
     assert list(secrets.wrong_rights(RIGHT)) == []
     (message,) = secrets.wrong_rights(RIGHT | {path: about})
     assert message.startswith(f"{path} is {about!r}")
@@ -318,7 +310,6 @@ def test_fallback_from_audit_to_proc_states_the_reason(
 
 
 def test_failure_of_an_available_audit_is_raised(monkeypatch: pytest.MonkeyPatch, here: LabNode) -> None:
-    """It answers, so it is used, and what fails then fails the test."""
     speaks(monkeypatch, Audit())
     assert arguments.why_no_audit(here) == ""
     with pytest.raises(PermissionError, match="no rules today"), arguments.watched(here):

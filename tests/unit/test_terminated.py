@@ -57,7 +57,6 @@ def notes(folder: Path) -> list[dict[str, object]]:
 def test_terminated_task_exits_130_and_is_journaled(
     number: signal.Signals, silent: socket.socket, folder: Path
 ) -> None:
-    """130, one JSON document, the message, and an entry in the journal: exactly as at Ctrl-C."""
     process = start("check", "-o", "json", folder=folder)
     with silent.accept()[0]:
         process.send_signal(number)
@@ -84,7 +83,6 @@ def test_double_sigterm_from_timeout_gives_one_json_document(silent: socket.sock
 
 
 def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPatch) -> None:
-    """One in the same breath is not; a later one does what Ctrl-C does by then. Afterwards all is as before."""
     now, seen = [100.0], list[str]()
     monkeypatch.setattr("time.monotonic", lambda: now[0])
     before = signal.signal(signal.SIGINT, lambda *_: seen.append("pressed"))
@@ -102,7 +100,6 @@ def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPa
 @pytest.mark.parametrize("stall", [0, 5 * AGAIN])
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_signal_that_arrives_in_a_finalizer_is_not_lost(number, stall, monkeypatch):
-    """Also if a busy machine holds up the hook that sends it again."""
     monkeypatch.setattr(
         threading.Timer, "start", lambda timer: (threading.Thread.start(timer), time.sleep(stall))
     )
@@ -141,7 +138,6 @@ def test_sigterm_interrupts_even_when_sigint_is_ignored() -> None:
 
 
 def test_handler_is_not_installed_if_sigterm_is_ignored_or_in_a_thread() -> None:
-    """Who ignores it, or answers it in his own way, keeps his; a thread cannot have any."""
     before = signal.signal(signal.SIGTERM, signal.SIG_IGN)
     try:
         with terminable():

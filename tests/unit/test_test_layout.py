@@ -49,5 +49,4 @@ def test_no_module_imports_from_a_test_module_or_a_conftest() -> None:
     ],
 )
 def test_each_form_of_import_is_found(source: str) -> None:
-    """Also a relative one, and one in the text of a program."""
     assert imports_of_tests(source)

@@ -24,7 +24,6 @@ def on_another_computer(lab):
 
 @pytest.mark.parametrize("name", ["kubespray", "how-to", "debian"])
 def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, name):
-    """With a unit of our name, one of another name, and a package's."""
     installer = INSTALLERS[name]
     lab = lab_factory(3, version=installer.version)
     with installed(lab, installer, tmp_path):
@@ -58,7 +57,6 @@ def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, na
 
 @pytest.mark.timeout(1800)
 def test_a_run_killed_after_any_step_is_finished_from_another_computer(lab3, tmp_path):
-    """Then the undo is killed after a step too, and is finished."""
     installer = INSTALLERS["kubespray"]
     with installed(lab3, installer, tmp_path):
         adopting.written(lab3)

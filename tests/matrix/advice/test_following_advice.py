@@ -117,7 +117,6 @@ SITUATIONS = (
 def test_following_the_advice_restores_health_without_data_loss(
     lab3: Lab, situation: Callable[[Lab], None]
 ) -> None:
-    """And nothing that was written is lost."""
     saved_cluster.restore(lab3)
     drive.put(lab3.node("n1"), "precious", "kept")
     situation(lab3)

@@ -14,7 +14,6 @@ CLOSED = 'umask 077; mkdir -p "$1"'
 
 
 def test_closed_parent_of_any_path_is_reported_before_the_first_deploy(lab3: Lab) -> None:
-    """Also behind a link. One command a host opens all, and `deploy` changes nothing before that."""
     one, two, three = lab3.nodes
     drive.edit(
         lab3,
@@ -42,7 +41,6 @@ def test_closed_parent_of_any_path_is_reported_before_the_first_deploy(lab3: Lab
 
 
 def test_a_new_node_is_refused_until_its_directory_is_open(lab3: Lab) -> None:
-    """A directory that etcd passes through its group is fine."""
     one, _, three = lab3.nodes
     drive.edit(lab3, paths="{data: /srv/data/etcd}")
     drive.name_only(lab3, "n1", "n2")

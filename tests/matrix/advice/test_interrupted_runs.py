@@ -20,7 +20,6 @@ OFF_THE_LIST, MOVED_ASIDE = 2, 4
 
 
 def test_advice_finishes_a_killed_ca_replacement(lab3: Lab) -> None:
-    """A deploy has ended the state in which they were left: all serve, and nothing else reminds of them."""
     saved_cluster.restore(lab3)
     _, second, _ = lab3.nodes
     before = drive.served(second, 2379).issuer
@@ -31,7 +30,6 @@ def test_advice_finishes_a_killed_ca_replacement(lab3: Lab) -> None:
 
 
 def test_advice_finishes_a_killed_removal(lab3: Lab) -> None:
-    """It is finished, and its node comes again; or the node is taken back at once, though its data was moved aside."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     removal = ("remove-node", "--name", "n3", "-y", "--confirm", lab3.name)
@@ -85,7 +83,6 @@ def notes(lab: Lab) -> list[str]:
 
 
 def test_advice_resolves_an_unfinished_restore_with_missing_certificates(lab3: Lab) -> None:
-    """Each of the two names the other; the refusal of `deploy` also has the command that ends this."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "before", "kept")
     broken = (

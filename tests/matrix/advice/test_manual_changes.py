@@ -109,7 +109,6 @@ HOSTS: Advised = {
 
 @pytest.mark.parametrize("situations", [MEMBERS, HOSTS], ids=["members", "hosts"])
 def test_advice_fixes_a_series_of_manual_changes_without_data_loss(lab3: Lab, situations: Advised) -> None:
-    """Nobody loses what was written, and nobody is sent a longer way than he has to go."""
     saved_cluster.restore(lab3)
     first, *_ = lab3.nodes
     for situation, wanted in situations.items():

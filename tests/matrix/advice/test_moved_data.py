@@ -62,7 +62,6 @@ def survives_every_task(lab: Lab, *moved: LabNode) -> None:
 
 
 def test_a_link_on_one_host_is_accepted_by_every_task(lab: Lab) -> None:
-    """It needs no deploy. `destroy` keeps the data and the link, and the next cluster uses that disk."""
     two = lab.node("n2")
     move(lab, two)
     assert_well(lab, two)
@@ -79,7 +78,6 @@ def test_a_link_on_one_host_is_accepted_by_every_task(lab: Lab) -> None:
 
 
 def test_a_linked_log_directory_is_accepted(lab3: Lab) -> None:
-    """The same steps move `paths.wal`."""
     two = lab3.node("n2")
     drive.edit(lab3, paths="{wal: /var/lib/etcd-wal}")
     drive.deploy(lab3)
@@ -111,7 +109,6 @@ def test_a_link_to_a_missing_disk_never_gets_an_empty_member(lab: Lab) -> None:
 
 
 def test_the_inventory_may_name_the_real_directory_once_all_have_moved(lab: Lab) -> None:
-    """`restore` and `replace-node` work before the deploy, too. After it, the links can go."""
     for node in lab.nodes:
         move(lab, node)
     drive.must(lab, "backup")
@@ -148,7 +145,6 @@ def test_a_directory_without_the_data_or_with_a_copy_is_refused(lab: Lab) -> Non
 
 
 def test_a_bind_mount_is_accepted_under_both_names(lab: Lab) -> None:
-    """`destroy` takes either name, and keeps the data."""
     bind = f"mkdir /mnt/ssd; mv {DATA} {SSD}; mkdir {DATA}; mount --bind {SSD} {DATA}"
     try:
         for node in lab.nodes:

@@ -66,7 +66,6 @@ REBOOTED = "systemctl kill -s KILL etcd; systemctl restart --no-block etcd"
 
 @pytest.mark.parametrize("first", ["status", "start", "readdress"])
 def test_a_member_that_cannot_bind_its_old_address_comes_back(named: Lab, first: str) -> None:
-    """Whichever task is tried first. The other members keep running."""
     before = drive.pids(named)
     renumber(named, "n2", then=REBOOTED)
     if first == "readdress":
@@ -116,7 +115,6 @@ def test_node_with_only_a_dns_name_follows_its_new_address(
 
 
 def test_a_name_in_another_case_is_the_same_member(named: Lab) -> None:
-    """As deployed, and after the inventory's spelling was changed."""
     assert_well(named)
     text = named.inventory.read_text("utf-8")
     named.inventory.write_text(text.replace("N1.Etcd", "n1.etcd").replace("n2.etcd", "N2.ETCD"), "utf-8")

@@ -61,7 +61,6 @@ def spools(tmp: Path) -> Iterator[Path]:
 
 
 def test_backup_under_load_is_restored_and_the_restore_undone(lab3: Lab, tmp_path: Path) -> None:
-    """Under load: what the backup has is there, what came later is not; watchers have to list anew; all can be undone."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     drive.put(first, "before", "kept")
@@ -108,7 +107,6 @@ LOGGED = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cu
 def test_recover_survives_losing_two_hosts_and_restore_losing_all(
     lab3: Lab, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
-    """What the survivor's log has is all there, acknowledged or not; then a backup brings back what nobody has any more."""
     saved_cluster.restore(lab3)
     survivor, *others = lab3.nodes
     execute(survivor, FILL)
@@ -257,7 +255,6 @@ def killed(lab: Lab, cut: Cut, *words: str) -> None:
 
 @pytest.mark.timeout(900)
 def test_killed_backup_restore_and_recover_are_finished_by_a_rerun(lab3: Lab) -> None:
-    """A backup, a restore, a recovery: the next run completes, and what was there before can still be put back."""
     saved_cluster.restore(lab3)
     first, second, third = lab3.nodes
     drive.put(first, "before", "kept")
@@ -296,7 +293,6 @@ def test_killed_backup_restore_and_recover_are_finished_by_a_rerun(lab3: Lab) ->
 
 
 def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
-    """Two have the backup, the third has not, and all reboot: the advice loses no write, and all can go back."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     saved = drive.document(lab3, "backup")["name"]
@@ -389,7 +385,6 @@ def _recovery_killed(lab: Lab) -> None:
 def test_restore_works_with_other_releases_and_cluster_sizes(
     lab_factory: drive.Factory, tmp_path: Path, version: str, members: int
 ) -> None:
-    """Under load, onto blank hosts; revisions go up where the release can raise them; and a majority may be lost."""
     lab = lab_factory(members, version=version)
     first, last = lab.nodes[0], lab.nodes[-1]
     drive.deploy(lab)
@@ -421,7 +416,6 @@ def test_restore_works_with_other_releases_and_cluster_sizes(
 
 
 def test_restore_is_finished_by_a_rerun_after_a_node_lost_power(lab3: Lab) -> None:
-    """The run says how one goes on and how one goes back; both work once it is there again."""
     saved_cluster.restore(lab3)
     drive.shorten_connect_timeout(lab3)
     first, second, third = lab3.nodes
@@ -459,7 +453,6 @@ def execute_once_up(node: LabNode, command: str) -> None:
 def test_full_disks_are_refused_while_the_members_keep_running(
     lab_factory: drive.Factory, tmp_path: Path
 ) -> None:
-    """On a node, whose data directory is a disk of its own, and on the laptop: refused while all serve."""
     lab = lab_factory(3, disks={"/var/lib/etcd": 600})
     second = lab.nodes[1]
     drive.deploy(lab)
@@ -488,7 +481,6 @@ def test_full_disks_are_refused_while_the_members_keep_running(
 
 
 def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: Lab, tmp_path: Path) -> None:
-    """What lies in the store is enough: certificates and data, opened by the one key that was kept elsewhere."""
     saved_cluster.restore(lab3)
     own = pyrage.x25519.Identity.generate()
     secrets.opened_by(own)
@@ -514,7 +506,6 @@ def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: L
 
 
 def test_backup_goes_to_folder_sftp_and_s3_and_restores_from_there(lab3: Lab, tmp_path: Path) -> None:
-    """A folder, an SFTP server, an object store: each has it, and it is restored by its address, onto other hosts."""
     saved_cluster.restore(lab3)
     first, nas = lab3.nodes[0], lab3.nodes[2]
     ssh = tmp_path / "ssh"
@@ -545,7 +536,6 @@ def test_backup_goes_to_folder_sftp_and_s3_and_restores_from_there(lab3: Lab, tm
 
 
 def test_backup_is_restored_onto_other_hosts(lab_factory: drive.Factory) -> None:
-    """None of them was a member before; the old ones are off."""
     lab = lab_factory(4)
     old, new = replace(lab, nodes=lab.nodes[:1]), replace(lab, nodes=lab.nodes[1:])
     text = lab.inventory.read_text("utf-8")

@@ -34,7 +34,6 @@ def forged(lab: Lab, folder: Path) -> str:
 
 
 def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab, tmp_path: Path) -> None:
-    """`latest` asks which; the forged one is taken by its name, and only by who gives the cluster's."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     own = pyrage.x25519.Identity.generate()

@@ -45,7 +45,6 @@ def watched(lab: Lab, *words: str) -> None:
 def test_watchers_see_only_rising_revisions_across_restore_and_undo(
     lab3: Lab, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
-    """Revisions only go up, also when a restore is undone; what that took away comes back from a member's file."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     clients.equip(lab3, tmp_path)
@@ -73,7 +72,6 @@ def test_watchers_see_only_rising_revisions_across_restore_and_undo(
 
 
 def test_undo_rebuilds_data_that_has_auth_on_and_no_user_of_ours(lab3: Lab) -> None:
-    """So revisions do not go back."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     drive.document(lab3, "backup")

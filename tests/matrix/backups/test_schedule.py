@@ -77,7 +77,6 @@ def saved(fired: dict[str, tuple[str, str]]) -> list[str]:
 
 
 def test_one_node_takes_a_backup_that_restores(lab: Lab) -> None:
-    """A first run proves it, a second one has nothing to do; the manifest says what the laptop's do."""
     drive.put(lab.nodes[0], "precious", "kept")
     pids = drive.pids(lab)
     done = drive.must(lab, "backup.schedule", "-y", "--every", "1d")
@@ -107,7 +106,6 @@ def test_one_node_takes_a_backup_that_restores(lab: Lab) -> None:
 
 
 def test_only_one_node_takes_the_backup_when_all_timers_fire(lab: Lab) -> None:
-    """Another one where the first is down, which says so; all is seen from the laptop."""
     first = fire(lab)
     (actor,) = saved(first)
     others = {said for name, (_, said) in first.items() if name != actor}
@@ -145,7 +143,6 @@ HONEST = "mv -T /usr/local/bin/etcdctl.real /usr/local/bin/etcdctl"
 
 
 def test_shell_code_in_a_members_answer_is_not_executed(lab: Lab) -> None:
-    """Nothing that it says is carried out on the others, and one of them takes the backup all the same."""
     each(lab.nodes, lambda node: execute(node, LYING, folder(lab)))
     try:
         assert execute(lab.nodes[0], "etcdctl.sh endpoint status --cluster -w fields").count("touch") == 2
@@ -169,7 +166,6 @@ def small_disks(lab: Lab) -> Iterator[None]:
 
 
 def test_a_full_disk_gets_no_backup(lab: Lab) -> None:
-    """Refused with what is missing, on each node, also out of turn; nothing half is there, and etcd runs on."""
     pids = drive.pids(lab)
     with small_disks(lab):
         fired = fire(lab)
@@ -194,7 +190,6 @@ def test_a_timer_that_is_off_shows_in_status_and_plan_and_deploy_starts_it(lab):
 
 
 def test_removal_and_destroy_delete_the_schedule_but_keep_backups(served: Lab) -> None:
-    """After --remove; and after a destroy, which takes the schedule with the cluster."""
     before = backups(served)
     assert any(before.values())
     for words in (["backup.schedule", "--remove", "-y"], ["destroy", "--confirm", served.name]):

@@ -87,14 +87,12 @@ def delete(store, *backups):
 
 
 def test_pruning_a_plain_bucket_deletes(filled, tmp_path):
-    """Nothing is said about versions."""
     filled("backups")
     assert said(tmp_path, "backup.prune", "--yes").strip().endswith("2 backups (48 B) deleted")
     assert "marker" not in said(tmp_path, "backup.list")
 
 
 def test_pruning_a_locked_bucket_frees_nothing(filled, tmp_path):
-    """The dry run says so too, and the list counts what is still stored."""
     filled(LOCKED)
     assert "would be hidden by delete markers, which frees no space" in said(tmp_path, "backup.prune", "-n")
     pruned = json.loads(said(tmp_path, "backup.prune", "--yes", "--output", "json"))
@@ -116,7 +114,6 @@ def test_versioning_enabled_after_the_backups_is_noticed(s3, filled, tmp_path):
 
 
 def test_advice_recovers_a_backup_behind_two_delete_markers(s3, filled):
-    """With its manifest; the other deleted backup stays hidden."""
     store = filled(LOCKED)
     delete(store, OLDEST, MIDDLE)
     store.remove(OLDEST)
@@ -129,7 +126,6 @@ def test_advice_recovers_a_backup_behind_two_delete_markers(s3, filled):
 
 @pytest.mark.parametrize("file", [NEWEST, f"{NEWEST}.json"])
 def test_latest_warns_of_a_newer_hidden_backup(s3, filled, file, tmp_path):
-    """Also if only its manifest is hidden; the list has the same command."""
     store = filled(LOCKED)
     store.remove(file)
     copies = latest([store], "demo", NOW, Provenance())

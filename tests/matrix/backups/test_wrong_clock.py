@@ -29,7 +29,6 @@ def saved(lab: Lab, ahead: timedelta, value: str, expected: str) -> str:
 
 
 def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab, tmp_path: Path) -> None:
-    """Whatever clocks say, and said: nothing older is restored, kept instead, or given to members."""
     lab = lab3
     saved_cluster.restore(lab)
     store, other = tmp_path / "store", tmp_path / "other"

@@ -26,7 +26,6 @@ PORTS = {"server": 2379, "peer": 2380}
 
 
 def test_every_certificate_is_accounted_for(lab3: Lab) -> None:
-    """Before a deploy, after it, and with a wrong key, wrong names, an expired one, a lost one, a lost host."""
     done = drive.must(lab3, "certs")
     assert "is not deployed yet" in done.out
     saved_cluster.restore(lab3)

@@ -52,7 +52,6 @@ def verdicts(lab: Lab) -> set[str]:
 
 
 def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab) -> None:
-    """Nobody can make a new connection; new leaves mend that, and the members go on under the same PIDs."""
     cluster, store = store_made(lab3, timedelta(days=10))
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "before", "1")
@@ -81,7 +80,6 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
 
 
 def test_expired_ca_is_replaced_after_confirming_the_cluster_name(lab3: Lab) -> None:
-    """The new one comes at once, all restart together, and only after the cluster's name was typed."""
     store_made(lab3, timedelta(days=1) - LIFE, ca_days=1, leaf_days=1)
     end = time.time() + LIFE.total_seconds()
     drive.edit(lab3, pki="{leaf_days: 300}")
@@ -105,7 +103,6 @@ def test_expired_ca_is_replaced_after_confirming_the_cluster_name(lab3: Lab) -> 
 
 
 def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
-    """A key that is gone, a swapped one, a certificate of another node: put right, and only there."""
     saved_cluster.restore(lab3)
     one, two, three = lab3.nodes
     execute(one, f"rm {drive.PKI}/server.key")

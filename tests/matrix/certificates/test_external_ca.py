@@ -48,7 +48,6 @@ def issuers(lab: Lab) -> list[str]:
 def test_cluster_runs_on_certificates_signed_by_an_external_command(
     lab1: Lab, authority: openssl.Made, peers: openssl.Made, tmp_path: Path
 ) -> None:
-    """A plan runs nothing; all else has everything signed, and the cluster lives on it."""
     lab = lab1
     commands = [openssl.command(each, tmp_path)[0] for each in (authority, peers)]
     more = f", command: [{commands[0]}], peer_command: [{commands[1]}]"
@@ -117,7 +116,6 @@ def answer(lab: Lab, authority: openssl.Made, peers: openssl.Made) -> None:
 def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
     lab1: Lab, authority: openssl.Made, peers: openssl.Made, programs: Release
 ) -> None:
-    """Exit 4 with what is to be signed, nothing on the node; with the answers there it goes on."""
     lab = lab1
     drive.edit(lab, pki=external(authority, peers))
     drive.fails(lab, 4, "n1-peer.csr: CN etcd-peer-n1", "n1-server.csr", "n1-client.csr", "NODE-KIND.crt")
@@ -185,7 +183,6 @@ def an_application_through_it(lab: Lab, authority: openssl.Made, peers: openssl.
 
 @pytest.mark.preinstalled
 def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: Lab, tmp_path: Path) -> None:
-    """The key is opened to sign and for nothing else; from the backup everything comes back; one CA is replaced."""
     lab, identity, away = lab1, tmp_path / "identity.txt", tmp_path / "away.txt"
     made = pyrage.x25519.Identity.generate()
     identity.write_text(f"{made}\n")

@@ -40,7 +40,6 @@ def encrypted(ca: openssl.Made) -> Path:
 def test_imported_cas_work_for_deploy_issue_and_revoke(
     lab3: Lab, programs: Release, tmp_path: Path, phrases: pytest.MonkeyPatch
 ) -> None:
-    """For clients a root, for peers an intermediate below another; both keys encrypted, here and in the store."""
     clients = openssl.root(tmp_path, "their-ca")
     root = openssl.root(tmp_path, "their-root", kind="rsa")
     peers = openssl.below(root, tmp_path, "their-peers", kind="rsa")

@@ -38,7 +38,6 @@ def obeyed(lab: Lab, said: drive.Done) -> list[str]:
 def test_a_new_ca_leaves_the_primary_alone(
     lab3: Lab, base: Path, record_property: Callable[[str, object], None]
 ) -> None:
-    """It stops before Patroni would be cut off, twice, however often it is run; what it names brings Patroni along."""
     saved_cluster.restore(lab3)
     out = base / "given"
     out.mkdir(mode=0o755)

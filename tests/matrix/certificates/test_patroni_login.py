@@ -19,7 +19,6 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_patroni_section_has_a_login_only_while_auth_is_enabled(
     lab_factory: LabFactory, version: str, tmp_path: Path
 ) -> None:
-    """A cluster that cannot be asked still gets its certificate, with a warning and no login."""
     lab = lab_factory(nodes=1, version=version)
     (node,) = lab.nodes
     issue = ("certs.issue", "--kind", "patroni")

@@ -17,7 +17,6 @@ Files = tuple[Path, Path]
 def test_peer_ca_is_replaced_alone_and_can_be_rolled_back(
     lab3: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Only what is its own changes; nobody gets an older store; one state back, the cluster serves."""
     monkeypatch.setenv("BACKUP_PHRASE", "a secret of the test")
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "before", "1")

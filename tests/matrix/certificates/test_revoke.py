@@ -65,7 +65,6 @@ def request(folder: Path, name: str) -> Path:
 def test_revoked_application_is_refused_and_other_clients_are_not(
     lab3: Lab, programs: Release, tmp_path: Path
 ) -> None:
-    """Issued, used, revoked, refused by every member; the second time no member restarts."""
     release, out = programs(NEWEST), tmp_path / "client"
     saved_cluster.restore(lab3)
     exported = drive.document(lab3, "certs.export", "--out", str(out))

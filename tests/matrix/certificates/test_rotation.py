@@ -47,7 +47,6 @@ def apart(node: LabNode) -> None:
 def test_applications_keep_writing_during_leaf_and_ca_rotation(
     lab_factory: Factory, tmp_path: Path, record_property: RecordProperty, pair: Pair
 ) -> None:
-    """New leaves cost nobody a thing; a new CA costs whoever holds the bundle no request. Killed anywhere, too."""
     lab = deployed(lab_factory, pair)
     record_property(SUMMARY_LINE, f"leaves: {new_leaves(lab, tmp_path / 'leaves')}")
     record_property(SUMMARY_LINE, f"leaves, {rotation_killed.new_leaves(lab, tmp_path / 'leaves', pair)}")
@@ -72,7 +71,6 @@ def new_leaves(lab: Lab, folder: Path) -> str:
 
 
 def test_new_names_renew_the_leaves_concerned_and_no_other(lab3: Lab) -> None:
-    """`plan`, `rotate-certs` and `deploy` agree on which, and nobody restarts; `--back` undoes it."""
     drive.deploy(lab3)
     before, pids = drive.certificates(lab3), drive.pids(lab3)
     drive.edit_node(lab3, "n2", f'{{address: "{lab3.nodes[1].address}", names: [etcd.example.org]}}')

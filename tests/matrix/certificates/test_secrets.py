@@ -43,7 +43,6 @@ def lab(lab_factory: drive.Factory, identity: Path) -> Lab:
 def test_no_private_key_appears_in_arguments_output_or_leftover_files(
     lab: Lab, identity: Path, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
-    """By the arguments of every process here and on the node, of which the kernel's audit tells where it can."""
     can_tell = not why_no_audit(lab.nodes[0])
     node, out, copy = lab.nodes[0], tmp_path / "app", str(tmp_path / "copy.age")
     by = ("--passphrase", "env:PHRASE")

@@ -14,7 +14,6 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_leaves_and_cas_are_replaced_while_applications_write(lab3: Lab, tmp_path: Path) -> None:
-    """Leaves change under the processes that run; CAs in three states, and the old ones' clients are then refused."""
     drive.deploy(lab3)
     new_leaves(lab3, tmp_path / "leaves")
     new_ca(lab3, tmp_path / "ca", tmp_path / "old", wait=1.0)

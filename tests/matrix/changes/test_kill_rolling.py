@@ -24,7 +24,6 @@ printf '[Service]\nExecStop=/bin/sleep 2\n' >/etc/systemd/system/etcd.service.d/
 
 @pytest.mark.timeout(900)
 def test_rolling_change_killed_in_any_step_is_finished_by_a_rerun(lab3: Lab) -> None:
-    """The next run restarts who is left, nobody twice, and no write that was acknowledged is ever lost."""
     execute(lab3.nodes[0], SLOW)
     drive.deploy(lab3)
     drive.edit(lab3, settings="{heartbeat-interval: 101}")

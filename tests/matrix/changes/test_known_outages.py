@@ -153,7 +153,6 @@ def with_bug(gate: str, mistake: str = "nothing") -> tuple[str, ...]:
 def test_gate_refuses_a_restart_that_would_stop_writes(
     lab: Lab, tmp_path: Path, story: Story, record_property: RecordProperty
 ) -> None:
-    """With it the restart is refused, and writes go on; without it they stop. Nothing acknowledged is lost."""
     before = drive.started(lab)
     with story.wrong(lab):
         with clients.writing(lab, tmp_path, retry=True) as found:
@@ -184,7 +183,6 @@ def ungated(lab: Lab, story: Story) -> drive.Done:
 
 
 def test_host_is_not_wiped_while_its_member_is_still_listed(lab: Lab) -> None:
-    """Rows 8 to 10: the removal came to nothing. With the gate the host stays as it is; without, a voter has no data."""
     words = ("remove-node", "--name", "n3", "--no-canary", "-y", "--confirm", lab.name)
     host, before = lab.node("n3"), drive.pids(lab)
     done = drive.run(lab, *words, program=with_bug("gated", "missed_removal"))

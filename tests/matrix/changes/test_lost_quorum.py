@@ -14,7 +14,6 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_cluster_recovers_from_lost_quorum_cut_link_and_power_cut(lab3: Lab) -> None:
-    """Nothing that is refused changes anything, and no key is lost."""
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     a_lost_quorum(lab3)

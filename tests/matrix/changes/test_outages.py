@@ -68,7 +68,6 @@ def test_deploy_is_refused_without_the_original_certificates(lab: Lab, tmp_path:
 
 
 def test_recover_is_refused_while_members_outside_the_inventory_run(lab: Lab, tmp_path: Path) -> None:
-    """Taken for lost, as nobody could log in there: no second cluster is made beside them."""
     alone = tmp_path / "inventory.yaml"
     alone.write_text(re.sub(r"^  n[23]: .*\n", "", lab.inventory.read_text(), flags=re.M))
     shutil.copytree(lab.state / "certs", tmp_path / "certs")
@@ -100,7 +99,6 @@ def test_inventory_of_another_cluster_is_refused(lab: Lab, tmp_path: Path) -> No
 
 
 def test_changed_host_key_is_refused_with_both_fingerprints(lab: Lab) -> None:
-    """Both fingerprints, where the old one stands, and the way out; nothing is sent there."""
     node = lab.node("n2")
     known = lab.known_hosts.read_text()
     before = _fingerprint(node, "ecdsa")
@@ -119,7 +117,6 @@ def test_changed_host_key_is_refused_with_both_fingerprints(lab: Lab) -> None:
 
 
 def test_unknown_host_key_is_refused_unless_accept_new_is_set(lab: Lab, tmp_path: Path) -> None:
-    """Refused with its fingerprint; with accept-new it is noted once, and held to from then on."""
     known = tmp_path / "known_hosts"
     other = lab.inventory.with_name("accept.yaml")
     text = lab.inventory.read_text()
@@ -152,7 +149,6 @@ def _fingerprint(node: LabNode, kind: str) -> str:
 
 
 def test_lost_quorum_is_reported_and_fixed_by_start(lab: Lab) -> None:
-    """Deploy refuses and names `start`; status and health say what is; `start` mends it, past a sick host."""
     down = lab.nodes[1:]
     each(down, lambda node: execute(node, "systemctl stop etcd"))
     with drive.untouched(lab, DATA):
@@ -175,7 +171,6 @@ def test_lost_quorum_is_reported_and_fixed_by_start(lab: Lab) -> None:
 
 
 def test_powered_off_host_is_reported_and_deploy_changes_nothing(lab: Lab) -> None:
-    """Deploy changes nothing anywhere; health and status tell it from the others; it comes back by itself."""
     gone, rest = lab.nodes[2], lab.nodes[:2]
     faults.power_off(gone)
     try:
@@ -198,7 +193,6 @@ def test_powered_off_host_is_reported_and_deploy_changes_nothing(lab: Lab) -> No
 
 
 def test_cluster_comes_back_after_all_hosts_reboot_at_once(lab: Lab) -> None:
-    """Each comes back by itself, as the member it was: nothing is left to do."""
     before = {row["node"]: row["id"] for row in _members(lab)}
     each(lab.nodes, faults.reboot)
     _await_members(lab.nodes)
@@ -207,7 +201,6 @@ def test_cluster_comes_back_after_all_hosts_reboot_at_once(lab: Lab) -> None:
 
 
 def test_hanging_member_is_reported_and_restarted_first(lab: Lab) -> None:
-    """It runs as wanted and gives no answer: told, with what helps. A change restarts it before the others."""
     leader = drive.document(lab, "status")["leader"]
     hung = max((node for node in lab.nodes if node.name != leader), key=lambda node: node.name)
     pid = drive.pids(lab)[hung.name]
@@ -225,7 +218,6 @@ def test_hanging_member_is_reported_and_restarted_first(lab: Lab) -> None:
 
 
 def test_partitioned_member_is_reported_and_changes_are_refused(lab: Lab) -> None:
-    """Health and status tell which one; a change is refused at once, though its own restart is safe."""
     leader = drive.document(lab, "status")["leader"]
     alone = next(node for node in lab.nodes if node.name != leader)
     rest = [node for node in lab.nodes if node != alone]
@@ -256,7 +248,6 @@ def test_partitioned_member_is_reported_and_changes_are_refused(lab: Lab) -> Non
 
 
 def test_tasks_work_with_etcd_auth_enabled(lab: Lab) -> None:
-    """Tasks that only read need no user; the first that may write creates the users."""
     root = lab.nodes[0]
     for words in ("user add root --new-user-password=secret", "user grant-role root root", "auth enable"):
         execute(root, f"etcdctl.sh {words}")

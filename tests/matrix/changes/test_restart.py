@@ -21,10 +21,6 @@ def changed(before: dict[str, int], after: dict[str, int]) -> list[str]:
 
 
 def test_rolling_restart_loses_no_write_and_can_be_rerun_after_a_kill(lab3: Lab) -> None:
-    """All three, the leader last, and no write is lost.
-
-    Killed after its first member, the next run restarts all three; `--again` is still accepted.
-    """
     saved_cluster.restore(lab3)
     before = drive.pids(lab3)
     document = drive.document(lab3, "restart", "-y")
@@ -43,7 +39,6 @@ def test_rolling_restart_loses_no_write_and_can_be_rerun_after_a_kill(lab3: Lab)
 
 
 def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
-    """While one of three is away nobody else may go: `may` says so, and `restart` does not."""
     saved_cluster.restore(lab3)
     two = lab3.nodes[1]
     free = drive.document(lab3, "may", "--act", "restart", "--node", "n1")
@@ -100,7 +95,6 @@ def _behind_a_closed_port(lab: Lab, node: LabNode) -> None:
     ],
 )
 def test_bad_input_exits_2_with_a_hint(lab3: Lab, words: tuple[str, ...], said: str) -> None:
-    """Exit 2, and the way out."""
     done = drive.run(lab3, *words)
     assert done.code == 2, done
     assert said in done.err

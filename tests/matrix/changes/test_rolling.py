@@ -94,10 +94,6 @@ def refuses_what_systemd_would_ignore(lab: Lab) -> None:
 
 
 def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
-    """The plan tells who restarts and in which order; the deploy does just that, under load.
-
-    The cluster's settings, those of one node over them, and an option of the unit.
-    """
     saved_cluster.restore(lab3)
     two = lab3.nodes[1]
     drive.edit(lab3, settings="{heartbeat-interval: 150}", service="{LimitCORE: 4096}")
@@ -162,7 +158,6 @@ def test_flags_that_were_edited_by_hand_are_undone_one_member_at_a_time(lab3: La
 
 
 def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
-    """Byte for byte; it leads to one restart of the member it is for, and to no further change."""
     saved_cluster.restore(lab3)
     content = "# mine, with  odd\tblanks\n[Service]\nEnvironment=FOO=1\nLimitCORE=4096\n\n"
     script = 'mkdir -p "${1%/*}" && printf %s "$2" >"$1" && chmod 0604 "$1" && systemctl daemon-reload'
@@ -196,7 +191,6 @@ def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
 
 
 def test_single_member_plan_warns_of_the_outage_before_a_restart(lab_factory: drive.Factory) -> None:
-    """A cluster of one has nobody to take over: the plan says that it stops answering meanwhile."""
     lab = lab_factory(1)
     drive.deploy(lab)
     drive.put(lab.nodes[0], "a", "b")
@@ -259,7 +253,6 @@ def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> Non
 
 
 def test_ports_and_the_place_of_the_log_are_changed_one_member_at_a_time(lab3: Lab) -> None:
-    """Not before the peers' new port is open; then clients find theirs, and the log gets its directory and lines."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "a", "b")
     drive.edit(

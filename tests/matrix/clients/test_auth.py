@@ -124,7 +124,6 @@ def test_without_the_cas_key_the_commands_are_printed(lab_factory):
 
 
 def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
-    """The passwords are encrypted like the CA keys."""
     lab = lab_factory(1)
     (node,) = lab.nodes
     secrets.opened_by("a passphrase")

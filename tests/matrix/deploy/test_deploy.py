@@ -100,7 +100,6 @@ def largest(cluster: Cluster) -> Cluster:
 
 
 def test_a_key_put_on_one_node_is_read_on_every_other(cluster: Cluster) -> None:
-    """One cluster, not several that each answer for themselves."""
     for number, node in enumerate(cluster.lab.nodes):
         drive.put(node, f"from-{node.name}", str(number))
     for node in cluster.lab.nodes:
@@ -109,7 +108,6 @@ def test_a_key_put_on_one_node_is_read_on_every_other(cluster: Cluster) -> None:
 
 
 def test_health_prints_one_line_per_endpoint_like_etcdctl(largest: Cluster) -> None:
-    """One line an endpoint on standard output, in the inventory's order; exit 0."""
     done = drive.must(largest.lab, "health")
     lines = done.out.splitlines()
     assert len(lines) == largest.kind.nodes
@@ -118,7 +116,6 @@ def test_health_prints_one_line_per_endpoint_like_etcdctl(largest: Cluster) -> N
 
 
 def test_health_json_has_the_expected_fields(largest: Cluster) -> None:
-    """The fields that scripts rely on."""
     found = drive.document(largest.lab, "health")
     assert found.keys() == {"cluster", "healthy", "endpoints"}
     assert found["cluster"] == largest.lab.name
@@ -132,7 +129,6 @@ def test_health_json_has_the_expected_fields(largest: Cluster) -> None:
 
 
 def test_status_json_has_ids_one_leader_and_the_tolerance(cluster: Cluster) -> None:
-    """Ids are hex strings, one leader, and the sum of what may be lost is right."""
     found = drive.document(cluster.lab, "status")
     assert found.keys() >= TOP
     assert found["version"] == cluster.kind.version
@@ -154,7 +150,6 @@ def test_status_json_has_ids_one_leader_and_the_tolerance(cluster: Cluster) -> N
 
 
 def test_status_text_lists_all_nodes_and_the_tolerance(largest: Cluster) -> None:
-    """A table of all nodes, and how many more may be lost."""
     text = drive.must(largest.lab, "status").out
     spare = (largest.kind.nodes - 1) // 2
     assert f"tolerates the loss of {spare} more" in text
@@ -182,7 +177,6 @@ def test_the_ids_are_those_that_were_computed_beforehand(largest: Cluster) -> No
 
 
 def test_unit_is_valid_enabled_and_runs_as_the_etcd_user(cluster: Cluster) -> None:
-    """It is the one of the first start, passes systemd's linter, is enabled, and runs as the user etcd."""
     for node in cluster.lab.nodes:
         assert "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START" in execute(
             node, 'cat "$1"', UNIT
@@ -196,7 +190,6 @@ def test_unit_is_valid_enabled_and_runs_as_the_etcd_user(cluster: Cluster) -> No
 
 
 def test_etcd_logs_no_unknown_or_deprecated_settings(cluster: Cluster) -> None:
-    """No unrecognised variable, no deprecated or unknown flag, nothing worse than a warning at rest."""
     for node in cluster.lab.nodes:
         journal = execute(node, "journalctl -q -u etcd -o cat --no-pager")
         assert "initial-cluster-state" in journal
@@ -208,7 +201,6 @@ def test_etcd_logs_no_unknown_or_deprecated_settings(cluster: Cluster) -> None:
 
 
 def test_keys_and_data_have_restrictive_permissions(largest: Cluster) -> None:
-    """Keys are for root and etcd, data for etcd alone, and the way to them is closed to others."""
     kept = {
         "/etc/etcd": "750 root:etcd",
         "/etc/etcd/pki": "750 root:etcd",
@@ -230,7 +222,6 @@ def test_keys_and_data_have_restrictive_permissions(largest: Cluster) -> None:
 
 
 def test_no_ca_key_ever_reaches_a_node(largest: Cluster) -> None:
-    """Neither the files nor the bytes of one lie anywhere below /etc, /opt, /var, /usr/local, /run or /tmp."""
     keys = sorted(largest.lab.state.glob("certs/*/ca/*/*.key"))
     assert len(keys) == 2, "a CA for servers and clients, another for peers"
     assert all(key.stat().st_mode & 0o077 == 0 for key in keys)
@@ -243,7 +234,6 @@ def test_no_ca_key_ever_reaches_a_node(largest: Cluster) -> None:
 
 
 def test_etcdctl_wrapper_works_for_root_and_advises_others_to_use_sudo(largest: Cluster) -> None:
-    """The wrapper works for root and by sudo; who may not read the key is told what to do."""
     node = largest.lab.nodes[-1]
     assert "is healthy" in execute(node, "etcdctl.sh endpoint health 2>&1")
     assert "is healthy" in execute(
@@ -286,7 +276,6 @@ def _around(cluster: Cluster, node: LabNode) -> HostState:
 
 
 def test_a_second_deploy_has_nothing_to_do(cluster: Cluster) -> None:
-    """Same processes, same certificates, and it says so."""
     before = drive.pids(cluster.lab), drive.certificates(cluster.lab)
     done = drive.deploy(cluster.lab)
     assert "nothing to do" in done.out
@@ -295,7 +284,6 @@ def test_a_second_deploy_has_nothing_to_do(cluster: Cluster) -> None:
 
 
 def test_nothing_temporary_is_left(largest: Cluster) -> None:
-    """No archive, no half release, no hidden directory."""
     assert drive.leftovers(largest.lab) == []
 
 

@@ -30,7 +30,6 @@ def test_a_founding_member_starts_again_without_our_variables(lab3: Lab, key: st
 
 
 def test_first_start_is_refused_if_a_drop_in_clears_a_required_key(lab3: Lab) -> None:
-    """Both hosts are named at once, and without those lines the cluster forms."""
     first, second, _ = lab3.nodes
     clear(first, "ExecStartPre")
     clear(second, "EnvironmentFile")

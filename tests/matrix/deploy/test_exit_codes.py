@@ -19,7 +19,6 @@ pytestmark = pytest.mark.cluster
 
 @pytest.mark.preinstalled
 def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
-    """What was seen, the way out, the hosts; nothing else on standard output."""
     bad = lab3.state / "bad.yaml"
     bad.write_text("cluster: x\nversion: 3.10\nnodes: {}\nsetings: {}\n", encoding="utf-8")
     absent = lab3.state / "absent.yaml"
@@ -41,7 +40,6 @@ def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
 
 
 def test_wrong_usage_exits_2(lab3: Lab) -> None:
-    """Unknown flags, unknown tasks, values that are flags, formats nobody knows."""
     for words in (
         ["deploy", "--no-such-flag"],
         ["no-such-task"],
@@ -61,7 +59,6 @@ def test_wrong_usage_exits_2(lab3: Lab) -> None:
 
 
 def test_without_a_yes_and_without_a_terminal_nothing_is_deployed(lab3: Lab) -> None:
-    """The plan is shown, the way to agree is named, and no certificate is made."""
     before, here = drive.all_files(lab3), set(drive.folder(lab3.state))
     done = drive.run(lab3, "deploy")
     assert done.code == 2
@@ -72,7 +69,6 @@ def test_without_a_yes_and_without_a_terminal_nothing_is_deployed(lab3: Lab) -> 
 
 
 def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
-    """Exit 3 names it; those that answer are as they were, and the next run deploys all three."""
     before = drive.all_files(lab3)
     drive.shorten_connect_timeout(lab3)
     faults.power_off(lab3.nodes[2])
@@ -94,7 +90,6 @@ def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
 
 @pytest.mark.preinstalled
 def test_health_and_status_work_with_one_host_down(lab3: Lab) -> None:
-    """Health and status show what can be seen, and count the lost host as lost."""
     saved_cluster.restore(lab3)
     drive.shorten_connect_timeout(lab3)
     faults.power_off(lab3.nodes[2])
@@ -115,7 +110,6 @@ def test_health_and_status_work_with_one_host_down(lab3: Lab) -> None:
 
 
 def test_tasks_exit_3_if_no_host_is_reachable(lab3: Lab) -> None:
-    """Exit 3 for every task that needs one."""
     drive.shorten_connect_timeout(lab3)
     each(lab3.nodes, faults.power_off)
     for task in ("health", "status", "plan"):
@@ -174,7 +168,6 @@ def test_a_yes_to_an_outdated_plan_is_refused(lab3: Lab) -> None:
 
 
 def test_ctrl_c_ends_a_deploy_at_once_and_the_next_run_goes_on(lab3: Lab) -> None:
-    """While it asks, connects, sends, starts: within a second, with 130, in the journal as interrupted."""
     moments = (
         ("start", ""),
         ("step", "create"),

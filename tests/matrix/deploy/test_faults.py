@@ -32,7 +32,6 @@ WantedBy=multi-user.target
 
 
 def test_foreign_files_and_a_foreign_etcd_are_refused_and_left_alone(lab3: Lab, release: Release) -> None:
-    """Files, an etcd that runs, and the data it leaves: each is named with its host, nothing is touched."""
     theirs = lab3.node("n3")
     execute(lab3.node("n2"), 'mkdir -p "$1" && echo precious >"$1/notes.txt"', DATA)
     _install_foreign_etcd(theirs, release(NEWEST))
@@ -65,7 +64,6 @@ def _install_foreign_etcd(node: LabNode, archive: Path) -> None:
 
 
 def test_a_bad_archive_changes_nothing(lab3: Lab, release: Release, tmp_path: Path) -> None:
-    """Missing, without a sum, with another's sum, cut short: what was expected and seen, and no host is touched."""
     good = release(NEWEST)
     theirs, ours = good.read_bytes(), tmp_path / good.name
     drive.edit(lab3, release=f'{{archive: "{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz"}}')
@@ -90,7 +88,6 @@ def test_a_bad_archive_changes_nothing(lab3: Lab, release: Release, tmp_path: Pa
 def test_archive_without_etcd_fails_and_a_good_archive_then_deploys(
     lab3: Lab, release: Release, tmp_path: Path
 ) -> None:
-    """With the right sum of the wrong bytes no host keeps a release, and a good archive then deploys."""
     good = release(NEWEST)
     wrong = tmp_path / good.name
     drive.edit(lab3, release=f'{{archive: "{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz"}}')
@@ -124,7 +121,6 @@ def _archive_of(program: bytes) -> bytes:
 
 
 def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
-    """The process that has it is named, with its pid; so is a line of the unit that systemd would ignore."""
     node = lab3.node("n2")
     drive.edit(lab3, service="{MemoryMax: lots, Foo: 1}")
     with _holding(node, 2380):
@@ -141,7 +137,6 @@ def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
 
 
 def test_a_port_taken_after_the_preflight_fails_the_start(lab3: Lab) -> None:
-    """Node, journal line and way out are told; when the port is free again, a rerun goes on from there."""
     node = lab3.node("n2")
     with _holding(node, 2380, when="[ -e /opt/etcd/v* ]"):
         done = drive.fails(lab3, 1, "Start all members together", "ss -ltnp")
@@ -190,7 +185,6 @@ def small(lab_factory: LabFactory) -> Lab:
 
 
 def test_a_full_disk_is_refused_before_the_first_change(small: Lab) -> None:
-    """Where a release or the data would not fit: what is free, what is needed, for what."""
     faults.fill(small.node("n2"), "/opt", leave_kb=40 << 10)
     faults.fill(small.node("n3"), "/mnt/disk", leave_kb=40 << 10)
     with drive.untouched(small):
@@ -202,7 +196,6 @@ def test_a_full_disk_is_refused_before_the_first_change(small: Lab) -> None:
 
 
 def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small: Lab) -> None:
-    """First the releases', then the data's: what df says and the way out are told, and a rerun converges."""
     second, third = small.node("n2"), small.node("n3")
     with _filling(second, "/opt", when="id etcd"):
         done = drive.fails(small, 1, "/opt has", "KiB free", "KiB are needed", "free some space")
@@ -241,7 +234,6 @@ def drop_in(node: LabNode, text: str) -> None:
 
 
 def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
-    """An unknown flag, a user who may not read, a key of another certificate: line, meaning and fix of each."""
     flag, user, pair = lab3.nodes
     write(flag, "/etc/odd.env", b"ETCDCTL_REMOTE_FIRST_START=--no-such-flag=1\n")  # no trial start has it
     drop_in(flag, "[Service]\nEnvironmentFile=/etc/odd.env\n")
@@ -264,7 +256,6 @@ def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
 
 
 def test_blocked_link_between_two_nodes_is_refused_before_any_change(lab3: Lab) -> None:
-    """The preflight names source, destination and port, both ways, before the first change."""
     first, second, third = lab3.nodes
     faults.cut(first, second)
     with drive.untouched(lab3):

@@ -18,7 +18,6 @@ GROW = "for i in 1 2 3 4 5 6 7 8; do head -c 900000 /dev/urandom | base64 -w0 | 
 
 
 def test_full_disk_is_reported_and_start_works_once_there_is_room(lab_factory: LabFactory) -> None:
-    """It is named with its host; nobody's data is damaged, and `start` brings the member back once there is room."""
     lab = lab_factory(3, disks={DATA: 600})
     saved_cluster.restore(lab)
     first, _, third = lab.nodes

@@ -34,7 +34,6 @@ def all_kept(lab: Lab) -> None:
 
 
 def test_wrong_data_path_or_unmounted_disk_needs_no_replacement(lab3: Lab) -> None:
-    """Units that send etcd elsewhere, on one host and on all, a drop-in, a disk that is not mounted: nobody is replaced."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     drive.put(first, "precious", "kept")
@@ -54,7 +53,6 @@ def test_wrong_data_path_or_unmounted_disk_needs_no_replacement(lab3: Lab) -> No
 
 
 def test_members_sent_to_an_empty_directory_start_no_empty_cluster(lab3: Lab) -> None:
-    """All at once, right after the first deploy, to a place where they can write."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
@@ -92,7 +90,6 @@ def test_no_member_joins_empty_from_a_drop_ins_wrong_data_path(lab3: Lab) -> Non
 
 
 def test_member_that_rejoined_from_a_wrong_data_path_is_replaced(lab3: Lab) -> None:
-    """With another leader it joins from there, as one that has forgotten all: its former data is too old now."""
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     drive.put(first, "precious", "kept")

@@ -36,8 +36,6 @@ def cluster_of(lab: labs.Lab) -> ClusterSpec:
 
 
 def test_sandbox_model_matches_what_systemd_enforces(lab3: labs.Lab) -> None:
-    """A service below each combination of options sees and writes what `sandbox` says."""
-
     def tried(path: str, options: dict[str, str], *words: str) -> bool:
         lines = [word for key, value in options.items() for word in ("-p", f"{key}={value}")]
         return execute(lab3.nodes[0], TRY, path, *lines, *words).strip() == "yes"
@@ -49,7 +47,6 @@ def test_sandbox_model_matches_what_systemd_enforces(lab3: labs.Lab) -> None:
 
 
 def test_link_into_a_path_hidden_by_systemd_is_refused_with_the_reason(lab3: labs.Lab) -> None:
-    """The directory's own name is innocent; a drop-in of the operator's opens the wall, or makes one."""
     one, two, three = lab3.nodes
     dropin = """d=/etc/systemd/system/etcd.service.d; mkdir -p $d; printf '[Service]\n%s\n' "$1" >$d/x.conf"""
     execute(one, "mkdir -p /home/kv; ln -s /home/kv /var/lib/etcd")
@@ -84,7 +81,6 @@ def named(lab3: labs.Lab) -> Iterator[ClusterSpec]:
 
 
 def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(lab3: labs.Lab, named: ClusterSpec) -> None:
-    """A warning on each host; followed word for word it is gone."""
     found = bad(lab3, named)
     assert {(one.check, one.result) for one in found} == {("names", Grade.WARN)}
     for node, one in zip(lab3.nodes, found, strict=True):

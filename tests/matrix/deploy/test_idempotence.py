@@ -14,7 +14,6 @@ pytestmark = pytest.mark.cluster
 
 
 def test_planning_a_first_deploy_touches_nothing(lab3: Lab) -> None:
-    """No file comes, goes or changes, on the nodes or beside the inventory: no certificate is made."""
     nodes, here = drive.all_files(lab3), drive.folder(lab3.state)
     text = drive.run(lab3, "plan")
     found = drive.run(lab3, "plan", "-o", "json")
@@ -40,7 +39,6 @@ def test_planning_a_first_deploy_touches_nothing(lab3: Lab) -> None:
 
 @pytest.mark.preinstalled
 def test_looking_at_a_running_cluster_touches_nothing(lab3: Lab) -> None:
-    """Every task that only looks leaves the nodes as they are, to the time of change of each file."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "a", "b")
     term = drive.document(lab3, "status")["members"][0]["raft_term"]
@@ -92,7 +90,6 @@ def without_data(listing: dict[str, str]) -> dict[str, str]:
 
 
 def test_deploying_twice_is_deploying_once(lab3: Lab) -> None:
-    """Same files, same processes, same certificates; only the journal knows of the second run."""
     first = drive.deploy(lab3)
     assert "every member is healthy. Next" in first.out
     nodes, here = without_data(drive.all_files(lab3)), drive.folder(lab3.state)
@@ -109,7 +106,6 @@ def test_deploying_twice_is_deploying_once(lab3: Lab) -> None:
 
 @pytest.mark.preinstalled
 def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
-    """A wrong mode, a missing file, a changed script, a disabled unit: planned, mended, nothing else."""
     saved_cluster.restore(lab3)
     before, running = drive.all_files(lab3), drive.pids(lab3)
     one, two, three = lab3.nodes

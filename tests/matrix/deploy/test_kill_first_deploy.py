@@ -50,7 +50,6 @@ def first_deploy(lab: Lab, cut: Cut, *, installed: bool) -> None:
 
 @pytest.mark.timeout(900)
 def test_first_deploy_killed_at_any_step_is_finished_by_a_rerun(lab3: Lab) -> None:
-    """Whatever was done by then, the next run brings the rest, and a key put in between stays."""
     drive.deploy(lab3)
     all_ = points(lab3)
     each(lab3.nodes, lambda node: execute(node, f"rm -rf {STASH}; cp -al /opt/etcd {STASH}"))

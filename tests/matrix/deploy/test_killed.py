@@ -14,7 +14,6 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_killed_deploy_is_finished_by_the_next_run(lab3: Lab) -> None:
-    """With the first start, with a rolling change, and after Ctrl-C; one run at a time."""
     first_start(lab3)
     rolling_change(lab3)
     one_at_a_time(lab3)

@@ -31,7 +31,6 @@ def refused(lab: Lab, *said: str) -> None:
 def test_deploy_leaves_membership_and_version_changes_to_other_tasks(
     lab3: Lab, release: Callable[[str], Path]
 ) -> None:
-    """Members come, go and are upgraded by tasks of their own; the release comes from a mirror, once."""
     archive = release("3.6.18")
     sums = archive.with_name("SHA256SUMS").read_text("utf-8")
     (pin,) = [line.split()[0] for line in sums.splitlines() if line.endswith(archive.name)]

@@ -49,7 +49,6 @@ def _flags_edited(lab: Lab) -> None:
 def test_manual_flag_edits_are_undone_and_other_changes_refused(
     lab_factory: drive.Factory, programs: Callable[[str], Path]
 ) -> None:
-    """Edited flags are undone; a newer program, a restored snapshot, other paths are refused, then taken over."""
     lab = lab_factory(1)
     (node,) = lab.nodes
     drive.deploy(lab)

@@ -40,7 +40,6 @@ def bad(lab: labs.Lab) -> list[Finding]:
 
 
 def test_a_fresh_lab_passes_and_stays_as_it_was(lab3: labs.Lab) -> None:
-    """Every node reaches every other over TLS under its own address; no file changes, no listener stays."""
     before = [execute(node, EVERYTHING) for node in lab3.nodes]
     found = check(lab3)
     assert [finding for finding in found if finding.result is not Grade.PASS] == []
@@ -55,7 +54,6 @@ def test_a_fresh_lab_passes_and_stays_as_it_was(lab3: labs.Lab) -> None:
 
 
 def test_the_disk_probe_leaves_nothing(lab3: labs.Lab) -> None:
-    """fsync latency is measured by writing, the unit linted before its program is there: all is gone."""
     before = execute(lab3.nodes[0], EVERYTHING)
     with connected(lab3, read_only=False) as (cluster, generation, fleet):
         scope = checks.Scope(network=False, disk=True, units=tuple(fleet.hosts))
@@ -72,7 +70,6 @@ def test_the_disk_probe_leaves_nothing(lab3: labs.Lab) -> None:
     [("DROP", "no response in 2 s"), ("REJECT --reject-with icmp-host-prohibited", "no route to host")],
 )
 def test_a_firewall_is_found_and_the_port_named(lab3: labs.Lab, rule: str, says: str) -> None:
-    """One rule on n2: one finding, on n2, with the sources it turns away and the way to let them in."""
     execute(lab3.nodes[1], f"iptables -I INPUT -p tcp --dport 2380 -j {rule}")
     (finding,) = bad(lab3)
     assert (finding.node, finding.check, finding.result) == ("n2", "network", Grade.FAIL)
@@ -124,7 +121,6 @@ WAITS = 'until [ "$(systemctl show -P SubState etcd)" = start ]; do sleep 0.1; d
 
 
 def test_a_foreign_listener_is_named(lab3: labs.Lab) -> None:
-    """Port, process and pid; the network of that port is then not probed, which is said."""
     execute(
         lab3.nodes[1],
         "systemd-run -q --unit=squatter systemd-socket-activate -l 0.0.0.0:2379 sleep 600\n" + LISTENS,
@@ -179,7 +175,6 @@ def test_forbidden_forwarding_is_a_warning_and_tcp_is_still_tried(no_forwarding:
 
 
 def test_every_failure_is_listed_at_once_and_nothing_is_changed(lab3: labs.Lab) -> None:
-    """A deploy stops before its first change, with what is wrong on every node."""
     execute(lab3.nodes[0], "mkdir -p /var/lib/etcd; echo mine >/var/lib/etcd/file")
     execute(lab3.nodes[1], "iptables -I INPUT -p tcp --dport 2380 -j DROP")
     execute(lab3.nodes[2], "mkdir -p -m 700 /etc/etcd; touch /etc/etcd/theirs.pem")
@@ -191,7 +186,6 @@ def test_every_failure_is_listed_at_once_and_nothing_is_changed(lab3: labs.Lab) 
 
 
 def test_a_deploy_behind_a_firewall_is_refused_untouched(lab3: labs.Lab) -> None:
-    """The program's own word: exit code 4, and not a file on any node."""
     before = [execute(node, EVERYTHING) for node in lab3.nodes]
     execute(lab3.nodes[1], "iptables -I INPUT -p tcp --dport 2380 -j DROP")
     done = run(lab3, "deploy", "--yes")
@@ -202,7 +196,6 @@ def test_a_deploy_behind_a_firewall_is_refused_untouched(lab3: labs.Lab) -> None
 
 @pytest.mark.preinstalled
 def test_a_running_cluster_passes_its_own_check(lab3: labs.Lab) -> None:
-    """Ports in use by this member are probed as they are; one that waits for its quorum only warns."""
     saved_cluster.restore(lab3)
     done = run(lab3, "check", "--output", "json")
     assert done.code == 0
@@ -237,7 +230,6 @@ BROKEN = {
 
 @pytest.mark.parametrize("what", BROKEN)
 def test_a_failed_start_is_explained(lab3: labs.Lab, what: str) -> None:
-    """What no check could foresee: the error names the node, shows its journal and tells the fix."""
     breaks, means, fix = BROKEN[what]
     execute(lab3.nodes[1], breaks)
     try:
@@ -252,7 +244,6 @@ def test_a_failed_start_is_explained(lab3: labs.Lab, what: str) -> None:
 
 @pytest.mark.preinstalled
 def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
-    """A cluster that loses its network later: the dials that fail are named with their addresses."""
     from etcdctl_remote.observed.diagnosis.examine import read_failure
     from etcdctl_remote.observed.state import HostState
 

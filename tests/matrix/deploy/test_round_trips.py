@@ -29,7 +29,6 @@ DAILY = {
 
 
 def test_a_first_deploy_does_nothing_twice(lab3: Lab, tmp_path: Path) -> None:
-    """With a default inventory: one write of the unit, one reload, no trial start."""
     result, first = tmp_path / "counted.json", lab3.nodes[0]
     since = execute(first, "date +@%s.%6N").strip()
     drive.must(lab3, str(result), first.name, "deploy", "-y", program=COUNTED)

@@ -31,7 +31,6 @@ systemctl daemon-reload
 
 
 def test_fatal_settings_are_refused_before_any_member_starts_or_stops(lab3: Lab) -> None:
-    """First on hosts that have a user etcd and no such group, where nobody ever started; then beside members that serve."""
     each(lab3.nodes, lambda node: execute(node, "useradd -r -g nogroup -s /usr/sbin/nologin etcd"))
     each(lab3.nodes, lambda node: execute(node, KILLED))
     drive.edit(lab3, settings="{cipher-suites: [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]}")

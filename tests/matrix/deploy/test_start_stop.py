@@ -35,7 +35,6 @@ def checking(node: LabNode) -> float:
 
 @pytest.mark.preinstalled
 def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -> None:
-    """Stop says what stops working and insists on the cluster's name; nothing is lost, and start brings it back."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "kept", "yes")
     refused = drive.run(lab3, "stop")
@@ -70,7 +69,6 @@ def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -
 
 @pytest.mark.preinstalled
 def test_stopped_member_is_reported_and_started_by_deploy(lab3: Lab) -> None:
-    """Health ends with 1 and names it, status counts what may still be lost, deploy starts it."""
     saved_cluster.restore(lab3)
     execute(lab3.nodes[1], "systemctl stop etcd")
     unhealthy = drive.run(lab3, "health")
@@ -91,7 +89,6 @@ def test_stopped_member_is_reported_and_started_by_deploy(lab3: Lab) -> None:
 
 @pytest.mark.preinstalled
 def test_destroy_needs_the_clusters_name(lab3: Lab) -> None:
-    """--yes is not enough, another name is not, no terminal is not: nothing is touched."""
     saved_cluster.restore(lab3)
     with drive.untouched(lab3, "/var/lib/etcd/"):
         for words in (["destroy"], ["destroy", "-y"], ["destroy", "-y", "--confirm", "other"]):
@@ -101,7 +98,6 @@ def test_destroy_needs_the_clusters_name(lab3: Lab) -> None:
 
 
 def test_destroy_takes_away_what_deploy_brought_and_keeps_the_data(lab3: Lab) -> None:
-    """What is left is the data under a dated name; a new cluster can be deployed in its place."""
     fresh = drive.all_files(lab3)
     drive.deploy(lab3)
     drop_in = "/etc/systemd/system/etcd.service.d/10-op.conf"

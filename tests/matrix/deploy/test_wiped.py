@@ -39,7 +39,6 @@ def test_a_newer_systemd_starts_no_member_without_its_data(lab_factory: LabFacto
 
 @pytest.mark.preinstalled
 def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
-    """Not by hand, at boot, by `start` or by `deploy`, nor stopped while one serves on without; no key is lost."""
     first, second, third = lab3.nodes
     saved_cluster.restore(lab3)
     drive.put(first, "precious", "kept")
@@ -109,7 +108,6 @@ def test_killed_right_after_the_first_start_a_member_is_guarded_too(lab3: Lab) -
 
 
 def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: Lab) -> None:
-    """All hosts reinstalled: what never served may begin; what did is refused, until it is destroyed."""
     process = drive.start(lab3, "deploy", "-y")
     drive.await_event(lab3, process, "step", "install etcd")
     process.kill()

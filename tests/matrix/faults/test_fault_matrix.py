@@ -57,7 +57,6 @@ def test_task_under_a_fault_completes_or_stops_safely(
     record_property: Callable[[str, object], None],
     tmp_path: Path,
 ) -> None:
-    """It completes, or it stops and the cluster is no worse; and run again, it completes."""
     release(VERSION)
     task, fault = cell
     text = FAILED

@@ -28,7 +28,6 @@ SUMS = "".join(f"{hashlib.sha256((ROOT / file).read_bytes()).hexdigest()}  {file
 
 
 def test_gate_matches_the_specification_and_every_mutant_is_detected():
-    """Every state is judged as it is written, and every changed word is noticed."""
     for size in (6, 7):
         assert gate_model.agrees(UNCHANGED, gate_model.cases(size))
     tried, alive = dict.fromkeys(SOURCES, 0), []

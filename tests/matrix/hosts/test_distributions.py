@@ -39,7 +39,6 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> bytes:
 
 
 def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, package: bytes) -> None:
-    """Both are named beforehand, with a cure that harms nobody; a host whose package was purged comes back."""
     first, second, third = lab3.nodes
     each(lab3.nodes, lambda node: write(node, "/etc/sudoers.d/habits", SUDOERS.encode(), 0o440))
     each(lab3.nodes, lambda node: write(node, PACKAGE, package))
@@ -113,7 +112,6 @@ def _as_ops(node: LabNode, command: str) -> str:
 
 
 def test_commands_run_through_sudo_rs_with_and_without_a_password(lab_factory: LabFactory) -> None:
-    """Ubuntu's since 25.10: with a password and without, nothing of its own is taken for a command's; keys may pass."""
     lab = lab_factory(os="debian13")
     each(lab.nodes, lambda node: execute(node, "ln -s /usr/bin/sudo-rs /usr/local/bin/sudo"))
     password = Secret(give_password(lab).encode())

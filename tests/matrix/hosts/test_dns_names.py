@@ -86,7 +86,6 @@ def test_nodes_with_only_a_name_are_deployed_and_survive_outages(named: Lab) -> 
 
 
 def test_a_name_that_gives_no_address_of_its_host_is_refused_before_a_change(named: Lab) -> None:
-    """Each host is named with what it resolves, and the way to write its node."""
     n1, n2, _ = named.nodes
     _resolve(named, n1, {"n1": []})
     _resolve(named, n2, {"n2": ["192.0.2.9"]})

@@ -89,7 +89,6 @@ def recognised(lab: Lab, *task: str, says: str) -> None:
 
 
 def test_etcd_of_another_installation_is_reported_and_left_running(lab3: Lab) -> None:
-    """Of a package, in a container, under another name, stopped: said first by every task, and it serves on."""
     install(lab3, "/var/lib/etcd/default")
     execute(lab3.nodes[0], 'ETCDCTL_API=3 "/opt/etcd/v$1/etcdctl" put precious kept', NEWEST)
     runs = f"etcd {NEWEST} from another installation is running here and has data: etcd.service runs /usr/bin/etcd"
@@ -125,7 +124,6 @@ def test_etcd_of_another_installation_is_reported_and_left_running(lab3: Lab) ->
 
 
 def test_copied_inventory_is_refused_under_another_cluster_name(lab3: Lab, tmp_path: Path) -> None:
-    """With another name it gets no word of them, nor a backup; with the name, and no certificates, all that looks works."""
     saved_cluster.restore(lab3)
     copy = tmp_path / "inventory.yaml"
     copy.write_text(lab3.inventory.read_text().replace(f"cluster: {lab3.name}", "cluster: other"))
@@ -141,7 +139,6 @@ def test_copied_inventory_is_refused_under_another_cluster_name(lab3: Lab, tmp_p
 
 
 def test_reinstalled_hosts_rejoin_with_their_kept_data(lab3: Lab) -> None:
-    """Their logs say whose they are: one, a majority, or all come back with what they hold."""
     saved_cluster.restore(lab3)
     members = drive.pids(lab3).keys()
     for count in (1, 2, 3):
@@ -154,7 +151,6 @@ def test_reinstalled_hosts_rejoin_with_their_kept_data(lab3: Lab) -> None:
 
 
 def test_reinstalled_host_with_unknown_data_is_replaced_by_the_advice(lab3: Lab) -> None:
-    """What lies there is not the member's: the advice, obeyed, puts it aside and brings the member back."""
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     execute(lab3.nodes[2], REINSTALL)
@@ -171,7 +167,6 @@ def test_reinstalled_host_with_unknown_data_is_replaced_by_the_advice(lab3: Lab)
 
 
 def test_a_directory_with_files_of_others_stays_as_it_is(lab3: Lab) -> None:
-    """Neither deploy nor restore changes whose it is, and destroy leaves what is in it."""
     theirs = "/etc/etcd /etc/etcd/ssl /etc/etcd/ssl/key /etc/etcd/pki /etc/etcd/pki/ca.pem"
     make = "mkdir -p /etc/etcd/ssl /etc/etcd/pki; echo x | tee /etc/etcd/ssl/key >/etc/etcd/pki/ca.pem"
 

@@ -35,7 +35,6 @@ MODES = {
 
 
 def test_deploy_works_with_unusual_shells_umask_locale_and_proxies(lab_factory: LabFactory) -> None:
-    """tcsh, dash, a chatty bash; umask 077, German, proxies everywhere, no sftp, two sessions at most."""
     lab = lab_factory(os="debian13")
     tcsh, dash, chatty = lab.nodes
     variants.login_shell(tcsh, "/bin/tcsh")
@@ -77,7 +76,6 @@ def _proxies_of_systemd(lab: Lab) -> Iterator[None]:
 
 @pytest.mark.preinstalled
 def test_certificates_are_renewed_without_forwarding_in_any_shell(lab3: Lab) -> None:
-    """tcsh, dash and a chatty bash: the served certificates are still seen, through a relay."""
     saved_cluster.restore(lab3)
     tcsh, dash, chatty = lab3.nodes
     variants.login_shell(tcsh, "/bin/tcsh")
@@ -118,7 +116,6 @@ def test_login_missing_from_sudoers_is_reported_and_the_advice_works(lab3: Lab, 
 
 
 def test_root_login_works_with_an_encrypted_key_in_an_agent(lab3: Lab, tmp_path: Path) -> None:
-    """A key with a passphrase works through the agent; without one, and nobody to ask, it says how."""
     key = terminal.encrypted(lab3)
     terminal.login(lab3, "root", key)
     done = drive.fails(lab3, 3, "passphrase", "ssh-add")

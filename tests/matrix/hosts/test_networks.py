@@ -27,7 +27,6 @@ OLD_KEYS = "mv -f /root/kept/* /etc/ssh/ && rmdir /root/kept && systemctl restar
 
 
 def test_deploy_works_with_ipv6_only(lab_factory: LabFactory) -> None:
-    """Bracketed wherever an address meets a port: URLs, SSH, certificates, wrapper, health."""
     lab = lab_factory(os="debian13")
     for node in lab.nodes:
         if node.address6 is None:
@@ -46,7 +45,6 @@ def test_deploy_works_with_ipv6_only(lab_factory: LabFactory) -> None:
 
 
 def test_deploy_works_with_an_interface_instead_of_an_address(lab3: Lab) -> None:
-    """etcd uses what the interface has, SSH the other way; a name of no interface is told before any change."""
     for node in lab3.nodes:
         drive.edit_node(lab3, node.name, f"{{host: {node.address}, interface: wg0}}")
     done = drive.fails(lab3, 2, "the interface wg0 does not exist")
@@ -82,7 +80,6 @@ def _overlay(lab: Lab) -> Iterator[None]:
 
 
 def test_deploy_works_behind_nat(lab3: Lab) -> None:
-    """What is advertised is dialled and certified; what is bound is the host's own."""
     own = {node: f"198.51.100.{number}" for number, node in enumerate(lab3.nodes, 11)}
     for node, public in own.items():
         drive.edit_node(lab3, node.name, f"{{address: {node.address}, advertise: {public}}}")
@@ -96,7 +93,6 @@ def test_deploy_works_behind_nat(lab3: Lab) -> None:
 
 
 def test_deploy_works_when_members_advertise_their_node_names(lab3: Lab) -> None:
-    """`advertise: n1` for n1: the certificates are known again by it."""
     hosts = "\n".join(f"{node.address} {node.name}" for node in lab3.nodes)
     names = '(grep -v "[[:space:]]$1$" /etc/hosts; echo "$2") >/run/hosts; cat /run/hosts >/etc/hosts'
     for node in lab3.nodes:
@@ -131,7 +127,6 @@ def _nat(own: dict[LabNode, str]) -> Iterator[None]:
 
 
 def test_deploy_works_through_a_jump_host_and_checks_its_host_key(lab_factory: LabFactory) -> None:
-    """Everything goes by way of it; a jump host that shows another key is refused before anything is sent."""
     lab = lab_factory(jump=True)
     jump = lab.jump
     assert jump
@@ -158,7 +153,6 @@ def test_deploy_works_through_a_jump_host_and_checks_its_host_key(lab_factory: L
 
 
 def test_deploy_works_with_custom_ports_paths_user_and_key_type(lab3: Lab) -> None:
-    """Every port, every path, the user, one CA for both, P-384; and a log that is gone is told as such."""
     drive.edit(
         lab3,
         ports="{client: 12379, peer: 12380, metrics: 12381}",
@@ -209,7 +203,6 @@ def _metrics(node: LabNode, certificate: str) -> str:
 
 
 def test_deploy_works_with_rsa_keys(lab_factory: LabFactory) -> None:
-    """Every key is of the wanted kind, the CA's too, and they serve."""
     lab = lab_factory(1)
     drive.edit(lab, pki="{key: rsa-2048}")
     _deployed(lab)

@@ -53,7 +53,6 @@ def his(node: LabNode, script: str, place: str = DATA) -> str:
 
 @pytest.mark.parametrize("words", [(), ("--delete-data",)])
 def test_destroy_does_not_follow_links_planted_by_the_etcd_user(lab3: Lab, words: tuple[str, ...]) -> None:
-    """What says whose data it was is written beside it; deleted data goes without what links lead to."""
     saved_cluster.restore(lab3)
     first, second, third = lab3.nodes
     with others(lab3):
@@ -69,7 +68,6 @@ def test_destroy_does_not_follow_links_planted_by_the_etcd_user(lab3: Lab, words
 
 
 def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab, tmp_path: Path) -> None:
-    """Where new data is made, where the old is kept, and what says whose that is."""
     saved_cluster.restore(lab3)
     first, second, third = lab3.nodes
     drive.put(first, "when", "before")
@@ -110,7 +108,6 @@ echo $!
 
 
 def test_recover_kills_no_process_named_in_a_file_of_the_etcd_user(lab3: Lab) -> None:
-    """The number of a process that stands in a file of his is none that root ends."""
     saved_cluster.restore(lab3)
     first, *lost = lab3.nodes
     drive.put(first, "kept", "yes")
@@ -134,7 +131,6 @@ def test_recover_kills_no_process_named_in_a_file_of_the_etcd_user(lab3: Lab) ->
 
 
 def test_status_and_defrag_withstand_planted_pipes_and_links(lab3: Lab) -> None:
-    """A pipe in the place of the log keeps nobody waiting; of copies that are left over only those go."""
     saved_cluster.restore(lab3)
     first = lab3.nodes[0]
     with others(lab3):
@@ -159,7 +155,6 @@ touch /var/tmp/etcdctl-remote-snapshot.mine/file; ln -s /srv/theirs /var/tmp/etc
 
 
 def test_snapshot_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp_path: Path) -> None:
-    """Somebody else's folder in `/var/tmp` keeps no drill from the node, and stays; so does that before an upgrade."""
     saved_cluster.restore(lab3)
     first = lab3.nodes[0]
     with others(lab3):
@@ -198,7 +193,6 @@ def test_snapshot_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp
 
 
 def test_schedule_removal_deletes_planted_links_but_not_their_targets(lab3: Lab) -> None:
-    """What a schedule leaves half done goes, whatever it is a link to; the backup of the first run stays, where it was."""
     saved_cluster.restore(lab3)
     drive.must(lab3, "backup.schedule", "--every", "6h", "-y")
     folder, name = f"/var/backups/etcd-{lab3.name}", f"{lab3.name}-20261220T000000Z.db"
@@ -224,7 +218,6 @@ LINKS = (
 
 
 def test_moving_a_first_start_aside_does_not_follow_planted_links(lab3: Lab) -> None:
-    """Into a directory of his, and to no other place; nobody waits for a pipe to be a database."""
     first = lab3.nodes[0]
     execute(first, "useradd --system etcd; install -d -m 700 -o etcd -g etcd /var/lib/etcd")
     his(first, "mkdir -p member/snap member/wal; mkfifo member/snap/db")

@@ -25,7 +25,6 @@ ANYWHERE = (
 def test_mirror_login_is_used_and_never_shown_or_stored(
     lab_factory: LabFactory, release: Release, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The login is used, and is in no output, no journal, and nowhere on the node; the rest is one line each."""
     lab, archive = lab_factory(nodes=1), release(NEWEST)
     content = archive.read_bytes()
     mirror = Mirror({f"/v{NEWEST}/{archive.name}": content}, login="me:s3cret")

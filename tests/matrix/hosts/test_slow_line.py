@@ -35,7 +35,6 @@ MOST = 30_000
 def test_an_observation_takes_at_most_30_kb_from_a_host(
     lab_factory: LabFactory, version: str, metrics: str
 ) -> None:
-    """That of a plan, with the files of scheduled backups; that of a safety check; that of a wait for certificates."""
     lab = lab_factory(version=version)
     drive.edit(lab, settings=f"{{metrics: {metrics}}}")
     drive.deploy(lab)

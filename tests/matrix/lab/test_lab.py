@@ -39,7 +39,6 @@ def reaches(one: nodes.LabNode, other: str, within: int = 20) -> bool:
 
 @pytest.mark.parametrize("os_name", list(image.SUITES))
 def test_systemd_is_pid_1_and_runs(lab_factory: LabOf, os_name: str) -> None:
-    """Each node boots to a running systemd of its own, in the wanted release of Debian."""
     lab = lab_factory(3, os=os_name)
     for node in lab.nodes:
         assert execute(node, "cat /proc/1/comm").strip() == "systemd"
@@ -48,14 +47,12 @@ def test_systemd_is_pid_1_and_runs(lab_factory: LabOf, os_name: str) -> None:
 
 
 def test_ops_becomes_root_without_a_password(lab3: nodes.Lab) -> None:
-    """`ops` logs in by key, the host key being checked strictly, and sudo asks nothing."""
     for node in lab3.nodes:
         done = ssh(lab3, node, "sudo -n id -u; hostname")
         assert (done.returncode, done.stdout.split()) == (0, ["0", node.name])
 
 
 def test_admin_becomes_root_with_a_password_only(lab3: nodes.Lab) -> None:
-    """`admin`'s sudo refuses without its password, and takes it on standard input; a former one is none."""
     node = lab3.nodes[0]
     former, password = access.give_password(lab3), access.give_password(lab3)
     assert ssh(lab3, node, "sudo -n id -u", "admin").returncode != 0
@@ -66,7 +63,6 @@ def test_admin_becomes_root_with_a_password_only(lab3: nodes.Lab) -> None:
 
 
 def test_root_logs_in_by_key(lab3: nodes.Lab) -> None:
-    """root is let in by key, and by nothing else."""
     assert ssh(lab3, lab3.nodes[0], "id -u", "root").stdout.strip() == "0"
     assert ssh(lab3, lab3.nodes[0], "id -u", "root", "", "-oPubkeyAuthentication=no").returncode == 255
 
@@ -107,7 +103,6 @@ def neighbour() -> Iterator[Callable[[str], bool]]:
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("ip"), reason="needs root for a network namespace")
 def test_no_other_machine_reaches_a_node(lab_factory: LabOf) -> None:
-    """Though it has a way there and this machine forwards: a node answers this machine and its lab, also after a boot."""
     lab = lab_factory(1)
     (node,) = lab.nodes
     with neighbour() as reaches:
@@ -122,20 +117,17 @@ def test_no_other_machine_reaches_a_node(lab_factory: LabOf) -> None:
 
 
 def test_each_node_has_its_own_host_keys_and_machine_id(lab3: nodes.Lab) -> None:
-    """Nothing that makes a host itself is shared through the image."""
     keys = {execute(node, "cat /etc/ssh/ssh_host_ed25519_key.pub") for node in lab3.nodes}
     ids = {execute(node, "cat /etc/machine-id") for node in lab3.nodes}
     assert (len(keys), len(ids)) == (3, 3)
 
 
 def test_a_node_lacks_what_the_product_must_not_need(lab3: nodes.Lab) -> None:
-    """No python, curl, wget, openssl command or rsync on a node."""
     absent = "for p in python3 curl wget rsync etcd; do command -v $p; done; true"
     assert execute(lab3.nodes[0], absent) == ""
 
 
 def test_cut_separates_only_the_two_named_nodes(lab3: nodes.Lab) -> None:
-    """A cut drops packets both ways in both families; the third node and the operator still reach both."""
     one, two, three = lab3.nodes
     faults.cut(one, two)
     assert not reaches(one, two.address, within=3)
@@ -161,7 +153,6 @@ def power_cycle(node: nodes.LabNode) -> None:
 def test_node_keeps_its_addresses_keys_and_files_across_a_reboot(
     lab3: nodes.Lab, how: Callable[[nodes.LabNode], None]
 ) -> None:
-    """After a reboot or a power cut: the same addresses, host keys and files, and a new boot."""
     node = lab3.nodes[1]
     write(node, "/var/lib/kept", b"kept")
     itself = "ip -o addr show dev eth0 scope global | awk '{print $4}'; cat /etc/machine-id /var/lib/kept"
@@ -194,7 +185,6 @@ def test_reset_works_on_a_powered_off_node(lab3: nodes.Lab) -> None:
 
 
 def test_a_small_disk_fills_up_and_is_freed(lab_factory: LabOf) -> None:
-    """A node with a disk of its own runs out of space when filled, and has it back when freed."""
     node = lab_factory(1, disks={"/var/lib/etcd": 32}).nodes[0]
     spend = "dd if=/dev/zero of=/var/lib/etcd/more bs=1k count=512"
     faults.fill(node, "/var/lib/etcd", leave_kb=100)
@@ -205,7 +195,6 @@ def test_a_small_disk_fills_up_and_is_freed(lab_factory: LabOf) -> None:
 
 
 def test_fill_refuses_the_test_machines_own_disk(lab3: nodes.Lab) -> None:
-    """`fill` refuses a folder that lies on the machine's own disk."""
     with pytest.raises(Failed, match="no small disk"):
         faults.fill(lab3.nodes[0], "/opt")
 
@@ -220,7 +209,6 @@ def test_a_frozen_sshd_accepts_and_says_nothing(lab3: nodes.Lab) -> None:
 
 
 def test_a_jump_host_reaches_the_nodes(lab_factory: LabOf) -> None:
-    """With a jump host, the nodes are logged in to through it, both host keys checked."""
     lab = lab_factory(1, jump=True)
     assert lab.jump is not None
     hop = f"ssh -F none -i {lab.key} -oUserKnownHostsFile={lab.known_hosts} -oBatchMode=yes"
@@ -231,7 +219,6 @@ def test_a_jump_host_reaches_the_nodes(lab_factory: LabOf) -> None:
 
 
 def test_variants_change_the_host_and_reset_undoes_them(lab_factory: LabOf) -> None:
-    """Shell, umask, sftp and locale really change for a login; `reset` brings the plain node back."""
     lab = lab_factory(1)
     node = lab.nodes[0]
     variants.login_shell(node, "/bin/tcsh")
@@ -254,7 +241,6 @@ def test_variants_change_the_host_and_reset_undoes_them(lab_factory: LabOf) -> N
 
 
 def test_reset_leaves_no_trace_of_a_cluster(lab_factory: LabOf) -> None:
-    """Users, units, running programs, files and firewall rules of a test are gone after `reset`."""
     lab = lab_factory(1)
     node = lab.nodes[0]
     fingerprint = "find /etc /opt /usr/local /var/lib -xdev ! -path '/var/lib/systemd/*' -type f -print0"
@@ -277,7 +263,6 @@ def test_reset_leaves_no_trace_of_a_cluster(lab_factory: LabOf) -> None:
 def test_up_is_idempotent_and_refuses_another_shape(
     tmp_path: Path, lab_pool: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A second `up` of the same lab gives it back, starts what was off; another shape is refused."""
     name = f"again-{owners.me().partition(':')[0]}"
     shape = nodes.Shape(nodes=1, owner=owners.me())
     try:
@@ -304,7 +289,6 @@ def test_up_is_idempotent_and_refuses_another_shape(
 
 
 def test_sweep_removes_only_labs_of_dead_runs(tmp_path: Path, lab_pool: object) -> None:
-    """A lab whose test run has died is removed; one of a living run, or of nobody's, stays."""
     mine, dead = (f"{kind}-{owners.me().partition(':')[0]}" for kind in ("mine", "dead"))
     try:
         nodes.up(mine, nodes.Shape(nodes=1, owner=owners.me()), tmp_path)
@@ -322,13 +306,11 @@ def test_sweep_removes_only_labs_of_dead_runs(tmp_path: Path, lab_pool: object) 
     [("Bad Name", nodes.Shape()), ("zero", nodes.Shape(nodes=0)), ("os", nodes.Shape(os="plan9"))],
 )
 def test_invalid_lab_name_size_or_os_is_a_usage_error(tmp_path: Path, name: str, shape: nodes.Shape) -> None:
-    """A bad name, count or system is a usage error before anything is started."""
     with pytest.raises(UsageError):
         nodes.up(name, shape, tmp_path)
 
 
 def test_no_key_is_written_into_a_folder_the_user_does_not_own(tmp_path: Path) -> None:
-    """He could put others in their place, and an inventory of his."""
     (tmp_path / "theirs").mkdir()
     (tmp_path / "lab").symlink_to(tmp_path / "theirs")
     with pytest.raises(Refused, match="not a folder that you own"):

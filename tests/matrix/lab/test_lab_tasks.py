@@ -27,7 +27,6 @@ def run(folder: Path, *words: str) -> str:
 
 
 def test_lab_tasks_create_list_and_remove_a_usable_lab(tmp_path: Path, lab_pool: object) -> None:
-    """up, list, a cluster on its inventory, down: as the README has it, in a folder of one's own."""
     name = f"tasks-{owners.me().partition(':')[0]}"
     inventory = str(tmp_path / ".lab" / name / "inventory.yaml")
     try:

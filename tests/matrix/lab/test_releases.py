@@ -16,7 +16,6 @@ from etcdctl_remote.lab import releases
 @pytest.mark.cluster
 @pytest.mark.parametrize("version", releases.FOR_TESTS)
 def test_a_release_has_the_official_layout(version: str, release: Callable[[str], Path]) -> None:
-    """One top folder named as the archive, with the programs of that minor, and SHA256SUMS beside it."""
     archive = release(version)
     assert archive.parent.name == f"v{version}"
     top = archive.name.removesuffix(".tar.gz")
@@ -30,7 +29,6 @@ def test_a_release_has_the_official_layout(version: str, release: Callable[[str]
 
 
 def test_the_same_programs_make_the_same_bytes(tmp_path: Path) -> None:
-    """A release packed twice has one sum, whatever the hour and the file times."""
     sums = []
     for number in ("1", "2"):
         tree = tmp_path / number / "tree"
@@ -42,7 +40,6 @@ def test_the_same_programs_make_the_same_bytes(tmp_path: Path) -> None:
 
 
 def test_a_tampered_archive_is_not_taken(tmp_path: Path) -> None:
-    """An archive in the cache that is not what SHA256SUMS says counts as absent; so all sources are asked."""
     folder = tmp_path / "v3.4.99"
     folder.mkdir()
     archive = folder / releases.archive_name("3.4.99")

@@ -41,7 +41,6 @@ def kept(*nodes: LabNode) -> None:
 
 
 def test_advice_fixes_a_blocked_link_between_two_followers(lab: Lab, release: Release) -> None:
-    """All three serve, and without the leader nobody would: it stays, and each firewall is told what opens the port."""
     release(NEWEST)
     leader = drive.document(lab, "status")["leader"]
     one, other = (node for node in lab.nodes[:3] if node.name != leader)
@@ -57,7 +56,6 @@ def test_advice_fixes_a_blocked_link_between_two_followers(lab: Lab, release: Re
 
 
 def test_advice_recovers_from_a_lost_certificate_store(lab: Lab, release: Release) -> None:
-    """Nobody makes a CA that no member trusts: what the nodes hold comes back, then new CAs, while the cluster serves."""
     release(NEWEST)
     shutil.rmtree(lab.inventory.parent / "certs")
     for task in ("certs.init", "deploy", "add-node", "rotate-certs"):
@@ -75,7 +73,6 @@ def test_advice_recovers_from_a_lost_certificate_store(lab: Lab, release: Releas
 
 
 def test_advice_replaces_a_lost_host_with_the_new_node(lab: Lab, release: Release) -> None:
-    """With the inventory as it is after that: the first advice of each task takes the one for the other."""
     release(NEWEST)
     faults.power_off(lab.node("n3"))
     way = "`replace-node --name n3 --with n4`"
@@ -90,7 +87,6 @@ def test_advice_replaces_a_lost_host_with_the_new_node(lab: Lab, release: Releas
 
 
 def test_advice_resolves_a_full_database_with_a_lost_host(lab: Lab, release: Release, tmp_path: Path) -> None:
-    """As long as one is away nobody can be defragmented: it goes off the list, and then the others take writes again."""
     release(NEWEST)
     one, other, gone = (
         lab.node(row["node"]) for row in drive.document(lab, "members")["members"] if row["node"]

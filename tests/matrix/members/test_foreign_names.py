@@ -60,7 +60,6 @@ def lines(node: LabNode) -> list[str]:
 
 
 def test_hostile_member_name_reaches_no_unit_and_can_be_removed(lab_factory: LabFactory) -> None:
-    """Members go, come and are replaced beside it, and no unit gets a line more; it goes by the command `members` names."""
     lab = lab_factory(4)
     drive.deploy(lab)
     stay, inventory = lab.nodes[:3], lab.inventory.read_bytes()

@@ -103,7 +103,6 @@ def are(lab: Lab, *names: str) -> None:
 def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
     lab: Lab, release: Release, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
-    """Under load: no acknowledged write is lost, no member that stays is restarted; leader and first node go."""
     release(NEWEST)
     inventory(lab, "n1")
     drive.deploy(lab)
@@ -141,7 +140,6 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
 
 
 def test_bad_input_changes_nothing(lab: Lab) -> None:
-    """Unknown names, an address that is taken, the confirmation of what leaves just a quorum."""
     ensure(lab, "n2", "n3", "n5")
     with drive.untouched(lab, "/var/lib/etcd"):
         text = lab.inventory.read_bytes()
@@ -178,7 +176,6 @@ def near_of(lab: Lab, name: str) -> str:
 
 
 def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
-    """Right after the member was added, and right after it was started: the next run goes on with it."""
     ensure(lab, "n2", "n3", "n5")
     inventory(lab, "n2", "n3", "n4", "n5")
     url = f"https://{lab.node('n4').address}:2380"
@@ -200,7 +197,6 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
 
 
 def test_a_removed_node_is_shut_out(lab: Lab, programs: Release, tmp_path: Path) -> None:
-    """Whoever kept its keys gets in until its certificate is revoked; the serial stands in the plan of its removal."""
     ensure(lab, "n2", "n3", "n4", "n5")
     for name in ("ca.crt", "etcdctl.crt", "etcdctl.key"):
         (tmp_path / name).write_text(execute(lab.node("n4"), 'cat "$1"', f"{drive.PKI}/{name}"), "utf-8")
@@ -222,7 +218,6 @@ do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
 
 
 def test_stray_member_and_dead_member_can_be_removed(lab: Lab) -> None:
-    """A member that nobody runs goes by its id, one whose host is off by its name; that host comes back as a new member."""
     ensure(lab, "n1", "n2", "n3", "n5")
     execute(lab.node("n2"), GHOST)
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
@@ -242,7 +237,6 @@ def test_stray_member_and_dead_member_can_be_removed(lab: Lab) -> None:
 
 
 def test_corrupt_alarm_is_reported_and_the_corrupt_member_replaced(lab: Lab, tmp_path: Path) -> None:
-    """Where nobody knows whose data is wrong nobody restarts; else that member is replaced, though it leads."""
     ensure(lab, "n2", "n3", "n5")
     drive.must(lab, "move-leader", "-y", "--to", "n3")
     corrupt(lab, tmp_path, "0")
@@ -273,10 +267,6 @@ def corrupt(lab: Lab, folder: Path, member: str) -> None:
 
 
 def test_dead_member_of_three_is_replaced_without_lost_writes(lab: Lab, tmp_path: Path) -> None:
-    """A dead disk by the same host or by another, a dead host by another; nothing acknowledged is lost.
-
-    Of the leader through which a member joined that tells of a link until it restarts: then the name is asked for.
-    """
     ensure(lab, "n2", "n3", "n5")
     replace_node = ("replace-node", "-y", "--confirm", lab.name, "--name")
     clients.equip(lab, tmp_path, "n5")
@@ -302,7 +292,6 @@ def test_dead_member_of_three_is_replaced_without_lost_writes(lab: Lab, tmp_path
 
 
 def test_a_member_moves_to_another_address(lab: Lab, tmp_path: Path) -> None:
-    """While applications write; the others find it there, and nothing is left to do once the old address is gone."""
     ensure(lab, "n1", "n3", "n5")
     node = lab.node("n3")
     new = node.address.rpartition(".")[0] + ".220"

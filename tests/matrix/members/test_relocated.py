@@ -73,7 +73,6 @@ def are(lab: Lab, nodes: Mapping[str, str]) -> int:
 
 
 def test_all_members_go_to_the_addresses_of_the_inventory(moving: Lab) -> None:
-    """Beside the old ones, one after the other; and once the old ones are gone, when nobody finds anybody."""
     saved_cluster.restore(moving)
     execute(moving.nodes[0], WRITE)
     ids = {row["id"] for row in drive.document(moving, "members")["members"]}
@@ -98,7 +97,6 @@ def test_all_members_go_to_the_addresses_of_the_inventory(moving: Lab) -> None:
 
 
 def test_single_member_on_loopback_is_readdressed_and_grown_to_three(moving: Lab) -> None:
-    """It moves to its real address, then the others join."""
     real = {node.name: node.address for node in moving.nodes}
     inventory(moving, {"n1": f"{{host: {real['n1']}, address: 127.0.0.1}}"})
     drive.must(moving, "deploy", "-y", "--confirm", moving.name)

@@ -24,7 +24,6 @@ SETTINGS = "{experimental-corrupt-check-time: 5m, snapshot-count: 10000}  # ours
 def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
     lab_factory: drive.Factory, release: Release, tmp_path: Path, record_property: RecordProperty
 ) -> None:
-    """One command over all lines while applications write, then back a line at a time: nobody loses a thing."""
     for version in ("3.5.37", "3.6.18", "3.7.5"):
         release(version)
     lab = lab_factory(3, version="3.4.23", disks=DATA_IN_MEMORY)

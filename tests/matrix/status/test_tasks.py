@@ -28,7 +28,6 @@ pytestmark = pytest.mark.cluster
 
 @pytest.mark.preinstalled
 def test_etcdctl_passes_everything_on(lab3: Lab) -> None:
-    """Arguments as typed, output as it is, the exit code as etcdctl gave it, the node as chosen."""
     saved_cluster.restore(lab3)
     assert drive.must(lab3, "etcdctl", "-c", "put k 'a  $HOME `id` \"b\"; exit 9'").out == "OK\n"
     assert drive.get(lab3.nodes[2], "k") == 'a  $HOME `id` "b"; exit 9'
@@ -74,7 +73,6 @@ def watching(lab: Lab) -> bool:
 
 @pytest.mark.preinstalled
 def test_logs_of_all_nodes_are_merged_in_time_order(lab3: Lab) -> None:
-    """Lines of all nodes in the order of time; fewer lines or one node on demand; follow follows."""
     saved_cluster.restore(lab3)
     lines = drive.must(lab3, "logs", "--lines", "60").out.splitlines()
     entries = [re.match(r"(\S+Z) (n[123]) +\| ", line) for line in lines if not line.startswith(" ")]
@@ -112,7 +110,6 @@ def test_logs_of_all_nodes_are_merged_in_time_order(lab3: Lab) -> None:
 
 
 def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
-    """Exit 4 names the holder, the task and since when; the lock dies with its holder."""
     began = datetime.now(UTC).replace(microsecond=0)
     first = drive.start(lab3, "deploy", "-y")
     drive.await_event(lab3, first, "step", "install")
@@ -152,7 +149,6 @@ def pause(lab: Lab, process: subprocess.Popen[str]) -> None:
 
 @pytest.mark.preinstalled
 def test_audit_lists_each_changing_run_with_operator_and_outcome(lab3: Lab) -> None:
-    """Every run that changed something or tried to; a killed one is unfinished; looking is no run."""
     assert drive.document(lab3, "audit") == {"runs": []}
     killed = drive.start(lab3, "deploy", "-y")
     drive.await_event(lab3, killed, "done", "create")
@@ -192,7 +188,6 @@ def test_audit_lists_each_changing_run_with_operator_and_outcome(lab3: Lab) -> N
 
 @pytest.mark.preinstalled
 def test_check_passes_as_table_and_json_before_and_after_deploy(lab3: Lab) -> None:
-    """Node, check, result and message; on fresh nodes and on a cluster that runs nothing fails."""
     for _ in range(2):
         done = drive.run(lab3, "check", "-o", "json")
         assert done.code == 0, done
@@ -210,7 +205,6 @@ def test_check_passes_as_table_and_json_before_and_after_deploy(lab3: Lab) -> No
 
 
 def test_an_installed_package_is_complete(lab3: Lab, tmp_path_factory: pytest.TempPathFactory) -> None:
-    """The wheel alone, in an environment of its own, writes inventories and renders units."""
     folder = tmp_path_factory.mktemp("wheel")
     pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check"]
     build = [*pip, "wheel", "--no-deps", "--no-build-isolation", "-w", str(folder), str(drive.ROOT)]

@@ -90,7 +90,6 @@ def in_time(lab: Lab, silent: Mapping[str, float]) -> str:
 def test_defrag_shrinks_files_within_the_estimated_downtime(
     upkeep: UpkeepCluster, record_property: Callable[[str, object], None]
 ) -> None:
-    """One at a time while others write; killed in the first, the next run does the rest; etcd leaves no copies."""
     lab = upkeep.lab
     ragged(lab, upkeep.ask(), 30, 10)
     limits = ("--size", "20", "--free", "30")
@@ -106,7 +105,6 @@ def test_defrag_shrinks_files_within_the_estimated_downtime(
 
 
 def test_defrag_through_the_etcdctl_task_is_refused(upkeep: UpkeepCluster) -> None:
-    """`etcdctl -c` names the task."""
     for words in ("defrag", "defrag --cluster"):
         done = drive.run(upkeep.lab, "etcdctl", "-c", words)
         assert done.code == 2
@@ -114,7 +112,6 @@ def test_defrag_through_the_etcdctl_task_is_refused(upkeep: UpkeepCluster) -> No
 
 
 def test_a_full_database_takes_writes_again(upkeep: UpkeepCluster) -> None:
-    """By its own quota; where the keys themselves are too many, nothing is disarmed and it is said what helps."""
     full_database.takes_writes_again(upkeep.lab, upkeep.ask())
     invariants.assert_consistent(upkeep.lab.nodes)
 
@@ -126,7 +123,6 @@ PRECIOUS = "precious-precious-precious"
 
 
 def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -> None:
-    """By etcd's own check, of 3.4 at any time, else after a compaction; the alarm stays until all hold the same."""
     lab, node = upkeep.lab, upkeep.lab.nodes[2]
     drive.put(lab.nodes[0], "gold", PRECIOUS)
     time.sleep(0.3)  # etcd writes to its database every tenth of a second
@@ -176,7 +172,6 @@ def test_defrag_downtime_of_a_big_database_stays_within_the_estimate(
     tmp_path: Path,
     record_property: Callable[[str, object], None],
 ) -> None:
-    """Two hundred megabytes: what each member takes, against what was said; one was killed in it before."""
     lab = lab_factory(version=version)
     drive.deploy(lab)
     context = database_load.trusted(lab.nodes[0], tmp_path)

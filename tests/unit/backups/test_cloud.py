@@ -50,13 +50,11 @@ def test_missing_credentials_are_a_usage_error_before_any_request(
 
 
 def test_azure_needs_an_account() -> None:
-    """A container alone is no address."""
     with pytest.raises(UsageError, match="the storage account is not set"):
         options(parse("az://b1/x"))
 
 
 def test_aws_profile_is_read_and_overridden_by_environment_and_url(tmp_path: Path) -> None:
-    """Keys from one file, region and endpoint from the other; the environment and the address win."""
     (tmp_path / ".aws").mkdir()
     (tmp_path / ".aws/credentials").write_text(
         "[default]\naws_access_key_id = A\naws_secret_access_key = B%\n"
@@ -141,7 +139,6 @@ def test_a_services_section_that_does_not_matter_is_accepted(tmp_path: Path) -> 
 
 
 def test_missing_obstore_library_gives_the_install_command(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The command that installs it."""
     monkeypatch.setitem(sys.modules, "obstore", None)
     with pytest.raises(UsageError, match="the library for s3:// is not installed") as caught:
         Bucket("s3://backups/etcd", S3)
@@ -204,7 +201,6 @@ def scripted_store(keys: None) -> Iterator[Bucket]:
 
 @pytest.mark.usefixtures("keys")
 def test_store_with_a_private_ca_needs_aws_ca_bundle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Refused with the reason, until the CA is named as for Amazon's own tools."""
     ca = openssl.root(tmp_path, "ca")
     names = "subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth\n"
     leaf = openssl.below(ca, tmp_path, "minio", extensions=names)
@@ -234,7 +230,6 @@ def test_store_with_a_private_ca_needs_aws_ca_bundle(tmp_path: Path, monkeypatch
 def test_unusable_self_signed_certificate_is_refused_with_a_working_fix(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, extensions: str, why: str
 ) -> None:
-    """curl takes each of them: here the cause is named, and the documented command makes one that is taken."""
     made = openssl.root(tmp_path, "127.0.0.1", extensions=extensions)
     if not extensions:
         csr = openssl.openssl("req", "-new", "-key", made.key, "-subj", "/CN=127.0.0.1")
@@ -278,7 +273,6 @@ def serving(certificate: Path, key: Path) -> Iterator[Bucket]:
 def test_store_error_is_reported_with_its_code_and_message(
     scripted_store: Bucket, status: int, code: str, kind: type[Problem]
 ) -> None:
-    """Its own words, in a line; wrong keys are wrong usage."""
     Grudging.answers = {"GET": (status, code)}
     with pytest.raises(kind, match=f"cannot be listed: {code}: No") as caught:
         scripted_store.sizes()
@@ -306,7 +300,6 @@ def test_missing_permission_to_list_versions_is_not_an_error(scripted_store: Buc
 def test_store_with_object_lock_accepts_uploads_and_refuses_deletes(
     scripted_store: Bucket, tmp_path: Path
 ) -> None:
-    """What it has it keeps: storing is fine, deleting is refused."""
     (tmp_path / "one").write_bytes(b"one")
     Grudging.answers = {"DELETE": (403, "AccessDenied")}
     scripted_store.put("one", tmp_path / "one", lambda count: None)

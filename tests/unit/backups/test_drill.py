@@ -59,7 +59,6 @@ ODD = (
 
 @pytest.mark.parametrize("text", ODD, ids=range(len(ODD)))
 def test_malformed_etcd_response_is_a_failure(tmp_path: Path, text: str) -> None:
-    """Failed, which a backup outlives; and never a number that is none."""
     host: Any = CannedHost("n1", {"count the keys": command_result(text)})
     with pytest.raises(Failed, match="n1: unexpected response from etcd when counting its keys: "):
         content_at(host, ("etcdctl",), 6, hashed=True)
@@ -69,7 +68,6 @@ def test_malformed_etcd_response_is_a_failure(tmp_path: Path, text: str) -> None
 
 
 def test_drill_reports_alarms_and_enabled_auth(tmp_path: Path) -> None:
-    """Alarms, and etcd's own auth."""
     more = "memberID:1 alarm:NOSPACE \nmemberID:2 alarm:CORRUPT \nAuthentication Status: true\n"
     found = drilled(tmp_path, "6\n" + HASH % 6 + KEYS % 6 + more)
     assert found.alarms == ("memberID:1 alarm:NOSPACE ", "memberID:2 alarm:CORRUPT ")
@@ -94,7 +92,6 @@ def on_node(tmp_path: Path) -> Restored:
 
 
 def test_leftovers_of_the_first_release_are_removed_unless_symlinked(tmp_path: Path) -> None:
-    """Drills of its that were killed go, from a folder that is our own; somebody else's of that name is left alone."""
     stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')
     left, theirs = tmp_path / "former/drill.abcdef/held", tmp_path / "theirs/drill.abcdef/held"
     for file in (left, theirs):
@@ -111,7 +108,6 @@ def test_leftovers_of_the_first_release_are_removed_unless_symlinked(tmp_path: P
 
 @runs("backups/drill")
 def test_concurrent_drills_do_not_remove_each_others_folders(tmp_path: Path) -> None:
-    """Another begins, and sweeps, after any step with which one takes its place: that is still there."""
     stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')
     with pytest.raises(Unrestorable):
         on_node(tmp_path)
@@ -139,7 +135,6 @@ def test_concurrent_drills_do_not_remove_each_others_folders(tmp_path: Path) -> 
     ],
 )
 def test_system_failure_does_not_mark_the_snapshot_unrestorable(tmp_path: Path, text: str) -> None:
-    """Only what etcd says of the snapshot is: a good one must not be noted as a bad one."""
     stub(tmp_path / "bin", "etcdutl", text)
     with pytest.raises(Failed) as caught:
         on_node(tmp_path)
@@ -163,7 +158,6 @@ def test_drill_on_a_node_reserves_disk_space_for_the_member(tmp_path: Path) -> N
     ],
 )
 def test_fatal_line_is_picked_from_the_etcd_log(tmp_path: Path, why: str) -> None:
-    """By the line that says so: not by the stack behind it, nor by what was said before."""
     stack = "".join(f"bbolt@v1.4.3/db.go:{at} +0x26 fp=0x1\n" for at in range(9))
     before = "2026-12-20 18:59:28.581000 I | embed: snapshot count = 100000\n"
     (tmp_path / "log").write_text(f"{before}{why}\n{stack}")
@@ -174,7 +168,6 @@ def test_fatal_line_is_picked_from_the_etcd_log(tmp_path: Path, why: str) -> Non
 
 
 def test_missing_etcd_log_prints_no_error(tmp_path: Path) -> None:
-    """etcd has hardly begun: nothing is said of that, or it would stand before what went wrong."""
     done = subprocess.run(
         sh(scripts.load("lib/etcd_log") + "rejection"), cwd=tmp_path, capture_output=True, check=False
     )
@@ -202,7 +195,6 @@ esac
 
 @pytest.mark.parametrize(("code", "kind"), [(BAD, Unrestorable), (NO_ROOM, NoRoom), (1, Failed)])
 def test_exit_code_of_the_drill_selects_the_error_type(tmp_path: Path, code: int, kind: type[Failed]) -> None:
-    """The snapshot's, the place's, or nobody knows."""
     with pytest.raises(Failed, match=r"n1.*x\.db|x\.db.*n1") as caught:
         drilled(tmp_path, errors="Error: so it is\n", exit=code)
     assert type(caught.value) is kind

@@ -41,7 +41,6 @@ def names(folder: Folder) -> list[str]:
 def test_file_round_trips_with_private_modes_and_full_progress(
     folder: Folder, source: Path, tmp_path: Path
 ) -> None:
-    """What is stored comes back; the folder and its files are for their owner only; progress adds up."""
     sent: list[int] = []
     assert folder.sizes() == {}
     folder.put(NAME, source, sent.append)
@@ -57,7 +56,6 @@ def test_file_round_trips_with_private_modes_and_full_progress(
 
 
 def test_every_folder_gets_a_copy(folder: Folder, source: Path, tmp_path: Path) -> None:
-    """What damages one copy leaves the other as it was."""
     source.chmod(0o600)
     content, other = source.read_bytes(), Folder(tmp_path / "other")
     for each in (folder, other):
@@ -70,7 +68,6 @@ def test_every_folder_gets_a_copy(folder: Folder, source: Path, tmp_path: Path) 
 def test_put_and_get_refuse_to_overwrite_a_different_file(
     folder: Folder, source: Path, tmp_path: Path
 ) -> None:
-    """The same again is fine; something else under that name stays, and is told."""
     folder.put(NAME, source, nothing)
     folder.put(NAME, source, nothing)
     other = tmp_path / "other"
@@ -84,7 +81,6 @@ def test_put_and_get_refuse_to_overwrite_a_different_file(
 
 
 def test_put_removes_only_stale_partial_backups(folder: Folder, source: Path) -> None:
-    """A day later: not one that a run may still write, and no stranger's. A half does not block its name."""
     folder.path.mkdir()
     dead, alive = (f".demo-2026121{day}T101500Z.db.age.part" for day in (8, 9))
     for name in (dead, alive, ".film.part", "film.part"):
@@ -100,7 +96,6 @@ def test_put_removes_only_stale_partial_backups(folder: Folder, source: Path) ->
 
 
 def test_second_concurrent_writer_of_a_name_is_refused(folder: Folder, source: Path, tmp_path: Path) -> None:
-    """Each has a half of its own: the first to end gets the name, and the other is refused."""
     other = tmp_path / "other"
     other.write_bytes(b"other")
 
@@ -153,7 +148,6 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
 
 
 def test_full_disk_is_reported_and_leaves_no_file(small_disk: Path, source: Path) -> None:
-    """Told as what it is, with nothing left on the disk."""
     folder = Folder(small_disk / "backups")
     with pytest.raises(Failed, match="No space left on device; the file was not created") as caught:
         folder.put(NAME, source, nothing)
@@ -180,7 +174,6 @@ def test_disk_without_hard_links_works_and_still_refuses_to_overwrite(
 
 
 def test_path_that_is_not_a_folder_fails(source: Path) -> None:
-    """Failed, so that the other places are still asked."""
     with pytest.raises(Failed, match="cannot be listed: Not a directory"):
         Folder(source).sizes()
     with pytest.raises(Failed):
@@ -188,7 +181,6 @@ def test_path_that_is_not_a_folder_fails(source: Path) -> None:
 
 
 def test_listing_fails_when_the_parent_folder_is_missing(tmp_path: Path) -> None:
-    """It is no folder without backups."""
     assert Folder(tmp_path / "backups").sizes() == {}
     with pytest.raises(Failed, match="does not exist"):
         Folder(tmp_path / "disk" / "backups").sizes()

@@ -24,7 +24,6 @@ def folder(tmp_path: Path) -> Folder:
 
 
 def test_listing_has_only_this_clusters_backups_newest_first(folder: Folder) -> None:
-    """Those of others, also of one whose name begins the same, are none of its business."""
     old, new = manifest(NOW - HOUR), manifest()
     for each in (old, new, manifest(cluster="demo-2"), manifest(cluster="other")):
         store(folder, each)
@@ -37,7 +36,6 @@ def test_listing_has_only_this_clusters_backups_newest_first(folder: Folder) -> 
 
 
 def test_file_with_missing_damaged_or_wrong_manifest_is_listed_as_unknown(folder: Folder) -> None:
-    """No manifest, a damaged one, another's: told, and why."""
     bare, damaged, lying = (manifest(NOW - number * HOUR) for number in (1, 2, 3))
     for each in (bare, damaged, lying):
         store(folder, each)
@@ -52,7 +50,6 @@ def test_file_with_missing_damaged_or_wrong_manifest_is_listed_as_unknown(folder
 
 
 def test_updated_manifest_replaces_the_previous_manifest(folder: Folder) -> None:
-    """Written beside, then the first one goes; so nothing is ever without one."""
     first = manifest(drilled=None)
     store(folder, first)
     for number in range(2, 12):
@@ -70,7 +67,6 @@ class Locked(Folder):
 
 
 def test_highest_manifest_number_counts_in_a_store_without_delete(folder: Folder) -> None:
-    """Of any number, in their order: ten comes after nine."""
     locked, found = Locked(folder.path), manifest(drilled=None)
     store(locked, found)
     for number in range(2, 12):
@@ -97,7 +93,6 @@ class Silent(Folder):
 
 
 def test_backup_whose_manifest_changes_during_listing_is_skipped(folder: Folder) -> None:
-    """The backup is named and passed over for this once; a store that gives nothing is no store of damaged backups."""
     older = manifest(NOW - HOUR)
     for each in (older, manifest()):
         store(folder, each)
@@ -118,7 +113,6 @@ def test_manifest_without_its_backup_is_ignored(folder: Folder) -> None:
 
 
 def test_unreadable_store_fails_instead_of_listing_nothing(tmp_path: Path) -> None:
-    """Is no empty one."""
     (tmp_path / "file").touch()
     with pytest.raises(Failed):
         look(Folder(tmp_path / "file"), "demo")

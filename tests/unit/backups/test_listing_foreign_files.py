@@ -39,7 +39,6 @@ def by(tmp_path: Path) -> Provenance:
 def test_forged_manifest_with_a_higher_number_does_not_hide_the_signed_manifest(
     folder: Folder, by: Provenance
 ) -> None:
-    """A forged manifest, garbage, one of ours that is another backup's: the last that was signed for this one counts."""
     other = signed(manifest(NOW - HOUR), by.signer)
     ours = signed(manifest(), by.signer)
     for each in (other, ours):
@@ -68,7 +67,6 @@ class Counting(Folder):
 
 
 def test_hundreds_of_forged_manifests_cost_a_bounded_number_of_reads(folder: Folder, by: Provenance) -> None:
-    """Each costs a request: few are read, only one where nobody could speak for another; the first of ours is found."""
     ours = signed(manifest(), by.signer)
     store(folder, ours)
     for number in range(2, 400):
@@ -83,7 +81,6 @@ def test_hundreds_of_forged_manifests_cost_a_bounded_number_of_reads(folder: Fol
 
 
 def test_last_manifest_counts_when_none_is_signed(folder: Folder, by: Provenance) -> None:
-    """As it always was; and it is said of each why."""
     store(folder, manifest())
     (folder.path / f"{manifest().name}.4.json").write_bytes(manifest(drilled=False).encode())
     found = look(folder, "demo", by)
@@ -92,7 +89,6 @@ def test_last_manifest_counts_when_none_is_signed(folder: Folder, by: Provenance
 
 
 def test_manifest_whose_date_differs_from_the_name_is_rejected(folder: Folder) -> None:
-    """Where nobody has signed any: with it the newest would be old, and pruned, or an old one the newest."""
     store(folder, manifest())
     lie = replace(manifest(), taken_at=NOW - 9000 * HOUR)
     (folder.path / f"{manifest().name}.2.json").write_bytes(lie.encode())
@@ -102,7 +98,6 @@ def test_manifest_whose_date_differs_from_the_name_is_rejected(folder: Folder) -
 
 
 def test_manifest_update_is_refused_at_the_highest_number(folder: Folder, by: Provenance) -> None:
-    """What is known stays: a manifest with a number that nobody reads would be none."""
     ours = signed(manifest(), by.signer)
     store(folder, ours)
     (folder.path / f"{ours.name}.999999999.json").write_bytes(b"{}")
@@ -123,7 +118,6 @@ class Grudging(Folder):
 
 
 def test_unreadable_foreign_file_does_not_hide_other_backups(folder: Folder, by: Provenance) -> None:
-    """Is told, and hides no backup of ours; a link that breaks is another thing."""
     ours = signed(manifest(), by.signer)
     for each in (ours, manifest(NOW + HOUR)):
         store(folder, each)
@@ -136,7 +130,6 @@ def test_unreadable_foreign_file_does_not_hide_other_backups(folder: Folder, by:
 
 
 def test_symlinks_are_not_followed_and_pipes_do_not_block(folder: Folder, tmp_path: Path) -> None:
-    """What lies elsewhere is not read through a store, and nobody waits for what never comes."""
     folder.path.mkdir()
     (tmp_path / "secret").write_text("secret")
     (folder.path / "link").symlink_to(tmp_path / "secret")
@@ -149,7 +142,6 @@ def test_symlinks_are_not_followed_and_pipes_do_not_block(folder: Folder, tmp_pa
 
 
 def test_download_stops_when_larger_than_expected(tmp_path: Path) -> None:
-    """No more of it comes to this disk than was told, and a piece."""
     folder, sent = Folder(tmp_path), list[int]()
     with (tmp_path / "endless").open("wb") as file:
         file.truncate(1 << 40)
@@ -173,7 +165,6 @@ CLOSE = "demo-20261220T101500Z.db"
 @example({f"../{CLOSE}": 1, f"{CLOSE}\n": 1, f"{CLOSE}/x.json": 1, ".": 0, "..": 0, "": 0})
 @example({CLOSE: 1, f"{CLOSE}.{'9' * 5000}.json": 1, f"{CLOSE}.٣.json": 1})
 def test_unsafe_file_names_are_dropped_from_the_listing(names: Mapping[str, int]) -> None:
-    """No name leads out of a folder, or makes a line of two; what is no backup of ours is passed over."""
     there = listed(names)
     assert there.items() <= names.items()
     for name in there:
@@ -192,7 +183,6 @@ def test_unsafe_file_names_are_dropped_from_the_listing(names: Mapping[str, int]
 
 
 def test_signed_manifest_of_another_cluster_is_rejected(folder: Folder, by: Provenance) -> None:
-    """Signed with the same key, as one folder was copied for two: it is theirs all the same."""
     theirs = signed(manifest(cluster="staging"), by.signer)
     store(folder, theirs)
     (folder.path / manifest().name).write_text("x")

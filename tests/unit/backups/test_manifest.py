@@ -44,7 +44,6 @@ MANIFESTS = st.builds(
 @settings(max_examples=20, deadline=None)
 @given(MANIFESTS)
 def test_manifest_round_trips_signed_and_unsigned(found: Manifest) -> None:
-    """Ids beyond what JSON's numbers hold elsewhere, times, words in any script; with a signature and without."""
     assert Manifest.decode(found.encode(), "x.json") == found
     signed = replace(found, pki=pki_of(found.name), pki_sha256="ab" * 32, signature="cd" * 64)
     assert Manifest.decode(signed.encode(), "x.json") == signed
@@ -58,7 +57,6 @@ def test_ids_are_written_as_etcdctl_writes_them() -> None:
 
 
 def test_manifest_of_a_newer_format_is_refused() -> None:
-    """The program that wrote it reads it."""
     text = manifest().encode().replace(b'"format": 1', b'"format": %d' % (FORMAT + 1))
     with pytest.raises(Failed, match=r"x\.json was written by a newer version"):
         Manifest.decode(text, "x.json")
@@ -79,7 +77,6 @@ def test_manifest_of_a_newer_format_is_refused() -> None:
     ],
 )
 def test_invalid_manifest_is_refused_with_the_file_name(text: bytes) -> None:
-    """Said with the name of the file."""
     with pytest.raises(Failed, match=r"x\.json is not a backup manifest"):
         Manifest.decode(text, "x.json")
 
@@ -113,7 +110,6 @@ KEYS = tuple(json.loads(manifest().encode()))
 @example({"name": "x" * 100_000}, False)
 @example({"drills": [{"at": "2026-12-20T10:15:00Z", "where": "n1", "ok": 1, "seconds": 1, "said": ""}]}, True)
 def test_arbitrary_fields_give_a_valid_manifest_or_an_error(lies: dict[str, object], drilled: bool) -> None:
-    """It is a sound manifest, or none: what is read fits into a line, a path, a command."""
     document = {**json.loads(manifest(drilled=drilled).encode()), **lies}
     found = read(json.dumps(document).encode())
     if isinstance(found, Failed):
@@ -130,7 +126,6 @@ def test_arbitrary_fields_give_a_valid_manifest_or_an_error(lies: dict[str, obje
 
 
 def test_drill_history_is_capped_and_oversized_manifests_are_refused() -> None:
-    """However often a backup is tried, and whatever that said: what is written is read again; the last drills count."""
     found = manifest(drilled=None)
     for number in range(DRILLS + 20):
         found = found.after(Drill(NOW + timedelta(hours=number), "n1", True, 1.0, "\U0001f4a5" * 5000))
@@ -146,7 +141,6 @@ def test_drill_history_is_capped_and_oversized_manifests_are_refused() -> None:
 @settings(deadline=None)
 @given(st.data())
 def test_damaged_manifest_decodes_or_fails_without_a_crash(data: st.DataObject) -> None:
-    """Cut off, or a byte changed: it says what it said, something else, or nothing; it never ends the program."""
     text = manifest().encode()
     at = data.draw(st.integers(0, len(text) - 1))
     for damaged in (text[:at], text[:at] + data.draw(st.binary(min_size=1, max_size=1)) + text[at + 1 :]):
@@ -158,7 +152,6 @@ def test_damaged_manifest_decodes_or_fails_without_a_crash(data: st.DataObject) 
 
 
 def test_the_last_drill_counts() -> None:
-    """One that could be restored once, and not any more, is no backup."""
     found = manifest(drilled=None)
     assert not found.drilled
     assert found.after(Drill(NOW, "n1", True, 1.0)).drilled
@@ -166,6 +159,5 @@ def test_the_last_drill_counts() -> None:
 
 
 def test_names_sort_by_time() -> None:
-    """Whoever lists a folder sees the newest last."""
     times = [datetime(2026, month, day, tzinfo=UTC) for month in (9, 10, 12) for day in (1, 9, 10)]
     assert [name_of("demo", at) for at in times] == sorted(name_of("demo", at) for at in times)

@@ -55,7 +55,6 @@ def parsed(text: str) -> OnNode:
 
 
 def test_node_response_gives_schedule_timer_state_and_sorted_backups() -> None:
-    """Times in UTC, the newest backup last, and that its script is the one we would install."""
     found = parsed(answer(manifest(), manifest(NOW - timedelta(hours=6))))
     assert found.schedule == HAS
     assert (found.waits, found.current, found.failed, found.invalid) == (True, True, False, 0)
@@ -93,21 +92,18 @@ SECTIONS = st.sampled_from(["schedule", "timer", "next", "result", "said", "back
 @settings(max_examples=100, derandomize=True, deadline=None)
 @given(st.dictionaries(SECTIONS, VALUE | st.text(max_size=50)))
 def test_garbage_response_is_sanitised_and_hides_no_backup(sections: dict[str, str]) -> None:
-    """Whatever stands in the answer, there is one, and it can be shown."""
     found = parsed(answer(manifest(), **sections))
     assert not re.search("[\x00-\x1f\x7f-\x9f]", found.said + found.result)
     assert newest({"n1": found, "n2": parsed(answer(manifest()))}) == NOW
 
 
 def test_script_of_another_release_is_read_but_marked_outdated() -> None:
-    """It is read all the same: what takes backups goes on until somebody runs the task."""
     mine = schedule.files(cluster_spec(), HAS, "n1")[0].data.decode()
     found = parsed(answer(script=mine.replace("set -eu", "set -u")))
     assert (found.schedule, found.current) == (HAS, False)
 
 
 def test_failing_node_does_not_hide_the_other_nodes() -> None:
-    """`--show` tells of the others, and why nothing is known of this one."""
     hosts = (
         CannedHost("n1", {"list its backups": command_result("\n@@schedule\n")}),
         CannedHost("n2", {"list its backups": Failed("n2: timed out")}),

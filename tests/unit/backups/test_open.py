@@ -28,7 +28,6 @@ def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
 def test_each_destination_opens_the_matching_store_type(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """In the order of the inventory, under the names that it has there; nothing is contacted."""
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         monkeypatch.setenv(name, "test")
     cluster = reader.parse(HEAD % "b, sftp://nas/~/b, s3://b1/etcd", tmp_path / "inventory.yaml")
@@ -38,7 +37,6 @@ def test_each_destination_opens_the_matching_store_type(
 
 
 def test_missing_credentials_of_all_stores_are_reported_together(tmp_path: Path) -> None:
-    """Exit 2 with what each of them lacks."""
     cluster = reader.parse(HEAD % "b, s3://b1/etcd, gs://b2/etcd", tmp_path / "inventory.yaml")
     with pytest.raises(UsageError, match=r"s3://b1.*; gs://b2") as caught:
         opened(cluster)
@@ -59,7 +57,6 @@ def test_missing_credentials_of_all_stores_are_reported_together(tmp_path: Path)
 def test_backup_url_is_split_into_store_and_file_name(
     text: str, where: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its store and its name; what is said of the way there stays with the store."""
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         monkeypatch.setenv(name, "test")
     store, name = file_of(text, tmp_path / "inventory.yaml")
@@ -70,6 +67,5 @@ def test_backup_url_is_split_into_store_and_file_name(
 
 
 def test_unsupported_url_scheme_is_a_usage_error(tmp_path: Path) -> None:
-    """As in an inventory, also where it was typed."""
     with pytest.raises(UsageError, match="ftp:// URLs are not supported"):
         store_of("ftp://nas/x", tmp_path / "inventory.yaml")

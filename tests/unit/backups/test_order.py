@@ -47,7 +47,6 @@ def test_backups_missing_from_the_journal_sort_by_date_or_by_revision() -> None:
 
 
 def test_backups_with_different_cluster_ids_sort_by_date() -> None:
-    """Another id: there the dates tell, also where revisions went back, or somebody undid the restore."""
     first, restored = taken(NOW - 5 * HOUR, 100), taken(NOW - 4 * HOUR, 10**15, OTHER)
     undone, unopened = taken(NOW - 3 * HOUR, 120), taken(NOW - 2 * HOUR, None)
     assert newest_first([restored, first, unopened, undone]) == [unopened, undone, restored, first]
@@ -61,7 +60,6 @@ def test_unverified_backup_does_not_reorder_verified_backups() -> None:
 
 
 def test_prune_keeps_the_newer_backup_or_both_when_the_order_is_unknown() -> None:
-    """`backup.prune` deletes the older one, whatever its date; where nothing tells which that is, none of the two."""
     old, ahead, after = taken(NOW - 9 * HOUR, 50), taken(NOW - HOUR, 200), taken(NOW - 2 * HOUR, 300)
     for made, stay in (((ahead.name, after.name), [after]), ((), [ahead, after])):
         kept = judge([ahead, old, after], KeepSpec(1, 0, 0, 0, 0), NOW, (), made)

@@ -34,7 +34,6 @@ def release(path: Path) -> ReleaseSpec:
 
 @pytest.mark.parametrize(("version", "names"), [(NEW, "etcd etcdctl etcdutl"), (OLD, "etcd etcdctl")])
 def test_drill_programs_are_unpacked_only_once(tmp_path: Path, version: Version, names: str) -> None:
-    """Those that drills start, and nothing else."""
     spec = release(tmp_path / "etcd.tar.gz")
     folder = local(spec, version, tmp_path / "cache")
     assert folder
@@ -57,7 +56,6 @@ def test_unpacked_without_extraction_filters(tmp_path, monkeypatch):
 def test_missing_archive_or_unknown_architecture_gives_no_programs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """No archive; or one for another machine than this."""
     assert local(ReleaseSpec(archive=str(tmp_path / "none")), NEW, tmp_path) is None
     spec = release(tmp_path / "etcd.tar.gz")
     monkeypatch.setattr(platform, "machine", lambda: "riscv64")

@@ -50,7 +50,6 @@ def signer(tmp_path: Path) -> Signer:
 
 
 def test_changing_any_manifest_field_invalidates_the_signature(signer: Signer) -> None:
-    """One value changed, whichever: nothing proves any more who made it."""
     found, by = signed(SIGNED, signer), Provenance(signer)
     assert by.doubt(Manifest.decode(found.encode(), "x.json")) == ""
     assert OTHERS.keys() == {field.name for field in fields(Manifest)}
@@ -68,7 +67,6 @@ def test_agreement_is_signed_and_cannot_be_taken_out(signer):
 
 
 def test_journal_verifies_an_unchanged_manifest_without_the_key(tmp_path: Path, signer: Signer) -> None:
-    """Where the key is lost, or never was: for all that was said then, and for nothing else."""
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     found = signed(SIGNED, signer)
     (tmp_path / "certs" / "demo" / backup_key.FILE).unlink()
@@ -99,7 +97,6 @@ def test_backup_only_verified_here_does_not_count_as_made_here(tmp_path: Path) -
 
 
 def test_unverified_manifest_is_reported_with_the_reason(tmp_path: Path, signer: Signer) -> None:
-    """Not signed, by another, or nobody here can tell: a damaged key ends nobody's restore."""
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     assert read_provenance(spec).doubt(manifest()) == "it is not signed"
     other = signed(manifest(), with_signing_key(tmp_path / "other"))
@@ -112,6 +109,5 @@ def test_unverified_manifest_is_reported_with_the_reason(tmp_path: Path, signer:
 
 
 def test_signed_text_of_format_2_stays_the_same() -> None:
-    """Stays signed: the text that is covered is the same in every release that reads format 2."""
     assert SIGNED.text == (Path(__file__).parent / "data" / "signed.txt").read_bytes().rstrip(b"\n")
     assert json.loads(SIGNED.text)["format"] == 2

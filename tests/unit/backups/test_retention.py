@@ -52,7 +52,6 @@ def newest(found: Iterable[Manifest]) -> Manifest | None:
 @settings(deadline=None)
 @given(histories(), POLICIES)
 def test_newest_backup_of_each_kind_is_always_kept(found: list[Manifest], policy: KeepSpec) -> None:
-    """Of all, of those that were drilled, of those with certificates: also where the policy is all zeros."""
     drilled, with_pki = ([each for each in found if each.drilled], [each for each in found if each.pki])
     for one in map(newest, (found, drilled, with_pki)):
         assert one is None or one.name in kept(found, policy)
@@ -61,7 +60,6 @@ def test_newest_backup_of_each_kind_is_always_kept(found: list[Manifest], policy
 @settings(deadline=None)
 @given(histories(), POLICIES)
 def test_backups_selected_by_the_policy_are_kept(found: list[Manifest], policy: KeepSpec) -> None:
-    """So many of the newest; and of the last so many periods that have any, one each, drilled where one is."""
     stay = kept(found, policy)
     in_order = sorted(found, key=lambda each: each.taken_at)
     assert {each.name for each in in_order[len(found) - policy.last :]} <= stay
@@ -82,7 +80,6 @@ def test_backups_selected_by_the_policy_are_kept(found: list[Manifest], policy: 
 @settings(deadline=None)
 @given(histories(), POLICIES)
 def test_second_prune_deletes_nothing(found: list[Manifest], policy: KeepSpec) -> None:
-    """What was left the first time is all kept."""
     stay = kept(found, policy)
     assert kept([each for each in found if each.name in stay], policy) == stay
 
@@ -90,7 +87,6 @@ def test_second_prune_deletes_nothing(found: list[Manifest], policy: KeepSpec) -
 @settings(deadline=None)
 @given(histories(), POLICIES, POLICIES)
 def test_larger_keep_counts_never_delete_more(found: list[Manifest], one: KeepSpec, other: KeepSpec) -> None:
-    """Count by count."""
     more = KeepSpec(*map(max, astuple(one), astuple(other)))
     assert kept(found, one) | kept(found, other) <= kept(found, more)
 
@@ -100,14 +96,12 @@ def test_larger_keep_counts_never_delete_more(found: list[Manifest], one: KeepSp
 def test_listing_order_does_not_affect_retention(
     found: list[Manifest], policy: KeepSpec, random: object
 ) -> None:
-    """A store lists as it likes."""
     shuffled = list(found)
     random.shuffle(shuffled)  # type: ignore[attr-defined]
     assert judge(shuffled, policy, LATER) == judge(found, policy, LATER)
 
 
 def test_default_policy_keeps_28_of_a_year_of_hourly_backups() -> None:
-    """The default policy keeps some thirty of nearly nine thousand, and says why."""
     year = [manifest(NOW - timedelta(hours=hours)) for hours in range(365 * 24)]
     stay = [each for each in judge(year, KeepSpec(), LATER) if each.why]
     assert stay[0].why == ("newest", "newest drilled", "last", "daily", "weekly", "monthly")
@@ -117,14 +111,12 @@ def test_default_policy_keeps_28_of_a_year_of_hourly_backups() -> None:
 
 
 def test_a_failed_drill_does_not_displace_a_good_backup() -> None:
-    """The last of a day is no use if it does not open."""
     good, bad = manifest(NOW), manifest(NOW + timedelta(hours=3), drilled=False)
     later = manifest(NOW + timedelta(days=1))
     assert kept([good, bad, later], KeepSpec(0, 0, 2, 0, 0)) == {good.name, later.name}
 
 
 def test_newest_backup_with_certificates_is_kept() -> None:
-    """However many backups without them came since; it is said what for."""
     old = manifest(NOW - timedelta(days=900))
     since = [manifest(NOW - timedelta(days=days)) for days in range(400)]
     *_, last = judge([*since, replace(old, pki=pki_of(old.name))], KeepSpec(), LATER)
@@ -132,7 +124,6 @@ def test_newest_backup_with_certificates_is_kept() -> None:
 
 
 def test_future_dated_backup_is_kept_and_displaces_no_other_backup() -> None:
-    """It stays, and takes nobody's place; clocks that are a little apart are no matter."""
     good, old, ahead = manifest(NOW), manifest(NOW - timedelta(days=1)), manifest(NOW + timedelta(days=1500))
     first, *rest = judge([old, ahead, good], KeepSpec(1, 0, 0, 0, 0), NOW - timedelta(minutes=4))
     assert (first.manifest, first.why) == (ahead, ("its age is not known",))
@@ -156,7 +147,6 @@ def test_daily_retention_uses_utc_days() -> None:
 def test_unverified_backups_never_displace_verified_backups(
     ours: list[Manifest], theirs: list[Manifest], policy: KeepSpec
 ) -> None:
-    """Any number, of any age, as good as they say: of ours stays at least what stays without them."""
     taken = {each.name for each in ours}
     unproven = [each for each in theirs if each.name not in taken]
     names = {each.name for each in unproven}
@@ -167,7 +157,6 @@ def test_unverified_backups_never_displace_verified_backups(
 
 
 def test_unsigned_certificate_backups_stay_until_a_signed_backup_has_some() -> None:
-    """They stay, whatever claims to have newer ones, until one that is signed has some."""
     old, forged, ours = (manifest(NOW + timedelta(days=days)) for days in (-900, 0, 1))
     old, forged = (replace(each, pki=pki_of(each.name)) for each in (old, forged))
 

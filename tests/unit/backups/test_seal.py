@@ -48,7 +48,6 @@ def ssh(tmp_path: Path) -> tuple[Path, str]:
 def test_each_recipient_can_decrypt_the_backup(
     plain: Path, age: tuple[Path, str], ssh: tuple[Path, str], tmp_path: Path
 ) -> None:
-    """An age identity or an SSH key; the sums are those of the files."""
     sealed, sent = tmp_path / "sealed.age", list[int]()
     stored = seal(plain, sealed, [age[1], ssh[1]], sent.append)
     assert stored == hashlib.sha256(sealed.read_bytes()).hexdigest()
@@ -62,7 +61,6 @@ def test_each_recipient_can_decrypt_the_backup(
 
 
 def test_encrypted_backup_is_a_standard_age_file(plain: Path, age: tuple[Path, str], tmp_path: Path) -> None:
-    """The whole file at once by the library, and by the tool where there is one."""
     sealed = tmp_path / "sealed.age"
     seal(plain, sealed, [age[1]], nothing)
     identity = pyrage.x25519.Identity.from_str(age[0].read_text().splitlines()[1])
@@ -76,7 +74,6 @@ def test_encrypted_backup_is_a_standard_age_file(plain: Path, age: tuple[Path, s
 def test_damaged_file_fails_to_decrypt_and_leaves_no_output(
     plain: Path, age: tuple[Path, str], tmp_path: Path, at: int
 ) -> None:
-    """A flipped bit and a cut, in the header, in the middle, at the end."""
     sealed = tmp_path / "sealed.age"
     seal(plain, sealed, [age[1]], nothing)
     whole = sealed.read_bytes()
@@ -94,7 +91,6 @@ def test_damaged_file_fails_to_decrypt_and_leaves_no_output(
 def test_wrong_identity_or_invalid_recipient_is_a_usage_error(
     plain: Path, age: tuple[Path, str], ssh: tuple[Path, str], tmp_path: Path
 ) -> None:
-    """Exit 2 and the key of the inventory to mend."""
     sealed = tmp_path / "sealed.age"
     seal(plain, sealed, [age[1]], nothing)
     with pytest.raises(UsageError, match=r"not encrypted for .*id_ed25519"):
@@ -111,7 +107,6 @@ def test_wrong_identity_or_invalid_recipient_is_a_usage_error(
 def test_encryption_neither_overwrites_nor_leaves_a_partial_file(
     plain: Path, age: tuple[Path, str], tmp_path: Path
 ) -> None:
-    """Also where somebody presses Ctrl-C in the middle."""
     there = tmp_path / "there"
     there.write_bytes(b"mine")
     with pytest.raises(Refused, match="a different file named there already exists"):
@@ -133,7 +128,6 @@ def test_encryption_neither_overwrites_nor_leaves_a_partial_file(
 def test_write_error_is_reported_and_leaves_no_file(
     plain: Path, age: tuple[Path, str], tmp_path: Path
 ) -> None:
-    """Told as the disk's fault, not as the file's."""
     import resource
 
     soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)

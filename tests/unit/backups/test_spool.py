@@ -27,7 +27,6 @@ with spool(Path(sys.argv[1])) as folder:
 
 
 def test_each_run_gets_a_private_spool_that_is_removed_afterwards(tmp_path: Path) -> None:
-    """For its owner only; two at a time do not meet; nothing is left."""
     place = tmp_path / "cache/spool"
     with spool(place) as one, spool(place) as two:
         assert one != two
@@ -66,7 +65,6 @@ def test_cleanup_spares_the_spool_of_a_run_that_is_just_starting(
 
 
 def test_unusable_or_full_spool_folder_fails_up_front(tmp_path: Path) -> None:
-    """Or no place: said before anything begins."""
     (tmp_path / "file").touch()
     with pytest.raises(Failed, match="nothing was changed") as caught, spool(tmp_path / "file"):
         pytest.fail("there is no such place")

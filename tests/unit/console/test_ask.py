@@ -25,7 +25,6 @@ def asker(answer: str) -> tuple[TerminalAsker, Terminal]:
     [("y\n", True), ("YES\n", True), ("\n", False), ("n\n", False), ("yep\n", False), ("", False)],
 )
 def test_only_an_explicit_yes_confirms(answer: str, agreed: bool) -> None:
-    """Enter, Ctrl-D and a typing mistake all mean no."""
     asked, err = asker(answer)
     assert asked.confirm("Run these 14 steps?") is agreed
     assert err.getvalue().startswith("Run these 14 steps? [y/N]: ")
@@ -47,14 +46,12 @@ def test_ctrl_c_at_a_question_says_that_nothing_happened(capsys: pytest.CaptureF
 
 
 def test_an_abort_echoes_the_answer() -> None:
-    """The person sees how the answer was understood, and that nothing happened."""
     asked, err = asker("yep\n")
     asked.confirm("Go on?")
     assert err.getvalue() == "Go on? [y/N]: aborted (the answer was 'yep'): nothing was changed\n"
 
 
 def test_data_loss_is_confirmed_only_by_the_cluster_name() -> None:
-    """Neither `yes` nor another name will do."""
     for answer, agreed in (("demo\n", True), ("yes\n", False), ("demo2\n", False), ("", False)):
         asked, err = asker(answer)
         assert asked.typed("demo", "the data of demo is moved aside") is agreed
@@ -64,7 +61,6 @@ def test_data_loss_is_confirmed_only_by_the_cluster_name() -> None:
 
 
 def test_password_is_returned_as_a_secret_and_not_echoed() -> None:
-    """It comes back as a type that never shows itself."""
     asked, err = asker("hunter2\n")
     assert asked.password("sudo password for ops") == Secret(b"hunter2")
     assert "hunter2" not in err.getvalue()
@@ -72,7 +68,6 @@ def test_password_is_returned_as_a_secret_and_not_echoed() -> None:
 
 @pytest.mark.parametrize("blind", ["stdin", "stderr"])
 def test_without_a_terminal_the_flag_is_named(blind: str) -> None:
-    """A pipe on either side: nobody is asked, nothing is read, the error says what to give."""
     output, _, _ = files() if blind == "stderr" else terminals()
     stdin = io.StringIO("y\n") if blind == "stdin" else Terminal("y\n")
     asked = TerminalAsker(output, stdin, lambda prompt: pytest.fail("asked for a password"))

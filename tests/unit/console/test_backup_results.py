@@ -21,7 +21,6 @@ from tests.unit.backups.manifests import manifest
     ],
 )
 def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof: str) -> None:
-    """Restored and compared; only restored, and why; something else."""
     found = manifest()
     lines = saved(
         Saved(replace(found, drills=(replace(found.drills[0], ok=ok, said=why),)), ("/backups",))
@@ -46,10 +45,8 @@ def test_summary_states_which_members_agreed(verdict, line):
 
 
 def test_summary_states_that_no_test_restore_ran() -> None:
-    """Which is said."""
     assert "no test restore has shown that it can be restored" in saved(Saved(manifest(drilled=None), ()))
 
 
 def test_summary_ends_with_not_stored_when_every_store_failed() -> None:
-    """A snapshot that was good, and is gone: the last line is not one of success."""
     assert saved(Saved(manifest(), (), ("no room",))).splitlines()[-1].startswith("not stored")

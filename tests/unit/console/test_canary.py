@@ -56,12 +56,10 @@ ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "
     ],
 )
 def test_report_is_summarised_in_one_line(report: CanaryReport, line: str) -> None:
-    """Each figure with its unit; what is bad in capitals."""
     assert summary(report, ("n1", "n2", "n3")) == line
 
 
 def test_summary_omits_short_pauses_of_members_that_were_not_stopped() -> None:
-    """What a busy computer adds is no stop; what is as long as a crash is told, and as what it is."""
     busy = replace(ROLLED, stops={"n1": 1.94, "n2": 0.84, "n3": 7.1})
     end = summary(busy, ("n1",)).partition("1 leader change")[2]
     assert end == "; longest stop: n1 1.94 s; n3 did not respond for 7.10 s, although no step stopped it"
@@ -74,14 +72,12 @@ def test_summary_omits_short_pauses_of_members_that_were_not_stopped() -> None:
     ("report", "fails"), [(QUIET, False), (replace(QUIET, lost=1), True), (replace(QUIET, stale=1), True)]
 )
 def test_serious_canary_finding_fails_the_task(report: CanaryReport, fails: bool) -> None:
-    """A script has to hear of a write that was gone, be it for a moment."""
     todo = Plan("restart demo", (Stage("Restart n1", (RestartEtcd("n1"),)),))
     with pytest.raises(Exit) if fails else nullcontext():
         finish(Output("json"), todo, "all serve", report)
 
 
 def test_listener_records_only_members_that_a_step_stops() -> None:
-    """Not whom one writes to, nor the member that is asked for a change of the list."""
     steps = (
         RestartEtcd("n1"),
         StopEtcd("n2"),
@@ -97,7 +93,6 @@ def test_listener_records_only_members_that_a_step_stops() -> None:
 
 
 def test_report_is_shown_at_the_end_of_a_task_in_text_and_json(capsys: pytest.CaptureFixture[str]) -> None:
-    """Below the closing line; in JSON beside the plan."""
     finish(Output("text"), Plan("restart demo"), "done", ROLLED, ("n1",))
     assert capsys.readouterr().out.splitlines()[1] == summary(ROLLED, ("n1",))
     finish(Output("json"), Plan("restart demo"), "done", ROLLED)
@@ -107,8 +102,6 @@ def test_report_is_shown_at_the_end_of_a_task_in_text_and_json(capsys: pytest.Ca
 
 
 def test_report_is_shown_when_the_task_fails(capsys: pytest.CaptureFixture[str]) -> None:
-    """Before the error; nothing where there was no canary."""
-
     def fail(report: CanaryReport | None) -> None:
         with canary_listener(Output("json")) as seen:
             if report:

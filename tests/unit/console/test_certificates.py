@@ -81,32 +81,27 @@ REPORT = CertReport("demo", BORN, ROWS, ("there is a note",), {"n3": "no route t
 
 
 def test_table_matches_the_snapshot(snapshot: SnapshotAssertion) -> None:
-    """CAs above; one row where places agree, else a row for each; what to do; what ends first."""
     assert CertificatesView(REPORT, 30 * DAY).text(plain) == snapshot
 
 
 def test_table_fits_100_columns_and_shows_faults_in_red(snapshot: SnapshotAssertion) -> None:
-    """100 columns are enough."""
     assert CertificatesView(REPORT).text(plain, 100) == snapshot
     assert "\x1b[31mwrong names" in CertificatesView(REPORT).text(ansi)
 
 
 def test_undeployed_cluster_gets_one_line_that_suggests_deploy() -> None:
-    """One line, and the next task."""
     gone = Flaw(Validity.MISSING, "etcd is not installed on n1", "`deploy`")
     text = CertificatesView(CertReport("demo", BORN, (row("n1", "server", "disk", None, gone),))).text(plain)
     assert text == "demo is not deployed yet, so it has no certificates. Next: `deploy`"
 
 
 def test_expired_certificate_shows_its_expiry_date() -> None:
-    """No "in -3 days"."""
     old = Row("n1", "server", "disk", leaf("x", "11112222", 1), -3 * DAY)
     text = CertificatesView(CertReport("demo", BORN, (old,))).text(plain)
     assert text.endswith("expired on 2030-05-18")
 
 
 def test_certificate_expiring_within_the_limit_names_the_renewal_command() -> None:
-    """Nothing else is wrong with it: how long, and what renews it before it is due."""
     rows = (row("n1", "server", "disk", leaf("x", "11112222", 365)), AUTHORITIES[0])
     text = CertificatesView(CertReport("demo", BORN, rows), 4000 * DAY).text(plain)
     assert "fails: n1 (server): expires within 4000d: `rotate-certs --within 4000d`" in text
@@ -130,7 +125,6 @@ def test_no_renewal_is_advised_that_would_not_last() -> None:
 
 
 def test_json_lists_every_certificate_with_the_verdict(snapshot: SnapshotAssertion) -> None:
-    """Every certificate at every place, with all that is known."""
     found = document(REPORT, 30 * DAY)
     assert json.loads(json.dumps(found)) == found
     assert found["certificates"] == snapshot
@@ -143,7 +137,6 @@ def test_json_lists_every_certificate_with_the_verdict(snapshot: SnapshotAsserti
 
 
 def test_no_key_is_shown() -> None:
-    """Neither a key nor its digest."""
     from etcdctl_remote.observed.certificates.judging import judge
 
     sight: Survey = with_node(healthy_certificates(), "n1", wire=Wire(Served(error="x"), Served(error="y")))

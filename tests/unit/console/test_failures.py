@@ -14,7 +14,6 @@ LOST = Unreachable(
 
 
 def test_every_host_has_its_line() -> None:
-    """The message, one line a host, the way out; on standard error only."""
     output, out, err = files()
     failures.show(output, LOST)
     assert out.getvalue() == ""
@@ -27,7 +26,6 @@ def test_every_host_has_its_line() -> None:
 
 
 def test_json_has_the_document_too() -> None:
-    """Scripts get error, hint and hosts; the person still reads the text."""
     output, out, err = files("json")
     failures.show(output, LOST)
     assert json.loads(out.getvalue()) == {
@@ -41,7 +39,6 @@ def test_json_has_the_document_too() -> None:
 
 
 def test_one_host_is_named_once() -> None:
-    """The person reads it in the message, scripts find it among the hosts."""
     output, out, err = files("json")
     failures.show(output, gather({"n3": Unreachable("n3: timed out", "see that it is up")}, "connect"))
     assert json.loads(out.getvalue()) == {
@@ -55,7 +52,6 @@ def test_one_host_is_named_once() -> None:
 
 
 def test_a_failure_after_the_document_is_text_only() -> None:
-    """A run that has given its document and then fails does not write a second one."""
     output, out, err = files("json")
     output.result("a plan", {"changes": 1})
     failures.show(output, LOST)
@@ -64,7 +60,6 @@ def test_a_failure_after_the_document_is_text_only() -> None:
 
 
 def test_error_hosts_and_hint_are_coloured_on_a_terminal() -> None:
-    """Red for the word, a colour for hosts and the hint."""
     output, _, err = terminals()
     failures.show(output, LOST)
     assert err.getvalue() == (
@@ -76,7 +71,6 @@ def test_error_hosts_and_hint_are_coloured_on_a_terminal() -> None:
 
 
 def test_a_long_stderr_is_indented() -> None:
-    """The lines of a remote command's stderr stay below its message."""
     output, _, err = files()
     failures.show(output, CommandFailed("n1", "start etcd", 1, "Job failed.\nSee journalctl."))
     assert err.getvalue() == "error: n1: start etcd: exit 1: Job failed.\n  See journalctl.\n"

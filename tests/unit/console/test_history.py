@@ -49,7 +49,6 @@ def read(path: Path) -> list[history.Run]:
 
 
 def test_run_list_shows_done_failed_and_unfinished_runs_oldest_first(journal: Path) -> None:
-    """Oldest first; a run without an end was killed; a torn last line is no obstacle."""
     found = read(journal)
     assert [(run.task, run.outcome, run.steps) for run in found] == [
         ("deploy", "done", 1),
@@ -67,7 +66,6 @@ def test_run_list_shows_done_failed_and_unfinished_runs_oldest_first(journal: Pa
 
 
 def test_run_list_in_json_has_one_object_per_run(journal: Path) -> None:
-    """One object a run."""
     found = read(journal)
     document = history.runs_document(found)
     listed = document["runs"]
@@ -86,7 +84,6 @@ def test_run_list_in_json_has_one_object_per_run(journal: Path) -> None:
 
 
 def test_mode_flag_such_as_undo_is_shown_with_the_task_name(tmp_path: Path) -> None:
-    """What was undone is not called a restore."""
     path = tmp_path / "inventory.journal.jsonl"
     for task, given in (
         ("restore", {"from": "x"}),
@@ -101,7 +98,6 @@ def test_mode_flag_such_as_undo_is_shown_with_the_task_name(tmp_path: Path) -> N
 
 
 def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
-    """What it did, entry by entry, with the error."""
     run = history.one(backwards(journal), "20261121T051233-f")
     when = "2026-11-21T05:12:33Z"
     assert history.run_table(run).text(plain) == (
@@ -126,7 +122,6 @@ def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
 
 
 def test_an_unknown_or_ambiguous_id_is_a_usage_error(journal: Path) -> None:
-    """Both say how to find the right one."""
     for id, seen in (("nope", "no run"), ("2026", "several runs")):
         with pytest.raises(UsageError, match=seen) as error:
             history.one(backwards(journal), id)
@@ -134,7 +129,6 @@ def test_an_unknown_or_ambiguous_id_is_a_usage_error(journal: Path) -> None:
 
 
 def test_malformed_journal_lines_are_skipped() -> None:
-    """Whatever a crash or an editor left: what can be read is shown."""
     lines = ["", "[]", "null", "{", '{"at": "x"}', '{"run": 7, "event": "start"}', "\x00\x00"]
     lines.append('{"run": "7", "event": "fancy", "host": "n1"}')
     (run,) = runs(lines)
@@ -144,7 +138,6 @@ def test_malformed_journal_lines_are_skipped() -> None:
 
 
 def test_every_exit_code_has_a_name() -> None:
-    """An unknown one is shown as it is."""
     lines = [f'{{"run": "{code}", "event": "end", "exit": {code}}}' for code in (0, 1, 2, 3, 4, 5, 130, 9)]
     assert [run.outcome for run in runs(lines)] == [
         "done",
@@ -175,7 +168,6 @@ def many(count: int) -> list[str]:
 
 
 def test_newest_runs_are_listed_without_reading_the_whole_journal(tmp_path: Path) -> None:
-    """Years of runs lie before them: nobody waits for those, and no memory holds them."""
     path = tmp_path / "inventory.journal.jsonl"
     path.write_text("\n".join(many(5000)) + "\n")
     taken: list[str] = []
@@ -189,7 +181,6 @@ def test_newest_runs_are_listed_without_reading_the_whole_journal(tmp_path: Path
 
 
 def test_damaged_line_among_the_newest_runs_is_reported(journal: Path) -> None:
-    """Though no more is read than the list takes."""
     messages: list[str] = []
     with journal.open("a") as file:
         file.write("\n[1, 2]\n")
@@ -198,7 +189,6 @@ def test_damaged_line_among_the_newest_runs_is_reported(journal: Path) -> None:
 
 
 def test_short_journal_is_listed_in_full(journal: Path) -> None:
-    """In the order of the whole list, and nothing is said of older ones."""
     found, older = history.newest(backwards(journal), 20)
     assert [replace(run, entries=()) for run in read(journal)] == list(found)
     assert not older

@@ -24,12 +24,10 @@ MODULES = (
 
 @pytest.mark.parametrize("module", MODULES)
 def test_nothing_heavy_is_imported(module: str) -> None:
-    """All but the live display do without rich, and without anything of the floors' libraries."""
     assert loaded(f"import etcdctl_remote.console.{module}") == []
 
 
 def test_a_run_without_a_terminal_never_loads_rich() -> None:
-    """Lines, tables, plans and failures are shown in plain text by ourselves."""
     used = (
         "from etcdctl_remote.console import failures, output, plans, progress, tables\n"
         "from etcdctl_remote.errors import Failed\n"

@@ -65,7 +65,6 @@ def picture(live: Live) -> list[str]:
 
 
 def test_display_shows_one_line_per_node() -> None:
-    """The stage, each node's mark and step, the bar with bytes and speed, what is awaited."""
     clock = Clock()
     with display(clock) as (live, _, _):
         live(StageStarted(1, 3, "Install on all hosts", ("n1", "n2", "n3", "n4")))
@@ -86,7 +85,6 @@ def test_display_shows_one_line_per_node() -> None:
 
 
 def test_long_step_without_progress_stays_animated() -> None:
-    """Also where nobody can tell how far it is: etcd restores what was sent, or a backup is tried on this computer."""
     clock = Clock()
     with display(clock) as (live, _, _):
         live(StageStarted(1, 1, "Restore", ("n1", "n2")))
@@ -107,7 +105,6 @@ def test_long_step_without_progress_stays_animated() -> None:
 
 
 def test_download_shows_size_and_speed_only_on_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its size may not be known: what came is told, and how fast; whoever is no person is told nothing."""
     monkeypatch.setattr(module, "LONG", 0.0)
     output, _, err = terminals(environ={"NO_COLOR": "1"})
     with transfer_progress(output, "fetch the backup") as sent:
@@ -120,7 +117,6 @@ def test_download_shows_size_and_speed_only_on_a_terminal(monkeypatch: pytest.Mo
 
 
 def test_a_good_run_leaves_one_line_a_stage() -> None:
-    """The display is gone, the cursor is back, and the scroll-back tells what was done."""
     clock = Clock()
     with display(clock) as (live, _, err):
         live(StageStarted(1, 2, "Install", ("n1", "n2")))
@@ -137,7 +133,6 @@ def test_a_good_run_leaves_one_line_a_stage() -> None:
 
 @pytest.mark.parametrize("error", [KeyboardInterrupt, RuntimeError])
 def test_failure_or_ctrl_c_leaves_the_last_state_visible(error: type[BaseException]) -> None:
-    """Ctrl-C or a failure: the cursor is back, and what each node was doing stays to be read."""
     output, _, err = terminals(environ={"NO_COLOR": "1"})
     live = Live(output, Clock(), width=100)
 
@@ -166,7 +161,6 @@ def test_nothing_is_drawn_before_the_first_stage() -> None:
 
 
 def test_question_between_stages_is_not_overdrawn() -> None:
-    """What a restore tries beforehand is a stage, too: it leaves, nothing is redrawn, and the next one draws again."""
     with display() as (live, output, err):
         live(StageStarted(1, 1, "Try it", ("laptop",)))
         live(StepDone("laptop", "try it", 0.1))
@@ -182,7 +176,6 @@ def test_question_between_stages_is_not_overdrawn() -> None:
 
 
 def test_a_run_without_stages_draws_nothing() -> None:
-    """Nothing to do, or a no to the question."""
     with display() as (_, _, err):
         pass
     assert err.getvalue() == ""
@@ -200,7 +193,6 @@ def test_closing_twice_is_harmless() -> None:
 
 
 def test_notes_appear_above_and_as_written() -> None:
-    """A warning in the middle does not tear the display; markup in it stays text."""
     with display() as (live, output, err):
         live(StageStarted(1, 1, "Install", ("n1",)))
         output.warn("n1: [bold]clock[/bold] is 0.7 s ahead")
@@ -210,7 +202,6 @@ def test_notes_appear_above_and_as_written() -> None:
 
 
 def test_events_from_five_threads_all_reach_the_display() -> None:
-    """No error, no deadlock, and the last state is everyone's last step."""
     nodes = tuple(f"n{number}" for number in range(5))
     with display() as (live, output, _):
         live(StageStarted(1, 1, "Install", nodes))
@@ -234,7 +225,6 @@ def test_events_from_five_threads_all_reach_the_display() -> None:
 
 
 def test_only_a_terminal_gets_the_display() -> None:
-    """A file, a pipe and a dumb terminal get lines."""
     for output in (files()[0], terminals(environ={"TERM": "dumb"})[0]):
         with progress(output) as listen:
             assert isinstance(listen, Lines)
@@ -242,7 +232,6 @@ def test_only_a_terminal_gets_the_display() -> None:
 
 
 def test_ctrl_c_on_a_real_terminal_gives_the_cursor_back() -> None:
-    """The whole program on a pseudo-terminal, interrupted as a person would."""
     script = """
 import time
 from etcdctl_remote.console.output import Output
@@ -298,7 +287,6 @@ def _read_until(descriptor: int, wanted: str) -> str:
 
 
 def test_progress_of_items_shows_a_count_without_a_speed() -> None:
-    """Hosts that were looked at are no bytes, and have no speed."""
     with display() as (live, _, _):
         live(StageStarted(1, 3, "Look at the hosts", ("laptop",)))
         live(StepStarted("laptop", "look at the hosts"))

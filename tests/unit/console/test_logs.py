@@ -25,7 +25,6 @@ def nobody(line: str) -> None:
 
 
 def test_finished_journals_merge_by_time() -> None:
-    """Three nodes, one order, and lazily: nothing is read ahead but one entry each."""
     merged = merge([entries("n1", 1, 4, 9), entries("n2", 2, 3), entries("n3", 5)])
     assert [entry.at for entry in merged] == [1, 2, 3, 4, 5, 9]
 
@@ -51,7 +50,6 @@ class Link:
 
 
 def test_following_sorts_what_arrives_within_one_window() -> None:
-    """An entry that comes a little later over a slow link still comes out first."""
     slow, quick = Link(), Link()
 
     def meanwhile(seconds: float) -> None:
@@ -65,7 +63,6 @@ def test_following_sorts_what_arrives_within_one_window() -> None:
 
 
 def test_following_does_not_wait_for_more() -> None:
-    """A single entry comes out though nothing ends and nothing follows it."""
     link = Link()
     with ThreadPoolExecutor(1) as beside:
         began = time.monotonic()
@@ -78,7 +75,6 @@ def test_following_does_not_wait_for_more() -> None:
 
 
 def test_a_flood_does_not_hold_entries_back() -> None:
-    """A node that writes without pause cannot starve the display."""
     over, ended = threading.Event(), threading.Event()
 
     def flood() -> Iterator[LogLine]:
@@ -97,7 +93,6 @@ def test_a_flood_does_not_hold_entries_back() -> None:
 
 
 def test_a_lost_node_does_not_end_the_others() -> None:
-    """Its error is told once; the rest goes on to its end."""
     lost: list[str] = []
 
     def broken() -> Iterator[LogLine]:
@@ -115,7 +110,6 @@ def test_a_lost_node_does_not_end_the_others() -> None:
 
 
 def test_log_line_has_utc_time_padded_node_and_no_escape_codes() -> None:
-    """Microseconds in UTC, the node padded, more lines below, no colours in a file."""
     output, out, _ = files()
     at = 1795237953_123456
     show(output, [LogLine(at, "n1", "one\ntwo \x1b[31mred"), LogLine(at, "node2", "x")], ("n1", "node2"))
@@ -127,7 +121,6 @@ def test_log_line_has_utc_time_padded_node_and_no_escape_codes() -> None:
 
 
 def test_each_node_has_its_colour() -> None:
-    """On a terminal the prefix tells the nodes apart."""
     output, out, _ = terminals()
     show(output, [*entries("n1", 0), *entries("n2", 0)], ("n1", "n2"))
     assert out.getvalue() == (

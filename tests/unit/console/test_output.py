@@ -19,7 +19,6 @@ def coloured(line: str, style: str) -> Table:
 
 
 def test_results_go_to_stdout_and_notes_to_stderr() -> None:
-    """Results on standard output; notes and warnings on standard error."""
     output, out, err = files()
     output.show("a line")
     output.note("a note")
@@ -30,7 +29,6 @@ def test_results_go_to_stdout_and_notes_to_stderr() -> None:
 
 
 def test_json_is_one_document_on_standard_output() -> None:
-    """All else is on standard error, a second document too: a parser sees exactly one."""
     output, out, err = files("json")
     output.show("a line")
     output.show("a plan")
@@ -41,7 +39,6 @@ def test_json_is_one_document_on_standard_output() -> None:
 
 
 def test_remote_text_cannot_steer_the_terminal() -> None:
-    """Escape sequences of a host are gone before ours are added."""
     output, out, err = terminals()
     output.show(coloured("from \x1b[2J\x1b]0;title\x07the host", "red"))
     output.note("[red]not markup[/red]")
@@ -50,7 +47,6 @@ def test_remote_text_cannot_steer_the_terminal() -> None:
 
 
 def test_no_color_and_dumb_terminals_are_honoured() -> None:
-    """NO_COLOR with any value, TERM=dumb, and a file get no escape sequence."""
     for environ in ({"NO_COLOR": "1"}, {"TERM": "dumb"}):
         output, out, err = terminals(environ=environ)
         output.show(coloured("green", "green"))
@@ -62,7 +58,6 @@ def test_no_color_and_dumb_terminals_are_honoured() -> None:
 
 
 def test_each_stream_has_its_own_colours() -> None:
-    """`status | less` with notes on the terminal: the result is plain, the notes are not."""
     _, _, terminal = terminals()
     out = io.StringIO()
     output = Output("text", out, terminal, {"TERM": "xterm"})
@@ -73,7 +68,6 @@ def test_each_stream_has_its_own_colours() -> None:
 
 
 def test_a_terminal_without_unicode_still_gets_the_line() -> None:
-    """A character that the stream cannot write becomes a question mark, not a traceback."""
     raw = io.BytesIO()
     stream = io.TextIOWrapper(raw, encoding="ascii")
     Output("text", stream, io.StringIO(), {}).show("✓ größer")
@@ -81,7 +75,6 @@ def test_a_terminal_without_unicode_still_gets_the_line() -> None:
 
 
 def test_lines_of_many_threads_do_not_mix() -> None:
-    """Every line comes out whole."""
     output, _, err = files()
     lines = [f"{number} " + "x" * 200 for number in range(5)]
 
@@ -100,7 +93,6 @@ def test_lines_of_many_threads_do_not_mix() -> None:
 
 
 def test_closed_stdout_pipe_exits_141_without_a_traceback() -> None:
-    """`logs | head -1`: no traceback, and the exit code that SIGPIPE would give."""
     script = "from etcdctl_remote.console.output import Output\nfor i in range(100000): Output().show(f'line {i}')\n"
     with subprocess.Popen(
         [sys.executable, "-c", script], stdout=subprocess.PIPE, stderr=subprocess.PIPE
@@ -114,8 +106,6 @@ def test_closed_stdout_pipe_exits_141_without_a_traceback() -> None:
 
 
 def test_closed_stderr_does_not_stop_the_run() -> None:
-    """Nobody reads standard error any more: the run goes on."""
-
     class Gone(io.StringIO):
         def write(self, text: str) -> int:
             raise BrokenPipeError

@@ -13,7 +13,6 @@ HOSTILE = b"a\x1b]0;title\x07b\x1b[2Jc\r\n \xc3\xa4\xff \x9b31m\n"
 
 
 def test_a_pipe_gets_every_byte() -> None:
-    """A value may be anything, and a file has to hold it."""
     stream = io.TextIOWrapper(written := io.BytesIO())
     passthrough(stream)(HOSTILE)
     assert written.getvalue() == HOSTILE
@@ -34,14 +33,12 @@ def on_a_terminal(*pieces: bytes) -> bytes:
 
 
 def test_a_terminal_gets_text_only() -> None:
-    """No sequence reaches it, and the text around it does."""
     assert on_a_terminal(HOSTILE).decode() == "abc\r\n ä\ufffd \ufffd31m\r\n"
 
 
 @settings(max_examples=60, deadline=None)
 @given(at=st.integers(0, len(HOSTILE)))
 def test_escape_sequence_split_across_chunks_is_neutralised(at: int) -> None:
-    """Pieces end anywhere: what is left of a sequence is text."""
     seen = on_a_terminal(HOSTILE[:at], HOSTILE[at:] + b".").decode()
     assert not [char for char in seen if (char < " " and char not in "\r\n") or "\x7f" <= char <= "\x9f"]
     assert "ä" in seen

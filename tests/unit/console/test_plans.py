@@ -51,7 +51,6 @@ def shown(plan: Plan, paint: Paint = plain, *, diffs: bool = True) -> str:
 
 
 def test_the_question_shows_the_short_form() -> None:
-    """Equal steps in one line, new files counted, short changes shown, empty stages not at all."""
     assert shown(PLAN, diffs=False) == (
         "deploy demo: etcd 3.6.14\n"
         "note: an even number of nodes\n"
@@ -75,7 +74,6 @@ def test_the_question_shows_the_short_form() -> None:
 
 
 def test_the_plan_shows_every_diff() -> None:
-    """Files that differ between hosts are listed host by host."""
     text = shown(PLAN)
     assert "   n1 n2 n3  create user etcd\n   n1        write e.env  +2\n" in text
     for node in ("n1", "n2", "n3"):
@@ -90,14 +88,12 @@ def test_long_changes_are_counted_in_the_question() -> None:
 
 
 def test_empty_plan_prints_nothing_to_do() -> None:
-    """The second run."""
     assert shown(Plan("deploy demo")) == ("deploy demo\nnothing to do: every host matches the inventory")
     waits = Plan("recover demo", left_out=("n2", "n3"), incomplete=True)
     assert shown(waits) == "recover demo\nnothing can be done yet; left out: n2 n3"
 
 
 def test_colours_follow_the_diff() -> None:
-    """Added green, removed red, hunks cyan, hosts cyan, titles bold."""
     text = shown(PLAN, ansi, diffs=False)
     assert "\x1b[31m---old-flag\x1b[0m" in text
     assert "\x1b[32m+--new-flag\x1b[0m" in text
@@ -145,8 +141,6 @@ def test_counting_leaves_the_headers_out() -> None:
 
 
 def test_json_lists_risks_and_whether_the_cluster_name_is_needed() -> None:
-    """As a person does: the risk in words, and whether it takes the cluster's name."""
-
     def answer_for(*taken: Risk) -> tuple[object, object]:
         gate = Permit((Intent(Act.RESTART, "n1"),), frozenset(taken))
         found = plans.document(Plan("p", (Stage("Restart n1", (Do("n1", "restart etcd"),), gate=gate),)))

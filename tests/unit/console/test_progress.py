@@ -30,7 +30,6 @@ class Clock:
 
 
 def test_only_stages_results_and_messages_get_a_line() -> None:
-    """Stages, finished steps and failures; neither the start of a step nor each piece of a transfer."""
     output, out, err = files()
     tell = Lines(output, lambda: datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC))
     tell(StageStarted(1, 2, "Install", ("n1", "n2")))
@@ -49,7 +48,6 @@ def test_only_stages_results_and_messages_get_a_line() -> None:
 
 
 def test_waiting_reason_is_printed_only_when_it_changes() -> None:
-    """Ten observations a second give one line; another reason the next, a second later."""
     output, _, err = files()
     clock = Clock()
     tell = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
@@ -63,7 +61,6 @@ def test_waiting_reason_is_printed_only_when_it_changes() -> None:
 
 
 def test_long_wait_is_printed_at_growing_intervals() -> None:
-    """An hour of figures that change with each look gives some fifty lines, not thousands."""
     output, _, err = files()
     clock = Clock()
     tell = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
@@ -75,7 +72,6 @@ def test_long_wait_is_printed_at_growing_intervals() -> None:
 
 
 def test_same_waiting_reason_is_printed_again_in_a_new_stage() -> None:
-    """The reason is news in another stage."""
     output, _, err = files()
     clock = Clock()
     tell = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
@@ -87,7 +83,6 @@ def test_same_waiting_reason_is_printed_again_in_a_new_stage() -> None:
 
 
 def test_five_threads_write_whole_lines() -> None:
-    """Every step of every node has its line, none is torn."""
     output, _, err = files()
     with progress(output) as tell:
 

@@ -44,12 +44,10 @@ no spare member: one more failure stops the cluster
 
 
 def test_status_is_one_table() -> None:
-    """Every column the operator asks for; a dash is what was not seen."""
     assert reports.status_table(STATUS).text(plain) == SHOWN
 
 
 def test_status_of_a_healthy_cluster_has_no_error_column() -> None:
-    """An empty column would only take width."""
     healthy = Status("demo", 1, "3.6.14", "n1", 1, STATUS.members[:1])
     lines = reports.status_table(healthy).text(plain).splitlines()
     assert lines[2].endswith("CERT DAYS")
@@ -57,7 +55,6 @@ def test_status_of_a_healthy_cluster_has_no_error_column() -> None:
 
 
 def test_lost_quorum_is_shown_as_cluster_down() -> None:
-    """No arithmetic with -1."""
     text = reports.status_table(Status("demo", None, None, None, -1, STATUS.members[2:3])).text(plain)
     assert text.splitlines()[:2] == ["demo is down", "demo, no cluster id seen, no version seen, no leader"]
     assert text.splitlines()[-1] == (
@@ -66,7 +63,6 @@ def test_lost_quorum_is_shown_as_cluster_down() -> None:
 
 
 def test_unknown_quorum_is_not_shown_as_lost() -> None:
-    """Where etcd denies the request, or the others cannot be reached, nobody knows of a quorum, or of no leader."""
     denied = StatusRow("n1", 0xA1, "unknown", denied=True)
     for row, why in ((denied, "etcd's auth denies the request"), (STATUS.members[2], "n3 cannot be reached")):
         text = reports.status_table(Status("demo", 0xC1, None, None, None, (row,))).text(plain)
@@ -78,7 +74,6 @@ def test_unknown_quorum_is_not_shown_as_lost() -> None:
 
 
 def test_trouble_is_red_on_a_terminal() -> None:
-    """Leader green; unreachable, alarms and short-lived certificates red."""
     text = reports.status_table(STATUS).text(ansi)
     assert "\x1b[32mleader\x1b[0m" in text
     for red in ("unreachable", "NOSPACE", "12"):
@@ -86,7 +81,6 @@ def test_trouble_is_red_on_a_terminal() -> None:
 
 
 def test_status_json_has_hex_ids_and_null_for_unknown_values() -> None:
-    """Ids are hex strings, null is what was not seen, and it survives JSON."""
     document = reports.status_document(STATUS)
     assert json.loads(json.dumps(document)) == document
     assert {key: document[key] for key in ("cluster", "cluster_id", "version", "leader", "tolerates")} == {
@@ -150,13 +144,11 @@ def test_health_output_matches_etcdctl_endpoint_health() -> None:
 
 @pytest.mark.parametrize("took", ["812.4µs", "2.192932ms", "1.000000001s", "5.0123s"])
 def test_duration_is_formatted_as_etcdctl_does(took: str) -> None:
-    """What etcdctl told in JSON comes out as it went in."""
     health = HealthReport("demo", (EndpointHealth("n1", "https://a:2379", True, milliseconds(took)),))
     assert reports.health_table(health).text(plain).endswith(f"took = {took}")
 
 
 def test_unchecked_member_is_not_shown_as_a_failed_proposal() -> None:
-    """etcdctl's words are for what etcd was asked."""
     health = HealthReport(
         "demo", (EndpointHealth("n1", "https://a:2379", False, None, "no sudo", asked=False),)
     )
@@ -166,7 +158,6 @@ def test_unchecked_member_is_not_shown_as_a_failed_proposal() -> None:
 
 
 def test_health_json_lists_every_endpoint() -> None:
-    """The shape that scripts rely on."""
     assert reports.health_document(HEALTH) == {
         "cluster": "demo",
         "healthy": False,
@@ -200,7 +191,6 @@ def test_health_json_lists_every_endpoint() -> None:
 
 
 def test_check_lists_failures_last() -> None:
-    """Passes are shown too, failures stand right above the summary."""
     found = (
         Finding("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
         Finding("n1", "ssh", Grade.PASS, "ops@10.0.0.11"),

@@ -26,24 +26,20 @@ from etcdctl_remote.console.clean import clean, escaped, one_line
     ],
 )
 def test_no_escape_sequence_survives(dirty: str, shown: str) -> None:
-    """What could move the cursor, retitle the window or reverse the text is gone."""
     assert clean(dirty) == shown
 
 
 @given(st.text(alphabet=st.characters(max_codepoint=0x2FFF)))
 def test_cleaned_text_has_no_control_characters(text: str) -> None:
-    """For any text: nothing below space but newlines, and nothing between DEL and C1's end."""
     assert not [c for c in clean(text) if (c < " " and c != "\n") or "\x7f" <= c <= "\x9f"]
 
 
 def test_one_line_joins_lines_with_single_spaces() -> None:
-    """Several lines become one, with single spaces."""
     assert one_line("  a\n\n  b \x1b[1mc\n") == "a b c"
 
 
 @given(st.text())
 def test_json_escapes_control_characters_without_changing_strings(text: str) -> None:
-    """What a terminal would obey stands as an escape, and whoever reads the JSON gets the same text."""
     document = escaped(json.dumps([text], ensure_ascii=False))
     assert json.loads(document) == [text]
     assert not [c for c in document if c < " " or "\x7f" <= c <= "\x9f"]

@@ -29,13 +29,11 @@ def run(words: str, folder: Path, ends: str, *, unbuffered: str = "") -> tuple[i
 
 @pytest.mark.parametrize("words", WORDS)
 def test_full_stdout_exits_1_and_closed_pipe_exits_141(words: str, tmp_path: Path) -> None:
-    """Exit 1 with the reason; of `| head` nothing is said, as of a program that SIGPIPE ends."""
     assert run(words, tmp_path, ">/dev/full") == (1, FULL)
     assert run(words, tmp_path, "| true", unbuffered="1") == (141, "")
 
 
 def test_closed_or_full_outputs_keep_the_exit_code(tmp_path: Path) -> None:
-    """A run without standard output does what it is to do; one whose notes are lost keeps its exit code."""
     assert run("audit", tmp_path, ">&-") == (0, "")
     assert run("audit -i none", tmp_path, "2>&-")[0] == 2
     for words in ("audit -i none -o json", "deply"):
@@ -52,7 +50,6 @@ def test_closed_stdin_is_treated_as_empty_input(monkeypatch: pytest.MonkeyPatch)
 
 
 def test_full_stdout_is_reported_under_invoke(tmp_path: Path) -> None:
-    """Where Invoke's own program lists the tasks."""
     script = '"$@" --list >/dev/full'
     done = subprocess.run(
         ["bash", "-c", script, "bash", *CHECKOUT], cwd=ROOT, capture_output=True, text=True, env=environment()
@@ -61,7 +58,6 @@ def test_full_stdout_is_reported_under_invoke(tmp_path: Path) -> None:
 
 
 def test_mistyped_task_under_invoke_gets_a_suggestion() -> None:
-    """As the installed program says it; Invoke's exit code stays."""
     done = subprocess.run([*CHECKOUT, "deply"], cwd=ROOT, capture_output=True, text=True, env=environment())
     assert done.returncode == 1
     assert done.stderr.splitlines() == [

@@ -11,14 +11,12 @@ TABLE = Table(
 
 
 def test_columns_are_aligned_and_empty_ones_left_out() -> None:
-    """Text to the left, numbers to the right, no trailing blanks, no column without content."""
     assert TABLE.text(plain) == (
         "NODE     SIZE  MESSAGE\nn1          5  fine\nnode-22  1234  a longer text of two lines\ntwo nodes"
     )
 
 
 def test_colours_do_not_move_columns() -> None:
-    """The escape sequences count for nothing."""
     coloured = TABLE.text(ansi)
     assert "\x1b[1mNODE\x1b[0m     \x1b[1mSIZE\x1b[0m  \x1b[1mMESSAGE\x1b[0m\n" in coloured
     assert coloured.endswith(
@@ -27,7 +25,6 @@ def test_colours_do_not_move_columns() -> None:
 
 
 def test_the_last_column_wraps_on_a_narrow_terminal() -> None:
-    """A long message goes on below itself, not below the node."""
     table = Table(("NODE", "MESSAGE"), (("n1", "one two three four five six seven"), ("n2", "short")))
     assert table.text(plain, 32) == (
         "NODE  MESSAGE\nn1    one two three four five\n      six seven\nn2    short"
@@ -36,5 +33,4 @@ def test_the_last_column_wraps_on_a_narrow_terminal() -> None:
 
 
 def test_table_without_rows_has_no_headings() -> None:
-    """No headings over nothing."""
     assert Table(("NODE",), (), after=(Cell("no runs yet"),)).text(plain) == "no runs yet"

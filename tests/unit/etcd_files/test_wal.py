@@ -40,20 +40,17 @@ def filled(entries: int = 5) -> Log:
 
 
 def test_crc32c_matches_the_standard_check_value() -> None:
-    """By the example that everybody gives; and it goes on."""
     assert crc32c(b"123456789") == 0xE3069283
     assert crc32c(b"6789", crc32c(b"12345")) == 0xE3069283
 
 
 def test_tail_includes_uncommitted_entries() -> None:
-    """The last entry, what is known to be committed, and where to go on."""
     log = filled()
     assert tail(log.file) == Tail(2, 5, HardState(2, 7, 1), len(log.text), log.crc, MEMBER, cluster=1 << 63)
     assert tail(log.text) == tail(log.file), "also where nothing is reserved behind it"
 
 
 def test_appended_commit_records_are_read_back_as_valid_records() -> None:
-    """After it the log ends: whatever stands there already is not read."""
     log = filled()
     found = tail(log.file)
     changed = log.text + found.committing + b"\xff" * 64
@@ -64,18 +61,15 @@ def test_appended_commit_records_are_read_back_as_valid_records() -> None:
 @settings(max_examples=40, deadline=None)
 @given(st.integers(1, 400), st.integers(1, 8))
 def test_tail_is_the_same_for_any_chunk_size(piece: int, entries: int) -> None:
-    """As they come through a connection."""
     log = filled(entries)
     assert tail(log.file, piece) == tail(log.file)
 
 
 def test_overwriting_entry_discards_later_entries() -> None:
-    """A new leader had less: what this member had beyond is void."""
     assert tail(filled(9).entry(3, 4).file).index == 4
 
 
 def test_snapshot_record_beyond_the_entries_sets_the_last_index() -> None:
-    """Who was behind gets it instead of entries: his log goes as far, and in that term."""
     found = tail(filled().snapshot(34, 3).state(3, 0, 34).file)
     assert (found.term, found.index, found.state.commit) == (3, 34, 34)
     own = tail(filled(9).state(2, 7, 9).snapshot(6, 2).file)
@@ -83,7 +77,6 @@ def test_snapshot_record_beyond_the_entries_sets_the_last_index() -> None:
 
 
 def test_empty_new_segment_takes_the_last_index_from_the_previous_one() -> None:
-    """That begins with the state; the file before tells how far the log goes."""
     before = filled()
     last = Log(before.crc).state(2, 7, 4)
     found = tail(last.file)
@@ -97,7 +90,6 @@ def test_empty_new_segment_takes_the_last_index_from_the_previous_one() -> None:
 
 @pytest.mark.parametrize("kind", ["entry", "state"])
 def test_partly_written_last_record_is_ignored(kind: str) -> None:
-    """At each byte: all before it counts, and the next record can go in its place."""
     whole = filled()
     longer = copy(whole)
     longer.entry(2, 6, b"written 6" * 9) if kind == "entry" else longer.state(2, 7, 5)
@@ -117,12 +109,10 @@ def test_records_after_a_torn_sector_are_ignored() -> None:
 
 
 def test_value_of_zeros_is_not_taken_for_a_torn_write() -> None:
-    """Its sum says so."""
     assert tail(filled(3).entry(2, 4, bytes(5000)).entry(2, 5).file).index == 5
 
 
 def test_reading_stops_at_the_size_limit(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What comes beyond any file of etcd's is not read, and a record that claims to be longer is not waited for."""
     whole = filled()
     assert tail(whole.text + struct.pack("<q", LONGEST) + b"x" * 99) == tail(whole.file)
     monkeypatch.setattr(wal, "LONGEST", len(whole.text))
@@ -133,7 +123,6 @@ def test_reading_stops_at_the_size_limit(monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 def test_empty_or_preallocated_file_has_no_entries() -> None:
-    """An empty file, or one that is reserved only."""
     assert tail(b"") == tail(bytes(64)) == Tail(0, 0, HardState(), 0, 0, 0, entries=False)
 
 
@@ -157,7 +146,6 @@ def test_database_size_is_the_used_size_not_the_file_size(tmp_path: Path) -> Non
 
 
 def test_newest_wal_file_is_sent_with_its_name(tmp_path: Path) -> None:
-    """With its name and its time; nothing where there are not so many; an error where there is none."""
     log = tmp_path / "member/wal"
     log.mkdir(parents=True)
     for name in ("0.wal", "1.wal", "0.tmp", "1.wal.broken", "zzz.wal"):
@@ -172,7 +160,6 @@ def test_newest_wal_file_is_sent_with_its_name(tmp_path: Path) -> None:
 @pytest.mark.parametrize("pipe", ["wal/0.wal", "snap/db"])
 @runs()
 def test_named_pipe_in_place_of_a_file_does_not_block(tmp_path: Path, pipe: str) -> None:
-    """In a log's place it is an error, in a database's that has no size."""
     for folder in ("wal", "snap"):
         (tmp_path / "member" / folder).mkdir(parents=True)
     os.mkfifo(tmp_path / "member" / pipe)

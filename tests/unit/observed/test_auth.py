@@ -55,7 +55,6 @@ def test_member_with_denied_status_serves_if_a_read_succeeds() -> None:
 
 
 def test_member_with_denied_status_and_a_failed_read_does_not_serve() -> None:
-    """Here the user was there, without a role, and the read did not go through."""
     found = seen("denied-no-quorum")
     assert (found.denied, found.health.serves_reads) == ({"endpoint status": "permission denied"}, False)
     assert auth.denial("n1", found).endswith(
@@ -66,7 +65,6 @@ def test_member_with_denied_status_and_a_failed_read_does_not_serve() -> None:
 
 
 def test_denied_status_is_not_taken_for_a_lost_quorum() -> None:
-    """What the reads prove is said; where they fail, nobody can tell."""
     now = denied_everywhere()
     assert (now.has_quorum, now.tolerates, now.uncertain, now.denied) == (True, 1, (), NODES)
     assert len(now.cluster_ids) == 1
@@ -76,7 +74,6 @@ def test_denied_status_is_not_taken_for_a_lost_quorum() -> None:
 
 
 def test_status_explains_the_denial_and_gives_advice() -> None:
-    """Nobody is called down, nobody is told to look into logs: what is denied, to whom, what helps."""
     report = status(cluster(), denied_everywhere(), {})
     assert (report.tolerates, report.leader, report.version) == (1, None, None)
     for row in report.members:
@@ -93,7 +90,6 @@ def test_status_explains_the_denial_and_gives_advice() -> None:
 
 
 def test_a_denied_list_is_named_too() -> None:
-    """Releases that deny both prove nothing."""
     error = "etcdserver: user name is empty"
     host = replace(seen("denied"), members=None, listed_by=None, members_error=error, endpoint_error=error)
     assert not host.health.serves_reads
@@ -104,14 +100,12 @@ def test_a_denied_list_is_named_too() -> None:
 
 @pytest.mark.parametrize("node", ["n1", "db." + "x" * 60])
 def test_the_user_is_the_certificates_common_name(node: str) -> None:
-    """Whatever is shortened there is shortened here."""
     spec = NodeSpec(node, "h", address="10.0.0.1")
     want = ClusterSpec("demo", Version(3, 6, 14), (spec,), Path("i.yaml"))
     assert auth.user(node) == node_profiles(want, spec)[Kind.CLIENT].common_name
 
 
 def test_other_errors_are_no_denial() -> None:
-    """A list alone is no service where the status failed for another reason."""
     listed = (Member(2, "n1", ("p",), ("c",)),)
     for error in ("context deadline exceeded", "etcdserver: no leader", "dial tcp: connection refused", ""):
         host = HostState("n1", endpoint_error=error, members=listed, listed_by=(1, 2))

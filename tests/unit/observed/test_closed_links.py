@@ -56,7 +56,6 @@ def linked(now, name):
     ],
 )
 def test_link_is_dropped_only_if_a_new_connection_clearly_fails(answer, stands):
-    """Only who is surely turned away has no link; a timeout that comes at once is another's."""
     host = Dials("n1", {N2: answer})
     now = LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({}))
     assert linked(now, "n1") == ({2, 3} if stands else {3})
@@ -75,7 +74,6 @@ class Passing(Dials):
 
 
 def test_link_is_dropped_after_two_timeouts_and_probed_again_later(monkeypatch):
-    """That takes two tries, and then is not tried again for some seconds; until then the answer holds."""
     host = Passing("n1", {N2: TimeoutError()})
     monkeypatch.setattr(links, "clock", lambda: host.now)
     probe, now = LinkProbe(Fleet({"n1": host})), state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
@@ -88,7 +86,6 @@ def test_link_is_dropped_after_two_timeouts_and_probed_again_later(monkeypatch):
 
 
 def test_single_timeout_does_not_drop_a_link(monkeypatch):
-    """Nor does a busy host."""
     host = Passing("n1", {N2: TimeoutError()})
     monkeypatch.setattr(links, "clock", lambda: host.now)
     dial = host.dial
@@ -109,7 +106,6 @@ def test_single_timeout_does_not_drop_a_link(monkeypatch):
 
 
 def test_gate_refuses_a_restart_because_of_a_closed_link():
-    """Two followers that do not reach each other: the leader stays where it is."""
     hosts = {"n2": Dials("n2", {N3: ConnectionRefusedError()}), "n3": Dials("n3")}
     now = state_with_links({})
     assert not may([Intent(Act.RESTART, "n1")], now).refusals
@@ -118,7 +114,6 @@ def test_gate_refuses_a_restart_because_of_a_closed_link():
 
 
 def test_only_links_of_serving_members_in_small_clusters_are_probed():
-    """Members that serve and tell of their links, as long as they are few."""
     assert len(claimed(state_with_links({}))) == 6
     assert len(list(claimed(state_with_links({"n1": None})))) == 4
     assert len(list(claimed(state_with_links({}, Voter(), Voter(alive=False), Voter())))) == 2

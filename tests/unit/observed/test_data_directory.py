@@ -80,7 +80,6 @@ def lay(folder: Path, files: dict[str, bytes | None]) -> Path:
 def test_first_start_leftovers_are_distinguished_from_member_data(
     tmp_path: Path, files: dict[str, bytes | None], found: Data
 ) -> None:
-    """An entry, a vote, a second segment or a log that cannot be read make a member."""
     assert holds(lay(tmp_path / "data", files)) == (found, Data.ABSENT)
 
 
@@ -98,7 +97,6 @@ def test_first_start_leftovers_are_distinguished_from_member_data(
 def test_separate_wal_directory_is_classified_with_the_database(
     tmp_path: Path, data: dict[str, bytes | None], wal: dict[str, bytes | None], found: tuple[Data, Data]
 ) -> None:
-    """Both directories tell what each holds; what they mean comes from both."""
     assert holds(lay(tmp_path / "data", data), lay(tmp_path / "wal", wal)) == found
 
 
@@ -117,7 +115,6 @@ def test_separate_wal_directory_is_classified_with_the_database(
 def test_unreadable_data_directory_is_unknown(
     open_folder: Path, files: dict[str, bytes | None], closed: str, mode: int
 ) -> None:
-    """Never empty, and never a first start: at each depth, for whoever may not look."""
     data = lay(open_folder / "data", files)
     assert holds(data, **ORDINARY)[0] is not Data.UNKNOWN
     before = (data / closed).stat().st_mode
@@ -128,7 +125,6 @@ def test_unreadable_data_directory_is_unknown(
 
 @runs("data/holds")
 def test_a_log_elsewhere_that_cannot_be_read_leaves_both_unknown(open_folder: Path) -> None:
-    """What a database without a log means depends on that log."""
     data = lay(open_folder / "data", {"member/snap/db": database()})
     wal = lay(open_folder / "log", {f"wal/{FIRST}": HEAD})
     assert holds(data, wal, **ORDINARY) == (Data.NO_LOG, Data.NO_LOG)
@@ -138,7 +134,6 @@ def test_a_log_elsewhere_that_cannot_be_read_leaves_both_unknown(open_folder: Pa
 
 
 def test_an_answer_that_is_cut_off_proves_nothing() -> None:
-    """Only the script's own word makes a log bare, and a database empty."""
     assert read_contents([]) == (Data.UNKNOWN, Data.ABSENT)
     assert read_contents(["odd"]) == (Data.UNKNOWN, Data.ABSENT)
     assert read_contents(["empty", "db "]) == (Data.NO_LOG, Data.ABSENT)

@@ -84,7 +84,6 @@ def look(
 
 @pytest.mark.parametrize("there", ["nothing", "an empty directory", "another's member", "a log of its own"])
 def test_data_is_found_although_the_unit_names_another_directory(tmp_path: Path, there: str) -> None:
-    """What lies there is none of this member's; its data is where it was, and the way back is said."""
     member(tmp_path / "data", MINE)
     if there == "another's member":
         member(tmp_path / "wrong", OTHERS)
@@ -107,7 +106,6 @@ def test_data_is_found_although_the_unit_names_another_directory(tmp_path: Path,
 
 
 def test_drop_in_with_a_wrong_data_directory_gets_advice_to_remove_it(tmp_path: Path) -> None:
-    """It is not ours to change: the command that takes it away is named."""
     member(tmp_path / "data", MINE)
     seen = look(tmp_path, f"{tmp_path}/data", dropin=f"--name=n1 --data-dir={tmp_path}/wrong")
     assert seen.installed is not None
@@ -120,7 +118,6 @@ def test_drop_in_with_a_wrong_data_directory_gets_advice_to_remove_it(tmp_path: 
 
 
 def test_data_is_found_although_unit_and_inventory_both_changed(tmp_path: Path) -> None:
-    """The unit's own guard still names the place."""
     member(tmp_path / "data", MINE)
     seen = look(tmp_path, f"{tmp_path}/new", inventory=f"{tmp_path}/new")
     assert seen.installed is not None
@@ -128,7 +125,6 @@ def test_data_is_found_although_unit_and_inventory_both_changed(tmp_path: Path) 
 
 
 def test_member_data_in_the_new_directory_wins_over_the_old_copy(tmp_path: Path) -> None:
-    """What it has acknowledged since is there only: the older state is known, and not taken for its data."""
     member(tmp_path / "data", MINE)
     member(tmp_path / "wrong", MINE)
     seen = look(tmp_path, f"{tmp_path}/wrong")
@@ -138,7 +134,6 @@ def test_member_data_in_the_new_directory_wins_over_the_old_copy(tmp_path: Path)
 
 
 def test_marker_is_found_although_the_unit_names_other_certificates(tmp_path: Path) -> None:
-    """Whose the host is stands where its guard says, and the unit is put right."""
     member(tmp_path / "data", MINE)
     seen = look(tmp_path, f"{tmp_path}/data", certificates="/wrong")
     assert seen.installed is not None
@@ -146,7 +141,6 @@ def test_marker_is_found_although_the_unit_names_other_certificates(tmp_path: Pa
 
 
 def test_another_members_data_is_not_taken_for_the_missing_data(tmp_path: Path) -> None:
-    """Nowhere a member of this host's: nothing is made up."""
     member(tmp_path / "data", OTHERS)
     seen = look(tmp_path, f"{tmp_path}/wrong")
     assert seen.installed is not None

@@ -22,13 +22,11 @@ DF = [
 
 
 def test_the_fuller_disk_counts() -> None:
-    """Data and log may have one each; what cannot be read is unknown."""
     assert disk(DF) == Disk("/var/lib/etcd", 400 << 20, 0)
     assert disk(["df: /var/lib/etcd: No such file or directory"]) is None
 
 
 def test_full_disk_is_reported_as_the_cause_of_crashes() -> None:
-    """Its data is not damaged, and nobody is told to replace it."""
     falls = replace(
         HANGING_HOST, unit=UnitState("activating", "auto-restart", pid=7, crashes=9), disk=disk(DF)
     )
@@ -48,7 +46,6 @@ def test_full_disk_is_reported_as_the_cause_of_crashes() -> None:
 
 
 def test_serving_member_that_crashed_on_a_full_disk_is_unsteady() -> None:
-    """Seen while it serves it is not well either: nobody is told that there is nothing to do."""
     host = replace(healthy_hosts()["n3"], installed=HANGING_HOST.installed)
     crashed = replace(host, unit=replace(host.unit, crashes=3), disk=disk(DF))
     assert set(unhealthy_notes(cluster_spec(), ClusterState({**healthy_hosts(), "n3": crashed}))) == {"n3"}
@@ -59,7 +56,6 @@ def test_serving_member_that_crashed_on_a_full_disk_is_unsteady() -> None:
 
 
 def test_unmounted_disk_gets_advice_to_mount_it_first() -> None:
-    """Its data may be all there: the command that mounts it comes first, and no restore is named."""
     lines = [r"var-lib-my\x2detcd.mount /var/lib/my-etcd"]
     away = {
         name: replace(stopped_host(name), data=Data.EMPTY, unmounted=mounts(lines))

@@ -102,12 +102,10 @@ def test_endpoint_status_is_parsed_for_every_release(line: str) -> None:
 
 @pytest.mark.parametrize("line", LINES)
 def test_endpoint_that_does_not_answer_is_none(line: str) -> None:
-    """An endpoint that does not answer is None: never an endpoint full of zeros."""
     assert etcdctl.endpoint(NOBODY[line]) is None
 
 
 def test_omitted_status_fields_are_read_as_zero() -> None:
-    """Without a leader, as a member that has lost its quorum says it of itself."""
     text = (
         '[{"Endpoint":"https://10.0.0.1:2379","Status":{"header":{"cluster_id":11061409699085444362,'
         '"member_id":7698742359351758462,"raft_term":2},"version":"3.6.14","raftIndex":8,"raftTerm":2,'
@@ -128,7 +126,6 @@ def test_learner_flag_is_parsed() -> None:
 
 
 def test_downgrade_target_version_is_parsed() -> None:
-    """To where it goes; as 3.7.1 says it."""
     status = json.loads(ALARMED["3.7"])
     status[0]["Status"]["downgradeInfo"] = {"enabled": True, "targetVersion": "3.6.0"}
     found = etcdctl.endpoint(json.dumps(status))
@@ -168,7 +165,6 @@ def test_member_list_is_parsed_and_sorted_by_id(line: str) -> None:
     ],
 )
 def test_endpoint_health_is_parsed(text: str, seen: tuple[bool, float | None, str]) -> None:
-    """Healthy, how long it took in milliseconds, and why not; only a plain `true` is healthy."""
     assert etcdctl.health(text) == seen
 
 
@@ -196,14 +192,12 @@ READERS = (etcdctl.endpoint, etcdctl.members, etcdctl.health)
     ],
 )
 def test_unexpected_output_raises_value_error(reader: Any, text: str) -> None:
-    """Garbage is one documented error, so that a caller can say "unknown"."""
     with pytest.raises(ValueError, match="unexpected output from"):
         reader(text)
 
 
 @pytest.mark.parametrize("text", [*ALARMED.values(), *LISTS.values()])
 def test_truncated_output_raises_value_error(text: str) -> None:
-    """Cut off anywhere, an answer is refused: half of it is never taken for all of it."""
     reader = etcdctl.endpoint if text.startswith("[") else etcdctl.members
     for cut in range(len(text) - 1):
         with pytest.raises(ValueError, match="unexpected output from"):
@@ -227,7 +221,6 @@ JSON = st.recursive(
 @given(JSON)
 @settings(deadline=None, max_examples=150)
 def test_any_json_is_read_or_refused(value: object) -> None:
-    """Whatever comes: a value or a ValueError."""
     for reader in READERS:
         try:
             reader(json.dumps(value))
@@ -263,7 +256,6 @@ def decimal(value: int, size: int) -> str:
 @given(st.integers(0, 10**15))
 @settings(deadline=None, max_examples=300)
 def test_any_go_duration_is_parsed_to_milliseconds(nanoseconds: int) -> None:
-    """Any duration that Go writes is read back to the nanosecond."""
     assert etcdctl.milliseconds(go(nanoseconds)) == pytest.approx(nanoseconds / 1e6, abs=1e-6, rel=1e-12)
 
 
@@ -281,7 +273,6 @@ def test_any_go_duration_is_parsed_to_milliseconds(nanoseconds: int) -> None:
     ],
 )
 def test_example_durations_are_parsed_to_milliseconds(took: str, seen: float | None) -> None:
-    """Minutes are not milliseconds, and nothing at all is no duration."""
     assert etcdctl.milliseconds(took) == seen
 
 
@@ -319,7 +310,6 @@ def test_error_line_gives_the_cause_instead_of_the_timeout(version: str, title: 
 
 
 def test_error_samples_cover_every_minor_version() -> None:
-    """Each minor says it in its own way."""
     assert {version[:3] for version, _ in FAILED} == {"3.4", "3.5", "3.6", "3.7"}
 
 
@@ -347,19 +337,16 @@ def test_error_samples_cover_every_minor_version() -> None:
     ],
 )
 def test_error_line_prefers_plain_text_to_logged_errors(stderr: str, expected: str) -> None:
-    """The last word of etcdctl: plain text first, unless it is vague; else the last error it logged."""
     assert etcdctl.error_line(stderr) == expected
 
 
 @given(st.text(alphabet='{}[]":,\nernol 1', max_size=60))
 @settings(deadline=None, max_examples=200)
 def test_error_line_never_fails(stderr: str) -> None:
-    """It is called when something is wrong already."""
     assert isinstance(etcdctl.error_line(stderr), str)
 
 
 def test_argv_has_the_nodes_endpoint_and_certificates() -> None:
-    """The node's own endpoint and certificates; an IPv6 address has its brackets."""
     node = NodeSpec("n1", "h1", address="fd00::1")
     cluster = ClusterSpec(
         "demo", Version(3, 6, 14), (node,), Path("i.yaml"), paths=Layout("/opt/bin", "/srv/etcd")

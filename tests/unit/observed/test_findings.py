@@ -21,7 +21,6 @@ def test_failures_are_sorted_last() -> None:
 
 
 def test_json_document_lists_node_check_result_and_message() -> None:
-    """The shape that scripts rely on."""
     assert document(FOUND[:1]) == {
         "result": [{"node": "n1", "check": "disk", "result": "fail", "message": "1 GiB free, 2 needed"}]
     }

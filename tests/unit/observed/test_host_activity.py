@@ -40,13 +40,11 @@ STARTED = "UserspaceTimestampMonotonic={usec}"
 def test_uptime_is_computed_for_machines_and_containers(
     up: str, ticks: str, usec: str, booted: float | None
 ) -> None:
-    """A machine, a container, a soft reboot, a container's own uptime; without PID 1's start it is unknown."""
     activity = read_activity([f"uptime={up}", STAT.format(ticks=ticks or "x"), STARTED.format(usec=usec)])
     assert activity.booted == (None if booted is None else pytest.approx(booted))
 
 
 def test_missing_activity_output_means_unknown() -> None:
-    """Not long ago; and nothing pends."""
     assert read_activity([]) == HostActivity(None, "", "")
     assert parse("n1", "\n@@end\n").booted is None
 
@@ -79,12 +77,10 @@ def test_missing_activity_output_means_unknown() -> None:
     ],
 )
 def test_pending_shutdown_is_detected(lines: list[str], halting: str) -> None:
-    """A job, a schedule with its time, logins that are shut; what says more comes alone."""
     assert read_activity(lines).halting == halting
 
 
 def test_holders_of_package_manager_locks_are_named() -> None:
-    """Each process once with all it holds; a number that another process has by now says nothing."""
     front, back = "/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock"
     lines = [
         f"lock={front}|77|apt-get",
@@ -106,7 +102,6 @@ def test_holders_of_package_manager_locks_are_named() -> None:
     st.text(),
 )
 def test_any_activity_output_is_parsed_without_an_exception(keys: list[str], value: str) -> None:
-    """Never an exception, whatever a host says."""
     assert isinstance(read_activity([f"{key}={value}" for key in keys]), HostActivity)
 
 
@@ -148,7 +143,6 @@ WAITS = "import fcntl, sys; f = open(sys.argv[1], 'r+'); print('waits', flush=Tr
 
 
 def test_process_waiting_for_a_lock_is_not_named_as_its_holder(tmp_path: Path) -> None:
-    """Only the holder is named, while another process stands in line."""
     path = tmp_path / "lock"
     path.touch()
     waiting = f":{path.stat().st_ino} "
@@ -169,7 +163,6 @@ def lines_of_locks() -> list[str]:
 
 
 def test_script_reports_this_machines_uptime() -> None:
-    """From /proc alone, whether or not a systemd answers."""
     done = subprocess.run(
         sh(scripts.load("lib/host_activity") + "host_activity"), capture_output=True, text=True, check=False
     )

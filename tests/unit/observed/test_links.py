@@ -35,7 +35,6 @@ def links(now):
     ids=["none", "one", "several", "untold", "to one that is down", "just started", "of unknown age"],
 )
 def test_missing_links_are_probed_only_between_settled_serving_members(now, found):
-    """Those between members that serve, and had the time to connect."""
     assert links(now) == found
 
 
@@ -50,7 +49,6 @@ class Door(LoopbackHost):
 
 
 def test_link_counts_if_the_right_peer_accepts_a_new_connection():
-    """n2 lets n1 in; n3 does not, nor does whoever shows the certificate of another. Where members listen they say."""
     with (
         tls_server(peer_port("n2"), http_response("{}")) as two,
         tls_server(peer_port("n1"), http_response("{}")) as another,
@@ -73,7 +71,6 @@ def test_failed_probe_is_repeated_only_after_a_pause(monkeypatch):
 
 
 def test_no_probe_without_a_peer_certificate():
-    """A laptop that holds no peer certificate of n1 does not dial."""
     host, now = Door("n1"), state_with_links({"n1": frozenset()})
     assert LinkProbe(Fleet({"n1": host})).corrected(replace(OURS, leaves={}), now) == now
     assert not host.dialled

@@ -39,14 +39,12 @@ def member(name: str, id: int, last: int) -> Member:
 
 
 def test_fresh_host_is_parsed_as_empty() -> None:
-    """Nothing is there, and everything says so."""
     found = recorded_host("fresh")
     assert replace(found, clock=0.0) == HostState("n1", arch="amd64", unit=UnitState(result="success"))
     assert found.clock == 1795242735.594963345
 
 
 def test_deployed_member_is_parsed_completely() -> None:
-    """Everything that decides, from one answer."""
     found = recorded_host("deployed")
     assert found.unit == UnitState(
         "active",
@@ -73,7 +71,6 @@ def test_deployed_member_is_parsed_completely() -> None:
 
 
 def test_process_flags_are_parsed_unless_a_drop_in_sets_the_command() -> None:
-    """Without the program itself; one that a drop-in gives is the operator's own."""
     line = "\n@@flags\n/usr/local/bin/etcd\n--name=n1\n--pre-vote=true\n"
     assert parse("n1", line).unit.flags == ("--name=n1", "--pre-vote=true")
     assert parse("n1", f"{line}\n@@commanded\n/etc/systemd/system/etcd.service.d/x.conf\n").unit.flags is None
@@ -85,7 +82,6 @@ def test_process_flags_are_parsed_unless_a_drop_in_sets_the_command() -> None:
 
 
 def test_drop_ins_keep_their_names() -> None:
-    """Blanks in a path are part of it, those around a key are not."""
     path = "/etc/systemd/system/etcd.service.d/my own.conf"
     found = parse(
         "n1", f"\n@@dropins\nabc  {path}\n@@emptied\n{path}:  ExecStartPost =\n@@missing\n/b/etcd\n"
@@ -98,7 +94,6 @@ def test_drop_ins_keep_their_names() -> None:
 
 
 def test_paths_are_parsed_with_kind_rights_and_checksum() -> None:
-    """Kinds, rights, sums, link targets; the content of what may be shown, and of nothing else."""
     paths = recorded_host("deployed").paths
     assert paths["/var/lib/etcd"] == PathState("directory", 0o700, "etcd", "etcd")
     assert paths["/etc/etcd/pki/current"] == PathState(
@@ -116,7 +111,6 @@ def test_paths_are_parsed_with_kind_rights_and_checksum() -> None:
 
 
 def test_installed_units_configuration_is_parsed() -> None:
-    """Where things are and whose they are; nothing at all where no etcd of ours is installed."""
     lines = (
         "data=/d",
         "wal=",
@@ -140,7 +134,6 @@ def test_installed_units_configuration_is_parsed() -> None:
 
 
 def test_member_without_a_quorum_is_not_serving() -> None:
-    """It answers for itself, without a leader, and no member list can be read: not serving."""
     found = recorded_host("no-quorum")
     assert found.endpoint
     assert (found.endpoint.leader, found.endpoint.errors) == (0, ("etcdserver: no leader",))
@@ -170,7 +163,6 @@ def test_etcd_3_4_without_a_quorum_is_not_serving_despite_its_list() -> None:
     ],
 )
 def test_etcd_3_4_member_list_is_ignored_without_a_successful_read(was: str, is_: str) -> None:
-    """Without a read that went through, a member of 3.4 does not serve, whatever else it says."""
     text = ANSWERS["old-release"]
     assert text.count(was) == 1
     found = parse("n1", text.replace(was, is_))
@@ -187,7 +179,6 @@ def test_member_list_of_an_unknown_version_is_not_trusted() -> None:
 
 
 def test_stopped_member_has_data_and_a_marker_but_no_endpoint() -> None:
-    """No process, so nothing was asked; the data and the marker are there."""
     found = recorded_host("stopped")
     assert not found.unit.running
     assert found.unit.digest is None
@@ -196,7 +187,6 @@ def test_stopped_member_has_data_and_a_marker_but_no_endpoint() -> None:
 
 
 def test_wiped_member_has_a_marker_and_foreign_files() -> None:
-    """Files that are not etcd's, a marker, a drop-in, a unit that systemd has not read."""
     found = recorded_host("wiped")
     assert (found.data, found.marker) == (Data.OTHER, Marker("obs", CLUSTER_ID, N3, "n3"))
     assert found.unit.needs_reload
@@ -207,7 +197,6 @@ def test_wiped_member_has_a_marker_and_foreign_files() -> None:
 
 
 def test_empty_answer_means_unknown_data_not_absent_data() -> None:
-    """An empty answer never looks like an empty data directory."""
     found = parse("n1", "")
     assert found.data is Data.UNKNOWN
     assert (found.endpoint, found.members, found.marker) == (None, None, None)
@@ -215,7 +204,6 @@ def test_empty_answer_means_unknown_data_not_absent_data() -> None:
 
 
 def test_torn_answers_are_never_wrong() -> None:
-    """Cut off anywhere, nothing is claimed that the whole answer does not say."""
     whole = recorded_host("deployed")
     text = ANSWERS["deployed"]
     for cut in range(0, len(text), 29):
@@ -227,7 +215,6 @@ def test_torn_answers_are_never_wrong() -> None:
 
 
 def test_a_torn_marker_is_still_a_marker() -> None:
-    """What cannot be read says at least: a member lived here."""
     text = ANSWERS["deployed"]
     cut = text.index('"cluster_id"')
     assert parse("n1", text[:cut]).marker == Marker("", 0, 0, "")
@@ -237,7 +224,6 @@ def test_a_torn_marker_is_still_a_marker() -> None:
     "content", ["{}", "[]", "7", "null", '{"cluster":"c","cluster_id":"zz","member_id":"1","name":"n"}']
 )
 def test_unreadable_marker_is_parsed_as_an_empty_marker(content: str) -> None:
-    """It is neither absent nor ours."""
     assert parse("n1", f"@@marker\n{content}\n").marker == Marker("", 0, 0, "")
 
 
@@ -264,7 +250,6 @@ def test_unreadable_marker_is_parsed_as_an_empty_marker(content: str) -> None:
     ],
 )
 def test_garbage_in_a_section_is_parsed_as_unknown(section: str) -> None:
-    """Every section may hold anything: what cannot be read is unknown."""
     found = parse("n1", section + "\n")
     assert not found.health.serves_reads
     assert found.data is Data.UNKNOWN
@@ -304,7 +289,6 @@ LINE = FRAGMENTS | st.text(max_size=30) | st.sampled_from(["0", "1", "[]", "null
 @given(st.lists(st.tuples(st.sampled_from(NAMES), st.lists(LINE, max_size=4)), max_size=8))
 @settings(deadline=None, max_examples=150)
 def test_parse_never_fails(sections: list[tuple[str, list[str]]]) -> None:
-    """Arbitrary lines in arbitrary sections give a state, and never one that serves by accident."""
     text = "".join(f"\n@@{name}\n" + "".join(f"{line}\n" for line in lines) for name, lines in sections)
     found = parse("n1", text)
     assert found.node == "n1"
@@ -314,7 +298,6 @@ def test_parse_never_fails(sections: list[tuple[str, list[str]]]) -> None:
 @given(st.randoms(use_true_random=False), st.sampled_from(sorted(ANSWERS)))
 @settings(deadline=None, max_examples=100)
 def test_shuffled_or_mutated_answers_do_not_crash_the_parser(chance: random.Random, name: str) -> None:
-    """Real answers with lines lost, doubled, swapped or scratched never break the parser."""
     lines = ANSWERS[name].splitlines()
     for _ in range(chance.randint(1, 8)):
         at = chance.randrange(len(lines))
@@ -362,7 +345,6 @@ def asked(host: Canned) -> HostState:
 
 
 def test_observation_is_one_read_only_command() -> None:
-    """One command, allowed on a read-only connection; paths and the endpoint are arguments."""
     stdout, stderr = ANSWERS["deployed"].split("\n@@end\n")
     host = Canned(stdout + "\n@@end\n", stderr)
     found = asked(host)
@@ -376,13 +358,11 @@ def test_observation_is_one_read_only_command() -> None:
 
 
 def test_a_cut_off_answer_is_refused() -> None:
-    """Without its last line an answer is no answer, whatever the exit code said."""
     stdout = ANSWERS["deployed"].split("\n@@end\n")[0]
     with pytest.raises(Failed, match="n1: observe: the output ended early, after"):
         asked(Canned(stdout))
 
 
 def test_a_hanging_member_does_not_spoil_the_observation() -> None:
-    """etcdctl gives up before the whole observation is too old to decide anything."""
     assert FRESH >= 2 * ETCDCTL_TIMEOUT
     assert f"{ETCDCTL_TIMEOUT:g}s" in command(cluster(), Question(NODE, ())).args

@@ -49,7 +49,6 @@ def script(
 
 @runs("observe/host")
 def test_the_script_distinguishes_files_directories_and_links(tmp_path: Path) -> None:
-    """Files, directories, links, links to nothing, things that are not there, odd names."""
     plain, odd, link, dangling = (tmp_path / name for name in ("plain", "with space|bar", "link", "dangling"))
     plain.write_text("hello\n")
     plain.chmod(0o640)
@@ -71,7 +70,6 @@ def test_the_script_distinguishes_files_directories_and_links(tmp_path: Path) ->
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="has files of two users, so it runs as root only")
 def test_files_in_another_users_directory_are_read_as_that_user(tmp_path: Path) -> None:
-    """They are read as he: a link that takes the place of one leads to none of root's."""
     tmp_path.chmod(0o755)
     with in_memory(tmp_path) as place:
         place.chmod(0o755)
@@ -113,7 +111,6 @@ def test_the_script_finds_guards_that_a_drop_in_clears(tmp_path: Path) -> None:
 
 
 def test_the_script_sends_only_the_revocation_lists_in_use(tmp_path: Path) -> None:
-    """By way of the link, and byte for byte; those that lie beside by their sum alone."""
     (tmp_path / "ab12").mkdir()
     (tmp_path / "current").symlink_to("ab12")
     (tmp_path / "ab12" / "ca.crl").write_bytes(bytes(range(256)))
@@ -156,9 +153,6 @@ def test_the_script_sends_no_secret_and_no_binary(tmp_path: Path) -> None:
     ],
 )
 def test_the_script_looks_into_the_data_directory(tmp_path: Path, made: tuple[str, ...], holds: Data) -> None:
-    """A member is known by its log; a fresh disk's lost+found is nothing; a database without its
-    log is no member and not nothing, but for one that never held anything.
-    """
     data = tmp_path / "data"
     for name in made:
         (data / name).parent.mkdir(parents=True, exist_ok=True)
@@ -181,7 +175,6 @@ def test_the_script_looks_into_the_data_directory(tmp_path: Path, made: tuple[st
     ],
 )
 def test_the_script_looks_into_the_wal_directory(tmp_path: Path, made: str, holds: Data) -> None:
-    """Only if there is one of its own; a log that etcd never finished making is none."""
     wal = tmp_path / "wal"
     assert script(tmp_path, wal=wal).wal is Data.ABSENT
     (wal / made).mkdir(parents=True)
@@ -196,7 +189,6 @@ def test_unreadable_wal_directory_is_unknown(tmp_path: Path) -> None:
 
 
 def test_the_script_finds_the_marker(tmp_path: Path) -> None:
-    """Through its link; a link to nothing is a marker too, one that cannot be read."""
     config = tmp_path / "config"
     config.mkdir()
     (config / "member").symlink_to("identity")
@@ -213,7 +205,6 @@ FORGED = "x\n@@installed\ndata=/etc\netcdctl=/tmp/x\n@@marker\n{}\n@@data\nabsen
 
 
 def test_process_cannot_forge_sections_of_the_observation(tmp_path: Path) -> None:
-    """By its arguments, its environment, its program's name, an answer of etcd's, or a link in its own directory."""
     link, program, etcdctl = (tmp_path / name for name in ("link", "x\n@@installed\ndata=", "bin/etcdctl"))
     link.symlink_to(FORGED)
     shutil.copy("/bin/sh", program)
@@ -238,7 +229,6 @@ def test_process_cannot_forge_sections_of_the_observation(tmp_path: Path) -> Non
 
 
 def test_the_script_lists_foreign_files_in_our_directories(tmp_path: Path) -> None:
-    """What tasks of ours put there is none, nor what a package manager or a file system leaves."""
     config = tmp_path / "config"
     sets = config / "pki" / "0123456789abcdef"
     sets.mkdir(parents=True)
@@ -259,7 +249,6 @@ def test_the_script_lists_foreign_files_in_our_directories(tmp_path: Path) -> No
 def test_a_member_whose_address_is_gone_is_asked_on_the_loopback(
     tmp_path: Path, has: str, asked: str
 ) -> None:
-    """It runs on, and only there can anybody still reach it."""
     (tmp_path / "bin").mkdir()
     for name, text in (("ip", f"echo '{has}'"), ("etcdctl", 'echo "Error: asked $1"; exit 1')):
         (tmp_path / "bin" / name).write_text(f"#!/bin/sh\n{text}\n")
@@ -272,7 +261,6 @@ def test_a_member_whose_address_is_gone_is_asked_on_the_loopback(
 
 
 def test_one_df_gives_the_free_space_and_the_free_inodes(tmp_path):
-    """Of a mount point with a blank in its name."""
     (tmp_path / "bin").mkdir()
     (tmp_path / "bin/df").write_text(
         "#!/bin/sh\necho head; echo '/dev/vdb 100 60 40 60% 9 2 7 23% /srv/a b'\n"

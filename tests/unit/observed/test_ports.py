@@ -25,7 +25,6 @@ CLUSTER = ClusterSpec(
     ],
 )
 def test_addresses_come_from_the_running_process_or_the_inventory(bound: str, dialled: str, url: str) -> None:
-    """By its command line; one that does not run is where it is wanted."""
     flags = (
         f"--listen-peer-urls=https://{bound}:12380",
         f"--initial-advertise-peer-urls=https://{dialled}:12380",

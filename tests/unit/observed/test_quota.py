@@ -21,7 +21,6 @@ def test_quota_setting_maps_to_default_value_or_no_limit() -> None:
 
 
 def test_quota_of_the_running_process_wins_over_the_inventory() -> None:
-    """The inventory may be ahead of it; where the command line is not seen it is the best there is."""
     seen = serving_host("n1")
     assert quota_of(NODE, seen) == 4 * GIB
     runs = replace(seen, unit=UnitState(flags=("--name=n1", f"--quota-backend-bytes={GIB}")))
@@ -34,12 +33,10 @@ def test_quota_of_the_running_process_wins_over_the_inventory() -> None:
     [(4, 3, 1.0, True), (3, 1, 0.75, False), (4, 4, 1.0, False), (5, 1, 1.25, True)],
 )
 def test_free_pages_count_towards_the_quota(size: int, used: int, share: float, free: bool) -> None:
-    """The file counts; what a defragmentation gives back is another matter."""
     seen = serving_host("n1", db_size=size * GIB, db_in_use=used * GIB)
     assert (filled(NODE, seen), wasted(NODE, seen)) == (share, free)
 
 
 def test_database_is_full_if_the_largest_request_does_not_fit() -> None:
-    """The largest that etcd takes."""
     assert full(NODE, serving_host("n1", db_size=4 * GIB - LARGEST))
     assert not full(NODE, serving_host("n1", db_size=4 * GIB - LARGEST - 1))

@@ -32,7 +32,6 @@ def whole(release: Path) -> bool:
     ids=["deleted", "emptied", "overwritten", "not executable", "cut off"],
 )
 def test_damaged_release_files_are_detected(tmp_path: Path, harm: Callable[[Path], object]) -> None:
-    """Then `deploy` unpacks it anew: nobody else would put its programs back."""
     for name in ("etcd", "etcdctl"):
         program = tmp_path / name
         program.write_bytes(b"program")

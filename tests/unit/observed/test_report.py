@@ -32,7 +32,6 @@ def more(number):
 
 
 def test_a_healthy_cluster_needs_no_advice() -> None:
-    """One leader, voters, what may be lost, and not a word more."""
     report = status_of(healthy_hosts())
     assert report == Status(
         "demo",
@@ -64,7 +63,6 @@ def test_an_unreachable_host_is_not_called_down() -> None:
 
 
 def test_changed_host_key_gets_its_own_advice_instead_of_replace_node() -> None:
-    """It was installed anew, and answers: nobody is told to put another machine there."""
     hosts = healthy_hosts()
     del hosts["n3"]
     now = ClusterState(hosts, {"n3": "its key has changed"}, hints={"n3": "`ssh-keygen -R n3`"})
@@ -73,7 +71,6 @@ def test_changed_host_key_gets_its_own_advice_instead_of_replace_node() -> None:
 
 
 def test_a_stopped_member_is_down() -> None:
-    """The host answers and etcd does not: what systemd says, and where to look."""
     unit = UnitState("failed", "failed", result="exit-code")
     hosts = {**healthy_hosts(), "n2": HostState("n2", unit=unit, data=Data.MEMBER)}
     report = status_of(hosts)
@@ -103,7 +100,6 @@ def test_hanging_member_gets_advice_to_restart_by_hand() -> None:
 
 
 def test_hanging_members_without_a_quorum_are_restarted_one_at_a_time() -> None:
-    """One at a time, then; and where others are down, `start` comes first."""
     report = status_of({name: replace(HANGING_HOST, node=name) for name in NAMES})
     assert report.advice[0] == "no member responds: run `check`. `logs` shows etcd's last messages"
     assert all("(one node at a time, as the quorum may depend on it" in line for line in report.advice[1:])
@@ -114,7 +110,6 @@ def test_hanging_members_without_a_quorum_are_restarted_one_at_a_time() -> None:
 
 
 def test_lost_quorum_gives_a_tolerance_of_minus_one() -> None:
-    """Members answer for themselves, but nobody leads and no list can be read."""
     silent = serving_host("n1", None, leader=0, errors=("etcdserver: no leader",))
     stopped = HostState("n2", data=Data.MEMBER, marker=Marker("demo", 0xC1, 0xA2, "n2"))
     report = status_of({"n1": silent, "n2": stopped}, n3="timed out")
@@ -127,7 +122,6 @@ def test_lost_quorum_gives_a_tolerance_of_minus_one() -> None:
 
 
 def test_fresh_hosts_get_advice_to_deploy() -> None:
-    """Fresh hosts: no id, no version, nothing invented."""
     report = status_of({name: HostState(name) for name in NAMES})
     assert (report.cluster_id, report.version, report.leader, report.tolerates) == (None, None, None, -1)
     assert {row.role for row in report.members} == {"unknown"}
@@ -135,7 +129,6 @@ def test_fresh_hosts_get_advice_to_deploy() -> None:
 
 
 def test_data_of_an_unknown_cluster_gets_advice_to_leave_it_untouched() -> None:
-    """No unit, no mark, a member's data: nothing is advised that would end it."""
     report = status_of({name: HostState(name, data=Data.MEMBER) for name in NAMES})
     (advice,) = report.advice
     assert "/var/lib/etcd on n1 n2 n3 holds the data of an unknown etcd cluster" in advice
@@ -152,7 +145,6 @@ def test_blank_hosts_of_a_former_cluster_get_no_advice_to_deploy() -> None:
 
 
 def test_stopped_members_without_a_quorum_get_advice_to_start() -> None:
-    """Deploy would refuse; before the first quorum ever, deploy it is; a lost majority of data is restored."""
     down = "is down: etcd is inactive (dead). See `logs --node"
     report = status_of({name: stopped_host(name) for name in NAMES})
     assert report.advice == (
@@ -179,7 +171,6 @@ def test_stopped_members_without_a_quorum_get_advice_to_start() -> None:
     ],
 )
 def test_member_without_data_gets_advice_to_replace_the_node(changes: dict[str, object], what: str) -> None:
-    """By its marker, or, reinstalled, by the list: neither `deploy` nor `start` would help."""
     report = status_of({**healthy_hosts(), "n2": stopped_host("n2", **changes)})
     assert report.advice == (
         f"n2 has no data: {what}. Never start it without its data. If its disk is just not mounted, mount it. "
@@ -188,7 +179,6 @@ def test_member_without_data_gets_advice_to_replace_the_node(changes: dict[str, 
 
 
 def test_lost_data_without_a_quorum_gets_advice_to_recover_or_restore() -> None:
-    """Nobody is told to start what must not start; a majority that is lost is restored."""
     report = status_of(
         {"n1": stopped_host("n1"), **{n: stopped_host(n, data=Data.EMPTY) for n in ("n2", "n3")}}
     )
@@ -199,7 +189,6 @@ def test_lost_data_without_a_quorum_gets_advice_to_recover_or_restore() -> None:
 
 
 def test_unreachable_majority_gets_advice_to_start_or_recover() -> None:
-    """First those are to be mended that can be; of the others it is said how one recovers. Nobody is sent to defragment."""
     full = serving_host(
         "n1", None, leader=0, db_size=2000 * 1024**2, db_in_use=1024, errors=("alarm:NOSPACE",)
     )
@@ -236,7 +225,6 @@ def test_running_member_whose_data_was_removed_is_the_first_warning(data: Data) 
 
 
 def test_unknown_data_state_is_not_reported_as_data_loss() -> None:
-    """Unknown is no proof, running or not."""
     hosts = {**healthy_hosts(), "n1": replace(serving_host("n1"), installed=UNIT_CONFIG, data=Data.UNKNOWN)}
     assert status_of(hosts).advice == ()
     hosts["n2"] = stopped_host("n2", data=Data.UNKNOWN)
@@ -244,7 +232,6 @@ def test_unknown_data_state_is_not_reported_as_data_loss() -> None:
 
 
 def test_host_without_etcd_needs_deploy_or_first_the_quorum_back() -> None:
-    """Before the first quorum deploy installs it; later the quorum comes first."""
     first = status_of({"n1": stopped_host("n1", marker=None), "n2": HostState("n2"), "n3": HostState("n3")})
     assert first.advice[-1] == "etcd is not installed on n3: run `deploy`"
     later = status_of({"n1": stopped_host("n1"), "n2": stopped_host("n2"), "n3": HostState("n3")})
@@ -252,7 +239,6 @@ def test_host_without_etcd_needs_deploy_or_first_the_quorum_back() -> None:
 
 
 def test_unstarted_member_gets_advice_to_deploy_or_add_node() -> None:
-    """A founding one is deploy's; one added later is not; where no token tells, both are said."""
     url = "https://10.0.0.13:2380"
     for id, expected, way in (
         (member_id([url], "t0"), UNIT_CONFIG, "run `deploy`"),
@@ -292,7 +278,6 @@ def test_corrupt_alarm_gets_advice_to_compare_the_data() -> None:
 
 
 def test_alarm_without_a_member_is_reported_for_the_cluster() -> None:
-    """etcd does not say whose data is wrong: who does."""
     report = status_of({name: serving_host(name, errors=("alarm:CORRUPT ",)) for name in NAMES})
     assert {row.alarms for row in report.members} == {()}
     (line,) = report.advice
@@ -312,14 +297,12 @@ def test_alarm_of_a_removed_member_is_reported() -> None:
 
 
 def test_a_down_member_keeps_its_alarm() -> None:
-    """The others tell of it."""
     hosts = {name: serving_host(name, errors=(f"memberID:{0xA2} alarm:NOSPACE ",)) for name in NAMES}
     hosts["n2"] = HostState("n2")
     assert status_of(hosts).members[1].alarms == ("NOSPACE",)
 
 
 def test_members_without_a_node_are_shown() -> None:
-    """A stranger has a row of its own, after the nodes."""
     found = (*LIST, member("n4"))
     report = status_of({name: serving_host(name, found) for name in NAMES})
     assert report.members[3] == StatusRow(
@@ -334,13 +317,11 @@ def test_members_without_a_node_are_shown() -> None:
 
 
 def test_a_leader_outside_the_inventory_is_named() -> None:
-    """By its member name."""
     found = (*LIST, member("n4"))
     assert status_of({name: serving_host(name, found, leader=0xA4) for name in NAMES}).leader == "n4"
 
 
 def test_node_outside_the_member_list_gets_advice_to_add_node() -> None:
-    """It answers SSH, but the cluster does not know it."""
     report = status_of({**healthy_hosts(), "n4": HostState("n4")}, want=cluster_spec(*NAMES, "n4"))
     assert report.members[3].role == "not a member"
     assert (
@@ -377,7 +358,6 @@ def test_learners_and_unstarted_members_are_shown_with_their_roles() -> None:
 
 
 def test_mixed_versions_count_as_the_lowest() -> None:
-    """As numbers: 3.10 is newer than 3.6."""
     hosts = {**healthy_hosts(), "n2": serving_host("n2", version="3.10.0")}
     report = status_of(hosts)
     assert report.version == "3.6.14"
@@ -388,7 +368,6 @@ def test_mixed_versions_count_as_the_lowest() -> None:
 
 
 def test_downgrade_in_progress_is_reported() -> None:
-    """Whoever began it may have given up."""
     hosts = healthy_hosts()
     endpoint = hosts["n2"].endpoint
     assert endpoint
@@ -400,7 +379,6 @@ def test_downgrade_in_progress_is_reported() -> None:
 
 
 def test_half_finished_downgrade_is_not_reported_as_an_upgrade() -> None:
-    """One line names both ways, and nothing speaks of another release."""
     hosts = {**healthy_hosts(), "n1": serving_host("n1", version="3.5.33")}
     endpoint = hosts["n2"].endpoint
     assert endpoint
@@ -413,13 +391,11 @@ def test_half_finished_downgrade_is_not_reported_as_an_upgrade() -> None:
 
 
 def test_two_clusters_are_reported_first() -> None:
-    """Both ids, and who has which."""
     report = status_of({**healthy_hosts(), "n3": serving_host("n3", cluster_id=0xC2)})
     assert report.advice[0].startswith("more than one cluster responds: c1 on n1 n2, c2 on n3")
 
 
 def test_lag_is_measured_against_the_committed_index() -> None:
-    """Applied index against what is committed; one that alone claims more makes nobody late."""
     hosts = {name: serving_host(name, raft_index=9000) for name in NAMES}
     hosts["n1"] = serving_host("n1", raft_index=9000, raft_applied=9000)
     report = status_of(hosts)
@@ -447,7 +423,6 @@ def test_nearly_full_database_is_reported_with_advice(in_use: int, fix: str) -> 
 
 
 def test_expiring_and_expired_certificates_are_reported() -> None:
-    """From 30 days before; an expired one is said to be."""
     now = ClusterState(healthy_hosts())
     report = status(cluster_spec(), now, {"n1": 30, "n2": 12, "n3": -1})
     assert report.advice == (
@@ -471,7 +446,6 @@ def test_expired_certificate_gets_advice_to_rotate_not_to_restart() -> None:
 
 
 def test_an_address_from_an_interface_is_no_obstacle() -> None:
-    """Status does not need the address: the member is found by its id or name."""
     want = cluster_spec()
     nodes = tuple(replace(node, address=None, interface="wg0") for node in want.nodes)
     assert (
@@ -481,7 +455,6 @@ def test_an_address_from_an_interface_is_no_obstacle() -> None:
 
 
 def test_health_needs_every_endpoint() -> None:
-    """One sick endpoint makes the cluster unhealthy, and so does having none."""
     well, unhealthy = (
         EndpointHealth("n1", "https://a:2379", True, 1.0),
         EndpointHealth("n2", "https://b:2379", False),

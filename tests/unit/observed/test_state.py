@@ -16,27 +16,23 @@ from tests.unit.plan.clusters import Voter, observed
 
 @pytest.mark.parametrize(("voters", "needed"), [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (6, 4), (7, 4)])
 def test_quorum_is_the_smallest_majority(voters: int, needed: int) -> None:
-    """The smallest majority; two of it always share a member."""
     assert quorum(voters) == needed
     assert 2 * needed > voters
 
 
 @pytest.mark.parametrize(("alive", "total", "spare"), [(1, 1, 0), (2, 3, 0), (3, 3, 1), (5, 5, 2), (3, 5, 0)])
 def test_tolerates_counts_the_voters_that_may_still_fail(alive: int, total: int, spare: int) -> None:
-    """How many more voters may go; the dead ones have gone already."""
     now = observed([Voter(alive=number < alive) for number in range(total)])
     assert now.tolerates == spare
     assert now.has_quorum
 
 
 def test_tolerates_is_minus_one_without_a_quorum() -> None:
-    """Writes have stopped: not zero but minus one."""
     now = observed([Voter(alive=False)] * 3)
     assert (now.tolerates, now.has_quorum, now.members, now.voters, now.leader) == (-1, False, (), (), None)
 
 
 def test_learners_do_not_vote() -> None:
-    """They are members; they count for nothing else."""
     now = observed([Voter(), Voter(), Voter(alive=False), Voter(learner=True)])
     assert len(now.members) == 4
     assert len(now.voters) == 3
@@ -44,7 +40,6 @@ def test_learners_do_not_vote() -> None:
 
 
 def test_leader_is_known_only_from_its_own_status() -> None:
-    """Not what others believe: a member that follows a dead leader makes nobody lead."""
     now = observed([Voter(), Voter(), Voter()], leader=1)
     assert now.leader == "n2"
     others = {name: host for name, host in now.hosts.items() if name != "n2"}
@@ -52,13 +47,11 @@ def test_leader_is_known_only_from_its_own_status() -> None:
 
 
 def test_cluster_ids_map_to_the_nodes_that_reported_them() -> None:
-    """Two ids mean two clusters."""
     now = observed([Voter(), Voter(cluster=0xC2), Voter()])
     assert now.cluster_ids == {0xC1: ("n1", "n3"), 0xC2: ("n2",)}
 
 
 def test_serving_needs_both_a_status_and_a_member_list() -> None:
-    """A status without a quorum is not service, nor is a list without a status."""
     endpoint = Endpoint(1, 2, "3.6.14", 2, 1, 1, 1, 1, 1, False, 1)
     listed = (Member(2, "n1", ("p",), ("c",)),)
     assert HostState("n1", endpoint=endpoint, members=listed).health.serves_reads
@@ -67,13 +60,11 @@ def test_serving_needs_both_a_status_and_a_member_list() -> None:
 
 
 def test_member_is_matched_to_its_node_by_id() -> None:
-    """By the id the process reports, whatever the member is called."""
     now = observed([Voter(), Voter(alive=False), Voter()])
     assert [now.node_of(member) for member in now.members] == ["n1", None, "n3"]
 
 
 def test_started_needs_a_name_and_urls_and_running_needs_a_process() -> None:
-    """A started member has a name and client URLs; a running unit has a process."""
     assert Member(1, "n1", ("p",), ("c",)).started
     assert not Member(1, "n1", ("p",), ()).started
     assert not Member(1, "", ("p",), ("c",)).started
@@ -100,7 +91,6 @@ def with_indexes(*indexes: int | None) -> ClusterState:
 
 @pytest.mark.parametrize("size", range(1, 7))
 def test_committed_index_is_found_despite_silent_or_lying_members(size: int) -> None:
-    """A quorum has it: whoever of all is silent, it is found if one of those tells; and one lie does not hide it."""
     for indexes in itertools.product((COMMITTED, LATE, None), repeat=size):
         missing = size - quorum(size) - indexes.count(LATE)
         if missing < 0 or COMMITTED not in indexes:
@@ -113,7 +103,6 @@ def test_committed_index_is_found_despite_silent_or_lying_members(size: int) -> 
 
 
 def test_single_highest_index_counts_only_if_no_second_must_confirm_it() -> None:
-    """In clusters of one or two, and where just a quorum answers: who may be late is taken for late."""
     for indexes in ((9000,), (9000, 100), (9000, 100, None), (100, None, 9000, None, 100)):
         assert with_indexes(*indexes).furthest == 9000
     assert with_indexes(9000, 100, 100).furthest == 100
@@ -129,6 +118,5 @@ def test_single_highest_index_counts_only_if_no_second_must_confirm_it() -> None
 
 
 def test_apart_is_the_absolute_distance_from_the_committed_index() -> None:
-    """Ahead is no better than behind; who does not tell is at the beginning."""
     now = with_indexes(9000, 9000, 8990, 9020, None)
     assert [now.apart(name) for name in now.hosts] == [0, 0, 10, 20, 9000]

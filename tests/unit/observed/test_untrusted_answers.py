@@ -68,7 +68,6 @@ def plain(member: Member) -> bool:
 def test_damaged_etcdctl_json_gives_only_safe_values(
     parser: Callable[[str], Any], data: st.DataObject
 ) -> None:
-    """etcdctl's JSON with any part replaced: what is read can be shown, and a name or an address is one."""
     found = untrusted_input.parse_or_none(
         parser, data.draw(untrusted_input.damaged_json(ANSWERS[parser]) | untrusted_input.TEXT)
     )
@@ -80,7 +79,6 @@ def test_damaged_etcdctl_json_gives_only_safe_values(
 @pytest.mark.parametrize("parser", ANSWERS, ids=lambda parser: parser.__name__)
 @pytest.mark.parametrize("text", untrusted_input.DEEP, ids=lambda text: text[:5])
 def test_oversized_or_too_deep_json_raises_value_error(parser: Callable[[str], Any], text: str) -> None:
-    """Nested or written too long: that is no answer, and no crash."""
     for good in (text, LIST.replace("[", text, 1), STATUS.replace("3", text, 1)):
         with pytest.raises(ValueError, match="unexpected output from"):
             parser(good)
@@ -112,7 +110,6 @@ def test_damaged_gateway_json_gives_only_safe_values(status: str, members: str) 
 
 
 def test_invalid_member_name_is_replaced_by_the_id() -> None:
-    """It goes by its id; so does who calls itself by another's. An address that is none is left out, and that is noted."""
     output = [
         (1, "x\nExecStartPre=+/bin/true", ["https://10.0.0.1:2380", 'https://a,b="c$d:2380']),
         (2, "1", ["https://10.0.0.2:2380"]),
@@ -133,13 +130,11 @@ def test_invalid_member_name_is_replaced_by_the_id() -> None:
     "name", ["infra0", "node_1", "etcd-0.etcd", "_x", "a" * 255, "default", "10.0.0.1:2380"]
 )
 def test_ordinary_member_names_are_kept(name: str) -> None:
-    """What people call members elsewhere can still be read."""
     assert untrusted.member(name, 1) == name
 
 
 @pytest.mark.parametrize("name", ["", None])
 def test_a_member_that_never_started_has_no_name(name: str | None) -> None:
-    """Unknown stays unknown."""
     assert untrusted.member(name, 1) == ""
 
 
@@ -152,7 +147,6 @@ RAW = {PathState: {"text", "content"}, UnitState: {"flags"}}
 @untrusted_input.few_examples
 @given(st.data())
 def test_garbled_observation_gives_only_safe_values_and_paths(data: st.DataObject) -> None:
-    """A whole observation with lines replaced: it is always read, and names no path that no inventory could give."""
     text = data.draw(untrusted_input.garbled_output(HOSTS[data.draw(st.sampled_from(sorted(HOSTS)))]))
     seen = parse("n1", text)
     assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(seen, RAW)))
@@ -171,7 +165,6 @@ SECTIONS = sorted({line[2:] for text in HOSTS.values() for line in text.split("\
     "text", [*untrusted_input.DEEP, *untrusted_input.PIECES[:14], "9" * 20], ids=lambda text: repr(text)[:8]
 )
 def test_garbage_in_any_section_gives_only_one_line_values(text: str) -> None:
-    """Of each section alone: as a line of it, as a value, and behind what was there."""
     for name in SECTIONS:
         for line in (text, f"0\n{text}", f"MainPID={text}", f"{text}|{text}|700|{text}|{text}", f"a  {text}"):
             seen = parse("n1", f"\n@@{name}\n{line}\n@@end\n")
@@ -180,7 +173,6 @@ def test_garbage_in_any_section_gives_only_one_line_values(text: str) -> None:
 
 @pytest.mark.parametrize("path", ["/etc" * 1000, "/a/../b", "/a b", "/proc/1", "relative", "/a;b", "/$(id)"])
 def test_unit_with_an_invalid_path_is_ignored(path: str) -> None:
-    """It is none of ours: nothing is moved, removed or run by what it says."""
     output = "data=/d\nwal=\nconfig=/c\netcdctl=/b/etcdctl\nendpoint=https://10.0.0.1:2379\n"
     assert parse("n1", f"@@installed\n{output}").installed
     for key in ("data=/d", "wal=", "config=/c", "etcdctl=/b/etcdctl"):
@@ -191,7 +183,6 @@ def test_unit_with_an_invalid_path_is_ignored(path: str) -> None:
 
 
 def test_repeated_section_is_ignored() -> None:
-    """A later section of the same name was said by somebody else."""
     output = HOSTS["old-release"]
     forged = f"{output}\n@@installed\ndata=/etc\n@@data\nabsent\n"
     assert parse("n1", forged) == parse("n1", output)
@@ -210,7 +201,6 @@ def test_repeated_section_is_ignored() -> None:
     )
 )
 def test_garbled_host_activity_gives_only_one_line_values(lines: list[str]) -> None:
-    """Uptimes, shutdowns and locks of package managers."""
     assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(read_activity(lines))))
 
 
@@ -221,7 +211,6 @@ def test_garbled_host_activity_gives_only_one_line_values(lines: list[str]) -> N
     )
 )
 def test_garbled_certificate_output_gives_no_absurd_clock_skew(text: str) -> None:
-    """What `certs` reads of a host."""
     found = on_node.parse("n1", text, 1795242735.0)
     assert found.ahead is None or abs(found.ahead.days) < 200_000
 
@@ -229,7 +218,6 @@ def test_garbled_certificate_output_gives_no_absurd_clock_skew(text: str) -> Non
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT)
 def test_any_etcdctl_output_gives_a_one_line_error_and_a_sane_duration(text: str) -> None:
-    """Its errors in one line."""
     assert untrusted_input.is_one_line(etcdctl.error_line(text))
     took = etcdctl.milliseconds(text)
     assert took is None or took < 1e30
@@ -245,7 +233,6 @@ VERSION = ISSUED.index(bytes.fromhex("a003020102")) + 4
 @example({VERSION: 9})
 @example({ISSUED.index(bytes.fromhex("2a8648ce3d0201")) + 6: 9})
 def test_corrupt_certificate_does_not_affect_other_nodes_rows(changes: Mapping[int, int]) -> None:
-    """On a disk and on the wire: it is judged, or told as unreadable, and the other nodes' are judged all the same."""
     der = bytes(changes.get(at, byte) for at, byte in enumerate(ISSUED))
     pem = ssl.DER_cert_to_PEM_cert(der).encode()
     odd = with_files(healthy_certificates(), "n1", {"peer.crt": File(0o644, "root", "root", pem)})

@@ -71,7 +71,6 @@ def test_checks_come_before_the_question_and_one_canary_covers_all_changes(run):
 
 
 def test_a_dry_run_asks_nothing_and_runs_nothing(run):
-    """Whatever else is given."""
     assert run(PLAN, yes=True, confirm="demo", dry_run=True) == []
 
 
@@ -85,7 +84,6 @@ def test_a_plan_whose_gate_stays_closed_is_refused_before_its_first_step(run, dr
 
 
 def test_a_plan_with_dangers_needs_the_name_and_its_json_says_so(run):
-    """The question and `"confirm"` read the same field."""
     todo = replace(PLAN, dangers=(Coded("loses-writes", "all is lost"),))
     with pytest.raises(UsageError, match="all is lost"):
         run(todo, yes=True)
@@ -102,7 +100,6 @@ def test_a_session_that_did_not_come_from_carry_out_executes_nothing(make_deploy
 
 @pytest.mark.parametrize("duty", ["with_canary", "refuse_closed_gates", "refuse_unreachable_peers"])
 def test_only_carry_out_calls_a_duty(duty):
-    """A second caller would be a second way."""
     call = re.compile(rf"(?<!def ){duty}\(")
     assert [path.name for path in SOURCE.rglob("*.py") if call.search(path.read_text())] == ["carry_out.py"]
 

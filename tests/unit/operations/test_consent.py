@@ -36,21 +36,18 @@ def consent(somebody: Somebody, shown: list[Plan], **flags) -> Consent:
 
 
 def test_plan_is_shown_and_then_confirmed_with_one_question() -> None:
-    """How many steps it is about."""
     somebody, shown = Somebody(), list[Plan]()
     assert consent(somebody, shown).given(PLAN)
     assert (somebody.asked, shown) == (["Run these 2 steps?"], [PLAN])
 
 
 def test_answering_no_exits_4() -> None:
-    """Exit 4, and nothing was changed."""
     with pytest.raises(Declined, match="nothing was changed") as caught:
         consent(Somebody(answer=False), []).given(PLAN)
     assert caught.value.exit_code == 4
 
 
 def test_yes_shows_the_plan_without_asking() -> None:
-    """But shown what is done."""
     somebody, shown = Somebody(answer=False), list[Plan]()
     assert consent(somebody, shown, yes=True).given(PLAN)
     assert (somebody.asked, shown) == ([], [PLAN])
@@ -59,7 +56,6 @@ def test_yes_shows_the_plan_without_asking() -> None:
 @pytest.mark.parametrize("yes", [True, False])
 @pytest.mark.parametrize("confirm", ["", "demo", "other"])
 def test_a_dry_run_agrees_to_nothing(yes: bool, confirm: str) -> None:
-    """Whatever else is given; nobody is asked."""
     somebody = Somebody()
     chosen = consent(somebody, [], yes=yes, dry_run=True, confirm=confirm)
     assert not chosen.given(PLAN)
@@ -68,7 +64,6 @@ def test_a_dry_run_agrees_to_nothing(yes: bool, confirm: str) -> None:
 
 
 def test_yes_does_not_skip_the_question_for_the_cluster_name() -> None:
-    """The name is asked for all the same."""
     somebody = Somebody(answer=False)
     with pytest.raises(Declined):
         consent(somebody, [], yes=True).given(DANGEROUS)
@@ -76,7 +71,6 @@ def test_yes_does_not_skip_the_question_for_the_cluster_name() -> None:
 
 
 def test_cluster_name_is_accepted_as_a_flag_or_at_the_prompt() -> None:
-    """Either is enough, without --yes too."""
     somebody = Somebody()
     assert consent(somebody, [], confirm="demo").given(DANGEROUS)
     assert not somebody.asked
@@ -123,14 +117,12 @@ class Slow(Somebody):
 
 
 def test_two_minutes_are_time_enough_to_read_a_plan() -> None:
-    """A yes counts up to the limit."""
     for after in (120.0, STALE):
         somebody = Slow(after=after)
         assert replace(consent(somebody, []), clock=lambda who=somebody: who.now).given(PLAN)
 
 
 def test_a_yes_to_a_stale_plan_is_refused() -> None:
-    """Also where the cluster's name was typed; the next run asks anew."""
     somebody = Slow(after=STALE + 1)
     asking = replace(consent(somebody, []), clock=lambda: somebody.now)
     with pytest.raises(Refused, match=r"was not run: it is more than 5 minutes old") as caught:
@@ -141,8 +133,6 @@ def test_a_yes_to_a_stale_plan_is_refused() -> None:
 
 
 def test_inventory_edited_during_the_question_is_refused() -> None:
-    """After a person's yes; who gave --yes was not asked."""
-
     def edited() -> None:
         raise Refused("edited", "")
 

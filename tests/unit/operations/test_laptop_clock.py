@@ -22,7 +22,6 @@ HOUR = 3600.0
 def test_local_clock_that_disagrees_with_most_nodes_is_refused(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch, ahead: tuple[float, ...]
 ) -> None:
-    """By leaves, by CAs, in a dry run, and where nothing seems due; nothing is saved."""
     deployment = make_deployment()
     set_node_clocks(deployment, monkeypatch, *ahead)
     before = deployment.held
@@ -53,7 +52,6 @@ def test_ca_expired_only_by_a_wrong_local_clock_is_not_replaced(
 def test_one_node_with_a_wrong_clock_does_not_block_rotation(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """And some minutes are what new certificates are dated back."""
     deployment = make_deployment()
     set_node_clocks(deployment, monkeypatch, 200.0, -200.0, 10 * HOUR)
     assert deployment.rotate(FORCED)
@@ -66,7 +64,6 @@ def test_one_node_with_a_wrong_clock_does_not_block_rotation(
 def test_certificates_issued_under_a_wrong_clock_are_not_saved(
     tmp_path: Path, ahead: tuple[float, ...], refused: bool
 ) -> None:
-    """Whatever task has them made, a restore or its undo: they are not saved, and nobody is given any."""
     opened = replace(fake_session(), cluster=replace(cluster_spec(), source=tmp_path / "inventory.yaml"))
     names = (node.name for node in opened.cluster.nodes)
     hosts = {
@@ -86,7 +83,6 @@ def test_certificates_issued_under_a_wrong_clock_are_not_saved(
 
 
 def test_other_nodes_expired_certificates_do_not_block_a_renewal(tmp_path: Path) -> None:
-    """All have expired, and one node is renewed first."""
     opened = replace(fake_session(), cluster=replace(cluster_spec(), source=tmp_path / "inventory.yaml"))
     store, names = opened.certs.store(), [node.name for node in opened.cluster.nodes]
     store.save(store.prepare(opened.cluster, days_ago(2000)))

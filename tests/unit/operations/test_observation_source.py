@@ -65,7 +65,6 @@ class Looked:
 def test_member_that_answers_directly_needs_no_etcdctl(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """All is known as if `etcdctl` had been asked, and it was not."""
     looked = Looked(tmp_path, monkeypatch)
     assert looked.look() == replace(looked.whole, installed=looked.installed)
     assert looked.look().health.serves_reads
@@ -75,7 +74,6 @@ def test_member_that_answers_directly_needs_no_etcdctl(
 def test_silent_member_is_asked_through_etcdctl_from_then_on(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """`etcdctl` is asked, and in the looks after that at once."""
     looked = Looked(tmp_path, monkeypatch, says=False)
     assert looked.look().health.serves_reads
     assert looked.look().health.serves_reads
@@ -85,7 +83,6 @@ def test_silent_member_is_asked_through_etcdctl_from_then_on(
 def test_member_listening_on_another_endpoint_is_asked_through_etcdctl(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A member that listens elsewhere has not been asked: whoever answered is somebody else."""
     looked = Looked(tmp_path, monkeypatch)
     looked.seen = replace(looked.seen, installed=replace(looked.installed, endpoint="https://10.9.9.9:2379"))
     looked.look()
@@ -95,7 +92,6 @@ def test_member_listening_on_another_endpoint_is_asked_through_etcdctl(
 def test_member_with_missing_keys_is_asked_through_etcdctl(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Where its keys are gone, it counts as serving only if `etcdctl` there can say so."""
     looked = Looked(tmp_path, monkeypatch)
     looked.seen = replace(looked.seen, missing=("/etc/etcd/pki/current/server.key",))
     looked.look()
@@ -112,7 +108,6 @@ def test_a_member_without_binaries_is_still_asked(tmp_path, monkeypatch):
 def test_member_is_asked_only_once_its_unit_is_active(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Nobody is asked; once it runs, it is."""
     looked = Looked(tmp_path, monkeypatch)
     running, looked.seen = (
         looked.seen,

@@ -35,7 +35,6 @@ def anew(host: HostState, written_by: tuple[int, int]) -> HostState:
 def test_reinstalled_host_is_recognised_only_by_its_own_members_data(
     tmp_path: Path, whose: str, serving: bool
 ) -> None:
-    """It is ours by its very member's data; of another's, or of a copy, a member would run twice."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     hosts = {

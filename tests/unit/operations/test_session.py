@@ -20,7 +20,6 @@ WHOLE = command_result("@@data\nempty\n\n@@end\n")
 
 
 def test_one_silent_host_does_not_spoil_the_observation() -> None:
-    """The others are seen; the silent one is named with its reason."""
     found = fake_session(
         CannedHost("n1", {"observe": WHOLE}), CannedHost("n2", {"observe": TimedOut("n2: late")}),
         unreachable={"n3": Unreachable("n3: no route")},
@@ -33,13 +32,11 @@ def test_one_silent_host_does_not_spoil_the_observation() -> None:
     "answer", [ConnectionLost("gone"), command_result("@@data\nempty\n"), command_result("", "boom", 1)]
 )
 def test_failed_or_partial_observation_counts_as_unreachable(answer: object) -> None:
-    """A broken link, half an answer, a script that failed."""
     found = fake_session(CannedHost("n1", {"observe": answer})).observe()  # type: ignore[dict-item]
     assert (dict(found.hosts), set(found.unreachable)) == ({}, {"n1"})
 
 
 def test_each_host_is_asked_only_for_its_own_paths() -> None:
-    """Paths by node."""
     first, second = CannedHost("n1", {"observe": WHOLE}), CannedHost("n2", {"observe": WHOLE})
     fake_session(first, second).observe({"n1": ("/a", "/b")})
     assert first.asked[0].args[-2:] == ("/a", "/b")
@@ -58,13 +55,11 @@ def test_member_is_contacted_on_the_port_it_currently_listens_on() -> None:
 
 
 def test_a_bug_is_not_an_unreachable_host() -> None:
-    """It is raised, with the host it was met on."""
     with pytest.raises(Failed, match="n1: observe: KeyError: 'x'"):
         fake_session(CannedHost("n1", {"observe": KeyError("x")})).observe()
 
 
 def test_cache_dir_follows_xdg_cache_home(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Where the operator keeps caches."""
     monkeypatch.setitem(os.environ, "XDG_CACHE_HOME", "/caches")
     assert cache_dir() == Path("/caches/etcdctl-remote/releases")
     monkeypatch.delenv("XDG_CACHE_HOME")
@@ -72,7 +67,6 @@ def test_cache_dir_follows_xdg_cache_home(monkeypatch: pytest.MonkeyPatch) -> No
 
 
 def test_resolved_fails_if_a_node_address_is_unknown() -> None:
-    """Every address must be known before anything is planned."""
     known = cluster_spec(2)
     assert resolved(known) is known
     nodes = (replace(known.nodes[0], address=None, interface="wg0"), known.nodes[1])

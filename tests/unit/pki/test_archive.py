@@ -40,7 +40,6 @@ def tar(entries: Iterable[tuple[str, bytes | str]]) -> Secret:
 
 @pytest.mark.parametrize("target", ["generations/0003", "/home/you/certs/demo/generations/0003"])
 def test_current_link_is_rewritten_to_point_into_the_store(target: str, tmp_path: Path) -> None:
-    """Wherever the store lay that was packed."""
     found = unpack(tar([("demo/generations/0003/n1/x", b"x"), ("demo/current", target)]), "x.age")
     write(found, tmp_path / "demo")
     assert (tmp_path / "demo" / "current").resolve() == tmp_path / "demo" / "generations" / "0003"
@@ -62,7 +61,6 @@ def test_current_link_is_rewritten_to_point_into_the_store(target: str, tmp_path
     ],
 )
 def test_entries_outside_the_store_are_refused(entries: list[tuple[str, bytes | str]]) -> None:
-    """Through a link, or by its name."""
     with pytest.raises(UsageError, match=r"x\.age is not a backup of certificates.*; nothing was changed"):
         unpack(tar(entries), "x.age")
 
@@ -80,7 +78,6 @@ def sparse(size: int) -> Secret:
 
 
 def test_sparse_file_is_refused() -> None:
-    """A file with holes is as large as it says; and there are only so many files."""
     with tarfile.open(fileobj=io.BytesIO(sparse(1 << 50).reveal)) as file:
         assert file.getmembers()[0].size == 1 << 50
     with pytest.raises(UsageError, match="is not a regular file or the link"):
@@ -88,7 +85,6 @@ def test_sparse_file_is_refused() -> None:
 
 
 def test_archive_with_too_many_files_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each is brought to the disk by itself."""
     monkeypatch.setattr(archive, "MOST", 9)
     assert len(unpack(tar((f"demo/{number}", b"") for number in range(9)), "x.age").tree) == 9
     with pytest.raises(UsageError, match="more than 9 files"):
@@ -111,7 +107,6 @@ WHOLE = pack(STORE).reveal
 @example(124, b"\x80" + struct.pack(">QHB", 1 << 60, 0, 0), 0)
 @example(124, b"\xff" * 12, 0)
 def test_damaged_archive_unpacks_or_is_refused_without_a_crash(at: int, piece: bytes, gone: int) -> None:
-    """It is an archive still, or is said to be none; it never ends the program."""
     try:
         found = unpack(Secret(WHOLE[:at] + piece + WHOLE[at + len(piece) + gone :]), "x.age")
     except UsageError:

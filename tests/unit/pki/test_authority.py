@@ -48,7 +48,6 @@ def ca() -> Authority:
 
 @pytest.mark.parametrize("key", KEYS)
 def test_strict_verifiers_accept_every_key_type(key: KeyType) -> None:
-    """Servers pass by each of their names and as clients; clients pass as clients."""
     ca = Authority.create("demo etcd CA", key, 3650, NOW)
     server = _parsed(ca.issue(replace(SERVER, key=key), NOW))
     for name in SERVER.dns:
@@ -68,7 +67,6 @@ def test_client_certificate_is_refused_as_a_server_certificate(ca: Authority) ->
 
 
 def test_leaf_of_another_ca_with_the_same_name_is_refused(ca: Authority) -> None:
-    """The signature decides, not the issuer's name."""
     twin = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
     leaf = _parsed(twin.issue(SERVER, NOW))
     assert twin.signed(leaf)
@@ -78,13 +76,11 @@ def test_leaf_of_another_ca_with_the_same_name_is_refused(ca: Authority) -> None
 
 
 def test_two_cas_of_a_cluster_have_different_names(ca: Authority) -> None:
-    """The old and the new CA of a rotation have different names in every log."""
     assert ca.common_name.startswith("demo etcd CA ")
     assert ca.common_name != Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW).common_name
 
 
 def test_a_ca_signs_leaves_but_no_cas(ca: Authority) -> None:
-    """Basic constraints and key usage of the CA are critical and say certificates and CRLs only."""
     basic = ca.parsed.extensions.get_extension_for_class(x509.BasicConstraints)
     assert (basic.critical, basic.value.ca, basic.value.path_length) == (True, True, 0)
     usage = ca.parsed.extensions.get_extension_for_class(x509.KeyUsage)
@@ -119,7 +115,6 @@ def test_a_leaf_begins_five_minutes_ago(ca: Authority) -> None:
 
 
 def test_a_leaf_never_outlives_its_ca() -> None:
-    """It is cut to the CA's end, and begins no earlier than the CA does."""
     ca = Authority.create("short", "ecdsa-p256", 30, NOW)
     leaf = _parsed(ca.issue(SERVER, NOW))
     assert leaf.not_valid_after_utc == ca.not_after
@@ -131,7 +126,6 @@ def test_a_leaf_never_outlives_its_ca() -> None:
     [(31, "expired", "`rotate-certs --ca`"), (-1, "clock", "move the cluster's folder in certs/ aside")],
 )
 def test_ca_refuses_to_sign_outside_its_validity_period(days: int, word: str, way: str) -> None:
-    """The refusal says which CA, when, and what to do."""
     ca = Authority.create("short", "ecdsa-p256", 30, NOW)
     with pytest.raises(Refused) as caught:
         ca.issue(SERVER, NOW + timedelta(days=days))
@@ -142,26 +136,22 @@ def test_ca_refuses_to_sign_outside_its_validity_period(days: int, word: str, wa
 
 
 def test_ca_without_its_key_names_the_missing_file(ca: Authority) -> None:
-    """Never a new CA in place of a lost key."""
     with pytest.raises(Refused, match=r"certs/demo/ca/0001/ca\.key is missing"):
         Authority(ca.certificate, None, "certs/demo/ca/0001/ca.key").issue(SERVER, NOW)
 
 
 def test_serials_and_keys_never_repeat(ca: Authority) -> None:
-    """Two leaves of one profile have nothing secret or unique in common."""
     pairs = [ca.issue(SERVER, NOW) for _ in range(20)]
     assert len({_parsed(pair).serial_number for pair in pairs}) == 20
     assert len({pair.key_pem.reveal for pair in pairs}) == 20
 
 
 def test_a_naive_time_is_refused(ca: Authority) -> None:
-    """A time without its zone would be wrong by hours somewhere."""
     with pytest.raises((ValueError, TypeError)):
         ca.issue(SERVER, NOW.replace(tzinfo=None))
 
 
 def test_keys_are_pkcs8_and_redacted(ca: Authority) -> None:
-    """Every reader of keys knows PKCS#8; no representation shows one."""
     credential = ca.issue(SERVER, NOW)
     assert credential.key_pem.reveal.startswith(b"-----BEGIN PRIVATE KEY-----")
     assert "BEGIN PRIVATE" not in repr(credential) + repr(ca)
@@ -173,7 +163,6 @@ def test_keys_are_pkcs8_and_redacted(ca: Authority) -> None:
 @pytest.mark.skipif(shutil.which("openssl") is None, reason="needs the openssl program")
 @pytest.mark.parametrize("key", ["ecdsa-p256", "ecdsa-p384", "rsa-2048"])
 def test_openssl_verifies_strictly(tmp_path: Path, key: KeyType) -> None:
-    """The second implementation agrees: chain, purposes, a host name and an address."""
     ca = Authority.create("demo etcd CA", key, 3650, NOW)
     (tmp_path / "ca").write_bytes(ca.certificate)
     (tmp_path / "leaf").write_bytes(ca.issue(replace(SERVER, key=key), NOW).certificate_pem)
@@ -193,7 +182,6 @@ def test_openssl_verifies_strictly(tmp_path: Path, key: KeyType) -> None:
 @given(st.from_regex(r"[a-z]([a-z0-9-]{0,20}[a-z0-9])?(\.[a-z]([a-z0-9]{0,10})?){0,3}", fullmatch=True))
 @settings(max_examples=40, deadline=None)
 def test_any_host_name_the_profile_accepts_verifies(name: str) -> None:
-    """What `split_names` lets through, a strict verifier takes as the server's name."""
     authority = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
     dns, _ = split_names([name])
     leaf = _parsed(authority.issue(replace(SERVER, dns=dns), NOW))

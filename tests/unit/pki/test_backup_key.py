@@ -22,7 +22,6 @@ TEXT = b"what is known of a backup"
 
 
 def test_signing_key_is_created_with_mode_600_on_first_use(cluster: ClusterSpec, store: Store) -> None:
-    """For its owner only; then it is that one for all who have the folder. The certificates are as before."""
     assert backup_key.read(store.root).keys == ()
     before = store.load()
     made = store.signer().sign(TEXT)
@@ -36,7 +35,6 @@ def test_signing_key_is_created_with_mode_600_on_first_use(cluster: ClusterSpec,
 
 
 def test_signing_key_is_not_created_without_certificates(cluster: ClusterSpec) -> None:
-    """A new laptop is to get back the key that there was, with them."""
     store = Store.beside(cluster)
     with pytest.raises(Refused, match="contains no certificates and no signing key"):
         store.signer()
@@ -44,7 +42,6 @@ def test_signing_key_is_not_created_without_certificates(cluster: ClusterSpec) -
 
 
 def test_killed_key_creation_leaves_a_whole_key_or_none(store: Store) -> None:
-    """There is a whole key or none, and the next run has one."""
     for change in itertools.count():
         status = killed_at(change, store.signer)
         there = backup_key.read(store.root).keys
@@ -57,7 +54,6 @@ def test_killed_key_creation_leaves_a_whole_key_or_none(store: Store) -> None:
 
 
 def test_key_file_with_several_keys_signs_with_the_first(store: Store) -> None:
-    """Both keys in one file: the first signs, and what either has signed is ours."""
     place, theirs = store.root / backup_key.FILE, backup_key.new()
     ours = store.signer()
     place.write_bytes(theirs)
@@ -81,7 +77,6 @@ def test_damaged_key_file_is_reported_and_not_replaced(store: Store, content: by
 
 
 def test_key_of_the_wrong_type_is_refused(store: Store) -> None:
-    """A CA's, copied there by mistake."""
     key = ec.generate_private_key(ec.SECP256R1())
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     (store.root / backup_key.FILE).write_bytes(pem)

@@ -43,7 +43,6 @@ def held(store: Store) -> Generation:
 
 
 def test_same_cluster_name_with_other_addresses_is_refused(store: Store, cluster: ClusterSpec) -> None:
-    """The names n1 … n3 are everybody's: addresses count. Both sides are named, with the way out."""
     other = replace(cluster, nodes=nodes({"n1": "10.1.0.1", "n2": "10.1.0.2"}))
     with pytest.raises(Refused) as caught:
         store.prepare(other, NOW)
@@ -66,13 +65,11 @@ def test_same_cluster_name_with_other_addresses_is_refused(store: Store, cluster
 def test_one_address_in_common_is_enough(
     store: Store, cluster: ClusterSpec, addresses: Mapping[str, str]
 ) -> None:
-    """Nodes come, go, move and are renamed; whether a task may do that is its own question."""
     after = store.prepare(replace(cluster, nodes=nodes(addresses)), NOW)
     assert (after.token, after.ca_bundle) == (held(store).token, held(store).ca_bundle)
 
 
 def test_old_addresses_are_refused_once_all_nodes_have_moved(store: Store, cluster: ClusterSpec) -> None:
-    """Once the store knows the moved nodes, the former addresses are nobody's."""
     for addresses in (
         {"n1": "10.0.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"},
         {"n1": "10.1.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"},
@@ -92,14 +89,12 @@ def test_advertised_addresses_are_compared_not_bind_addresses(store: Store, clus
 
 
 def test_nodes_advertised_by_name_match_the_store(store: Store, cluster: ClusterSpec) -> None:
-    """The name that each certificate has is an address then."""
     named = replace(cluster, nodes=tuple(replace(node, advertise=node.name) for node in cluster.nodes))
     store.save(store.prepare(named, NOW, replacing=True))
     assert store.prepare(named, NOW).issued == ()
 
 
 def test_unresolved_interface_address_is_not_a_mismatch(store: Store, cluster: ClusterSpec) -> None:
-    """A node named by an interface that could not be read says nothing."""
     unread = tuple(replace(node, address=None, interface="eth1") for node in cluster.nodes)
     refuse_other_nodes(held(store), replace(cluster, nodes=unread))
     moved = NodeSpec("n1", "n1", address="10.1.0.1")
@@ -108,7 +103,6 @@ def test_unresolved_interface_address_is_not_a_mismatch(store: Store, cluster: C
 
 
 def test_store_accepts_other_hosts_after_destroy(store: Store, cluster: ClusterSpec) -> None:
-    """The next cluster of this name may be on other hosts; from its first save on it is theirs."""
     store.save(held(store).with_new_token())
     other = replace(cluster, nodes=nodes({"n1": "10.1.0.1"}))
     store.save(store.prepare(other, NOW))
@@ -121,7 +115,6 @@ def test_store_accepts_other_hosts_after_destroy(store: Store, cluster: ClusterS
 
 
 def test_a_cluster_that_served_is_remembered_once(store: Store, cluster: ClusterSpec) -> None:
-    """With its id and the first time; issuing certificates does not forget it."""
     assert held(store).formed is None
     store.remember(held(store).token, SERVED)
     store.remember(held(store).token, replace(SERVED, seen=NOW.replace(year=2031)))
@@ -133,7 +126,6 @@ def test_a_cluster_that_served_is_remembered_once(store: Store, cluster: Cluster
 
 
 def test_relinking_the_old_generation_restores_token_and_cluster_record(store: Store) -> None:
-    """After destroy nothing is remembered; going back to the generation before brings it back."""
     before = held(store)
     store.remember(before.token, SERVED)
     store.save(held(store).with_new_token())
@@ -144,7 +136,6 @@ def test_relinking_the_old_generation_restores_token_and_cluster_record(store: S
 
 
 def test_two_destroys_later_the_first_can_still_be_undone(store: Store, cluster: ClusterSpec) -> None:
-    """A destroy, a new cluster, and the destroy that its undoing asks for first."""
     token = held(store).token
     store.save(held(store).with_new_token())
     store.save(store.prepare(cluster, NOW))
@@ -156,7 +147,6 @@ def test_two_destroys_later_the_first_can_still_be_undone(store: Store, cluster:
 
 
 def test_killed_write_of_the_cluster_record_is_all_or_nothing(store: Store, cluster: ClusterSpec) -> None:
-    """The store loads at every moment, and the next run completes it."""
     for change in itertools.count():
         token = held(store).token
         store.save(held(store).with_new_token())
@@ -185,7 +175,6 @@ def test_damaged_cluster_record_is_a_usage_error(store: Store, content: str) -> 
 
 
 def test_unwritable_cluster_record_fails_with_the_path(store: Store) -> None:
-    """With the path, and as a failure: the cluster itself is as it is."""
     token = held(store).token
     (store.root / "formed").write_text("in the way")
     with pytest.raises(Failed, match=f"{store.root}/formed"):

@@ -67,7 +67,6 @@ def sequence(content: bytes) -> bytes:
 
 
 def test_revocations_are_saved_in_the_crl_of_each_port(store: Store) -> None:
-    """The list goes to the nodes beside the CA; a port for which nothing is revoked has none."""
     found = revoked(store, APP)
     assert found.revocations.entries == (APP,)
     assert crl.serials(found.revocations.files["ca.crl"]) == {"abc123"}
@@ -79,7 +78,6 @@ def test_revocations_are_saved_in_the_crl_of_each_port(store: Store) -> None:
 
 
 def test_openssl_reads_the_list_and_its_signature(store: Store, tmp_path: Path) -> None:
-    """DER, version 2, signed by the CA that signs."""
     openssl = shutil.which("openssl")
     assert openssl, "the tests need openssl"
     found = revoked(store, APP)
@@ -93,7 +91,6 @@ def test_openssl_reads_the_list_and_its_signature(store: Store, tmp_path: Path) 
 
 
 def test_expired_certificates_leave_the_crl_but_stay_recorded(store: Store) -> None:
-    """It is refused for its age, and stays noted; what ends on an unknown day is listed for ever."""
     revoked(store, APP, Revoked("77", "", NOW, None, ("client",)))
     later = revoked(store, Revoked("88", "", YEAR, None, ("client",)), now=YEAR)
     assert crl.serials(later.revocations.files["ca.crl"]) == {"77", "88"}
@@ -110,7 +107,6 @@ def test_a_damaged_list_is_never_shipped(store: Store, damage: bytes) -> None:
 
 
 def test_a_list_that_is_gone_is_named(store: Store) -> None:
-    """A store copied in part is no store in which nothing is revoked."""
     revoked(store, APP)
     (store.root / "current" / "ca.crl").unlink()
     with pytest.raises(UsageError, match=r"ca\.crl is missing"):
@@ -145,7 +141,6 @@ def test_rollback_to_revoked_certificates_is_refused(store: Store, cluster: Clus
 
 @pytest.mark.parametrize("encoding", [Encoding.PEM, Encoding.DER])
 def test_imported_crl_is_converted_to_der(store: Store, encoding: Encoding) -> None:
-    """Both forms in, one out; whose it is says its signature."""
     lists = revoked(store, APP).revocations.files["ca.crl"]
     given = x509.load_der_x509_crl(lists).public_bytes(encoding)
     assert crl.imported(given, "f", signers(held(store))) == (("client",), lists)
@@ -173,7 +168,6 @@ def test_the_documented_crl_cnf_makes_a_list_that_is_taken(store: Store, tmp_pat
 
 
 def test_foreign_version_1_and_garbage_crls_are_refused(store: Store, cluster: ClusterSpec) -> None:
-    """With the file's name, and before anything is written."""
     ours = signers(held(store))
     stranger = Authority.create("another", "ecdsa-p256", 10, NOW)
     foreign = crl.revoke(Revocations(), (APP,), {"client": stranger}, NOW).files["ca.crl"]

@@ -31,7 +31,6 @@ ALL = Due(force=True)
 def test_external_command_signs_leaves_and_is_not_run_by_the_plan(
     commanded: ClusterSpec, tmp_path: Path
 ) -> None:
-    """It is told whose, what for and how long; the plan before runs nothing."""
     plan = planned_generation(commanded)
     assert plan.news[2].startswith("server certificate for n1 (new; to be signed by the external CA)")
     assert not (tmp_path / "log").exists()
@@ -68,7 +67,6 @@ def test_leaves_are_renewed_once_their_intermediate_has_expired(
 
 
 def test_wrapper_around_openssl_ca_signs_all_leaves(cluster: ClusterSpec, tmp_path: Path) -> None:
-    """With its database, its serials and a lock, as it is used for years."""
     root = openssl.root(tmp_path, "root")
     (tmp_path / "index.txt").write_text("")
     (tmp_path / "serial").write_text("1000\n")
@@ -96,7 +94,6 @@ def test_wrapper_around_openssl_ca_signs_all_leaves(cluster: ClusterSpec, tmp_pa
 def test_failed_signing_command_is_reported_and_nothing_is_saved(
     cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """Of every one that failed; nothing is saved."""
     peer = ["sh", "-c", "echo 'the vault is sealed' >&2; exit 3"]
     broken = signed_by(cluster, ca, peer_ca, ["./none"], peer)
     problem = refusal(broken, Failed)
@@ -110,7 +107,6 @@ def test_failed_signing_command_is_reported_and_nothing_is_saved(
 def test_a_command_that_hangs_is_waited_for_once(
     cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The further requests are not sent."""
     monkeypatch.setattr("etcdctl_remote.pki.external.TIMEOUT", 0.1)
     problem = refusal(signed_by(cluster, ca, peer_ca, ["sleep", "9"], ["sleep", "9"]), Failed)
     assert "9 of 9 certificates were not signed" in problem.message
@@ -120,7 +116,6 @@ def test_a_command_that_hangs_is_waited_for_once(
 def test_wrong_certificate_from_the_command_is_refused(
     cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """Another key, names, usages, a stranger's signature, a common name of its own: all at once."""
     own = openssl.key(tmp_path / "own.key")
     csr = openssl.openssl("req", "-new", "-key", own, "-subj", "/CN=root", "-addext", "subjectAltName=DNS:n1")
     stranger = openssl.root(tmp_path, "stranger")
@@ -148,7 +143,6 @@ def test_wrong_certificate_from_the_command_is_refused(
 def test_non_root_and_unreadable_trust_files_are_refused(
     folder: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """All that is wrong with them at once."""
     spec = folder.pki.external
     assert spec
     wrong = replace(spec, trust=ca.certificate, peer_trust=tmp_path / "none.crt")
@@ -159,7 +153,6 @@ def test_non_root_and_unreadable_trust_files_are_refused(
 
 @pytest.mark.filterwarnings("ignore:PKCS#7 certificates could not be parsed as DER")
 def test_a_trust_file_may_be_of_any_form(folder: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
-    """DER; or the whole chain, of which the root is trusted."""
     spec = folder.pki.external
     assert spec
     plain, _ = external_roots.read(spec)
@@ -173,7 +166,6 @@ def test_a_trust_file_may_be_of_any_form(folder: ClusterSpec, ca: openssl.Made, 
 def test_deploy_refuses_to_switch_to_or_from_an_external_ca(
     commanded: ClusterSpec, cluster: ClusterSpec, tmp_path: Path
 ) -> None:
-    """Another CA under a running cluster is a replacement of the CA."""
     deploy(commanded)
     inside = replace(commanded, pki=PkiSpec())
     assert "`pki.external`" in refusal(inside, Refused).message
@@ -192,7 +184,6 @@ def test_deploy_refuses_to_switch_to_or_from_an_external_ca(
 def test_an_outside_ca_is_replaced_in_three_states(
     commanded: ClusterSpec, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """By other trust files and another command: trust both, leaves from the new, trust the new only."""
     before = deploy(commanded)
     other = openssl.root(tmp_path, "other")
     store, now = Store.beside(commanded), datetime.now(UTC)
@@ -221,7 +212,6 @@ def test_an_outside_ca_is_replaced_in_three_states(
 def test_local_ca_is_replaced_by_an_external_ca(
     cluster: ClusterSpec, commanded: ClusterSpec, tmp_path: Path
 ) -> None:
-    """A CA whose key lies here is replaced by one whose key does not."""
     deploy(cluster)
     store, now = Store.beside(cluster), datetime.now(UTC)
     store.save(rotation.trust_both(store.prepare(commanded, now, replacing=True), commanded, now))
@@ -244,7 +234,6 @@ def test_placeholder_certificates_complete_a_tls_handshake(commanded: ClusterSpe
 
 
 def test_placeholder_certificates_work_against_running_members(commanded: ClusterSpec) -> None:
-    """With stand-ins for a renewal, a check still gets through to members that run with the present ones."""
     running = contexts(deploy(commanded), ["n1"])["n1"]
     probing = contexts(planned_generation(commanded, ALL), ["n1", "n2"])
     for kind in ("client", "peer"):

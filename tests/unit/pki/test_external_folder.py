@@ -24,7 +24,6 @@ from .stores import contents
 def test_first_run_writes_requests_and_second_run_takes_the_certificates(
     folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """The first leaves requests and says what each asks for; keys stay in the store until they are used."""
     planned_generation(folder)
     root = Store.beside(folder).root
     assert not root.exists()
@@ -79,7 +78,6 @@ def test_used_certificate_is_not_reused_after_a_killed_run(
 def test_changed_names_need_new_requests(
     folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
-    """A name more in the inventory: what was signed for less is of an earlier request."""
     refusal(folder, Refused)
     sign_requests(folder, ca, peer_ca)
     more = replace(folder, pki=replace(folder.pki, names=("etcd.example",)))
@@ -93,7 +91,6 @@ def test_changed_names_need_new_requests(
 def test_all_wrong_certificates_are_reported_together(
     folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
-    """Signed by the other CA, or no certificate at all: exit 2, and nothing is saved."""
     refusal(folder, Refused)
     sign_requests(folder, peer_ca, ca)
     requests = Store.beside(folder).root / "requests"
@@ -109,7 +106,6 @@ def test_all_wrong_certificates_are_reported_together(
 def test_a_missing_intermediate_is_appended(
     folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """Where each answer is a leaf alone, as DER: what is named is appended as PEM."""
     refusal(folder, Refused)
     requests = Store.beside(folder).root / "requests"
     for csr in requests.glob("*.csr"):
@@ -125,7 +121,6 @@ def test_a_missing_intermediate_is_appended(
 
 
 def test_private_keys_are_only_in_the_pending_folder(folder: ClusterSpec, tmp_path: Path) -> None:
-    """Not in the folder that goes to the CA, whatever it is called."""
     refusal(folder, Refused)
     root = Store.beside(folder).root
     for path, content in contents(tmp_path).items():
@@ -139,7 +134,6 @@ def test_private_keys_are_only_in_the_pending_folder(folder: ClusterSpec, tmp_pa
 def test_application_certificate_is_signed_by_the_external_ca(
     folder: ClusterSpec, commanded: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
-    """By the command at once; through the folder in two runs, and its request is gone then."""
     wanted, now = IssueOptions("app", "", "client", "", 30), datetime.now(UTC)
     deploy(commanded)
     handed = issue(commanded, wanted, now)

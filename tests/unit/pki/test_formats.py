@@ -61,7 +61,6 @@ def trusting(*roots: openssl.Made) -> Request:
 def test_every_certificate_format_gives_the_same_pem_chain(
     form: str, asked: KeyedCsr, tmp_path: Path
 ) -> None:
-    """What comes of it is the same: the leaf, then its intermediate, PEM."""
     root = openssl.root(tmp_path, "root")
     signer = openssl.below(root, tmp_path, "signer")
     leaf = openssl.sign(signer, asked.csr, tmp_path)
@@ -72,7 +71,6 @@ def test_every_certificate_format_gives_the_same_pem_chain(
 
 
 def test_a_missing_intermediate_is_named(asked: KeyedCsr, tmp_path: Path) -> None:
-    """Of two, the one that lacks; with both appended the answer is taken."""
     root = openssl.root(tmp_path, "root")
     middle = openssl.below(root, tmp_path, "middle")
     signer = openssl.below(middle, tmp_path, "signer")
@@ -103,7 +101,6 @@ def test_of_two_issuers_the_first_is_followed(asked: KeyedCsr, tmp_path: Path) -
 
 
 def test_pkcs12_file_is_refused_with_a_working_conversion_command(tmp_path: Path) -> None:
-    """With the line that makes certificates of it, which works."""
     ca = openssl.root(tmp_path, "ca")
     packed = tmp_path / "app.p12"
     words = ("-export", "-in", ca.certificate, "-inkey", ca.key, "-passout", "pass:x", "-out", packed)

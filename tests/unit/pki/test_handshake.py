@@ -43,7 +43,6 @@ def shake(tmp_path: Path) -> Shake:
 
 @pytest.mark.parametrize("name", ["localhost", "127.0.0.1", "::1", "n1", "10.0.0.1", "n1.example"])
 def test_etcdctl_reaches_the_server_by_each_name(separate: Generation, shake: Shake, name: str) -> None:
-    """Every name of the node is accepted with the client certificate of either node."""
     server = separate.credential("n1", Kind.SERVER)
     seen = shake(server, separate.ca_bundle, name, separate.client("n2"), separate.ca_bundle)
     assert seen == ("etcd-server-n1", "etcdctl-n2")
@@ -51,21 +50,18 @@ def test_etcdctl_reaches_the_server_by_each_name(separate: Generation, shake: Sh
 
 @pytest.mark.parametrize("name", ["n2", "fd00::2", "10.0.0.2", "n3.example"])
 def test_one_node_cannot_pose_as_another(separate: Generation, shake: Shake, name: str) -> None:
-    """A node's certificate carries its own names only."""
     server = separate.credential("n1", Kind.SERVER)
     with pytest.raises(ssl.SSLCertVerificationError, match=r"mismatch|not valid for"):
         shake(server, separate.ca_bundle, name, separate.client("n1"), separate.ca_bundle)
 
 
 def test_client_without_a_certificate_is_refused(separate: Generation, shake: Shake) -> None:
-    """The client port demands one."""
     server = separate.credential("n1", Kind.SERVER)
     with pytest.raises(ssl.SSLError, match=r"(?i)peer.did.not.return.a.certificate"):
         shake(server, separate.ca_bundle, "n1", None, separate.ca_bundle)
 
 
 def test_peers_talk_in_both_directions(separate: Generation, shake: Shake) -> None:
-    """Each peer certificate serves and dials."""
     one, two = (separate.credential(node, Kind.PEER) for node in ("n1", "n2"))
     there = shake(one, separate.peer_ca_bundle, "10.0.0.1", two, separate.peer_ca_bundle)
     back = shake(two, separate.peer_ca_bundle, "fd00::2", one, separate.peer_ca_bundle)
@@ -74,28 +70,24 @@ def test_peers_talk_in_both_directions(separate: Generation, shake: Shake) -> No
 
 @pytest.mark.parametrize("kind", [Kind.CLIENT, Kind.SERVER])
 def test_the_peer_port_refuses_the_client_ca(separate: Generation, shake: Shake, kind: Kind) -> None:
-    """Who may read keys may not speak raft."""
     peer, stranger = separate.credential("n1", Kind.PEER), separate.credential("n2", kind)
     with pytest.raises(ssl.SSLCertVerificationError):
         shake(peer, separate.peer_ca_bundle, "10.0.0.1", stranger, separate.peer_ca_bundle)
 
 
 def test_the_client_port_refuses_the_peer_ca(separate: Generation, shake: Shake) -> None:
-    """A stolen peer key does not read the data by the front door."""
     server, peer = separate.credential("n1", Kind.SERVER), separate.credential("n2", Kind.PEER)
     with pytest.raises(ssl.SSLCertVerificationError):
         shake(server, separate.ca_bundle, "n1", peer, separate.ca_bundle)
 
 
 def test_an_etcdctl_certificate_cannot_serve(separate: Generation, shake: Shake) -> None:
-    """Its usage is that of a client only."""
     client = separate.client("n1")
     with pytest.raises(ssl.SSLCertVerificationError, match="purpose"):
         shake(client, separate.ca_bundle, "n1", client, separate.ca_bundle)
 
 
 def test_certificate_of_another_cluster_is_refused(separate: Generation, shake: Shake) -> None:
-    """Two clusters of the same name and addresses do not trust each other."""
     other = _generation()
     with pytest.raises(ssl.SSLCertVerificationError):
         shake(
@@ -108,7 +100,6 @@ def test_certificate_of_another_cluster_is_refused(separate: Generation, shake: 
 
 
 def test_shared_ca_gives_equal_client_and_peer_bundles(shake: Shake) -> None:
-    """`peer_ca: same` gives two equal bundles."""
     shared = _generation(PkiSpec(peer_ca="same"))
     assert shared.ca_bundle == shared.peer_ca_bundle
     peer, client = shared.credential("n1", Kind.PEER), shared.client("n2")
@@ -117,7 +108,6 @@ def test_shared_ca_gives_equal_client_and_peer_bundles(shake: Shake) -> None:
 
 @pytest.mark.parametrize("key", ["ecdsa-p384", "rsa-2048"])
 def test_handshake_works_with_other_key_types(shake: Shake, key: str) -> None:
-    """The inventory's key type is the CAs' and the leaves'."""
     other = _generation(PkiSpec(key="ecdsa-p384" if key == "ecdsa-p384" else "rsa-2048"))
     assert {leaf.key_type for leaf in other.leaves.values()} == {key}
     shake(other.credential("n1", Kind.SERVER), other.ca_bundle, "n1", other.client("n1"), other.ca_bundle)

@@ -104,7 +104,6 @@ def test_ca_keys_in_every_format_are_imported(form: str, shared: ClusterSpec, tm
 
 
 def test_an_intermediate_signs_and_the_root_is_trusted(cluster: ClusterSpec, tmp_path: Path) -> None:
-    """Leaves carry the intermediates, in any order of the file given; only the root is in the bundle."""
     root = openssl.root(tmp_path, "root", kind="rsa")
     middle = openssl.below(root, tmp_path, "middle")
     signer = openssl.below(
@@ -156,7 +155,6 @@ def test_kubeadm_and_cfssl_cas_are_imported(cluster: ClusterSpec, tmp_path: Path
 def test_reimporting_a_ca_changes_nothing_and_a_different_ca_is_refused(
     shared: ClusterSpec, tmp_path: Path
 ) -> None:
-    """The same CA is no change; another one is a task of its own."""
     one, two = openssl.root(tmp_path, "one"), openssl.root(tmp_path, "two")
     assert init(shared, f"{one.certificate},{one.key}", dry_run=True).done
     assert not Store.beside(shared).root.exists()
@@ -171,14 +169,12 @@ def test_reimporting_a_ca_changes_nothing_and_a_different_ca_is_refused(
 
 
 def test_deploy_uses_the_cas_created_by_init(cluster: ClusterSpec) -> None:
-    """Without an import both CAs are made here."""
     result = init(cluster, "")
     assert [line.rpartition("created")[1] for line in result.done] == ["created"] * 2
     assert deployed(cluster).authorities.client.common_name == result.authorities.client.common_name
 
 
 def test_a_ca_that_ends_soon_is_taken_with_a_warning(shared: ClusterSpec, tmp_path: Path) -> None:
-    """Leaves are cut to its end; that is no mistake, but told."""
     root = openssl.root(tmp_path, "root")
     signer = openssl.below(root, tmp_path, "signer", days=30)
     result = init(shared, f"{signer.chain},{signer.key}")
@@ -200,7 +196,6 @@ UNFIT = {
 
 @pytest.mark.parametrize("said", UNFIT)
 def test_an_unfit_ca_is_refused(said: str, shared: ClusterSpec, tmp_path: Path) -> None:
-    """For what would only show when members refuse each other."""
     ca = openssl.root(tmp_path, "unfit", extensions=UNFIT[said])
     assert said in refused(shared, f"{ca.certificate},{ca.key}")
 
@@ -211,7 +206,6 @@ def test_an_unfit_ca_is_refused(said: str, shared: ClusterSpec, tmp_path: Path) 
 def test_unsupported_key_type_is_refused_with_the_supported_types(
     kind: str, said: str, shared: ClusterSpec, tmp_path: Path
 ) -> None:
-    """With those that are."""
     ca = openssl.root(tmp_path, "odd", kind=kind)
     message = refused(shared, f"{ca.certificate},{ca.key}")
     assert said in message
@@ -219,7 +213,6 @@ def test_unsupported_key_type_is_refused_with_the_supported_types(
 
 
 def test_all_problems_of_both_cas_are_reported_together(cluster: ClusterSpec, tmp_path: Path) -> None:
-    """Of both CAs, in one message."""
     one = openssl.root(tmp_path, "one", extensions="basicConstraints=CA:FALSE\nkeyUsage=cRLSign\n")
     other = openssl.key(tmp_path / "other.key")
     message = refused(cluster, f"{one.certificate},{other}", f"{tmp_path}/none.crt,{one.certificate}")
@@ -231,7 +224,6 @@ def test_all_problems_of_both_cas_are_reported_together(cluster: ClusterSpec, tm
 
 
 def test_chains_are_checked(shared: ClusterSpec, tmp_path: Path) -> None:
-    """Up to the root, and what it allows below itself; a stranger in the file is named."""
     root = openssl.root(tmp_path, "root", extensions=openssl.CA.replace("TRUE", "TRUE,pathlen:0"))
     signer = openssl.below(root, tmp_path, "signer")
     stranger = openssl.root(tmp_path, "stranger")
@@ -271,7 +263,6 @@ def test_a_weak_signature_below_the_root_is_refused(shared: ClusterSpec, tmp_pat
 
 
 def test_an_expired_and_a_future_ca_are_refused(shared: ClusterSpec, tmp_path: Path) -> None:
-    """By this computer's clock; every certificate of the chain counts."""
     signer = openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer", days=-1)
     said = refused(shared, f"{signer.chain},{signer.key}")
     assert "'signer' expired on" in said
@@ -287,7 +278,6 @@ def test_an_expired_and_a_future_ca_are_refused(shared: ClusterSpec, tmp_path: P
 
 @pytest.mark.parametrize("form", ["PKCS#8, encrypted", "PKCS#1, encrypted as of old"])
 def test_wrong_or_unavailable_passphrase_is_reported(form: str, shared: ClusterSpec, tmp_path: Path) -> None:
-    """And so is one that nobody can be asked for."""
     kind, written = FORMS[form]
     ca = openssl.root(tmp_path, "theirs", kind=kind)
     key = written(ca.key)
@@ -298,7 +288,6 @@ def test_wrong_or_unavailable_passphrase_is_reported(form: str, shared: ClusterS
 
 
 def test_flags_that_contradict_the_inventory_are_refused(shared: ClusterSpec, tmp_path: Path) -> None:
-    """A CA for peers, where they share one; a value that is no pair of files."""
     ca = openssl.root(tmp_path, "ca")
     pair = f"{ca.certificate},{ca.key}"
     assert "clients and peers share one CA" in refused(shared, pair, pair)

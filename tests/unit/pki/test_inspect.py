@@ -29,7 +29,6 @@ def _reasons(*asked) -> list[str]:
 
 
 def test_leaf_is_read_back_with_the_values_of_its_profile() -> None:
-    """Reading gives back what was issued."""
     leaf = _leaf()
     assert leaf.subject == "etcd-server-n1"
     assert leaf.issuer == CA.common_name
@@ -43,14 +42,12 @@ def test_leaf_is_read_back_with_the_values_of_its_profile() -> None:
 
 
 def test_days_left_turn_negative_after_the_end() -> None:
-    """An expired certificate never shows as having a day left."""
     leaf = _leaf()
     assert leaf.days_left(leaf.not_after - timedelta(hours=1)) == 0
     assert leaf.days_left(leaf.not_after + timedelta(seconds=1)) == -1
 
 
 def test_good_leaf_needs_no_renewal() -> None:
-    """Nothing changed, nothing is renewed; common name and lifetime alone are no reason."""
     assert _reasons(_leaf(), PROFILE, CA, NOW) == []
     assert _reasons(_leaf(), replace(PROFILE, common_name="x", days=10), CA, NOW) == []
 
@@ -65,18 +62,15 @@ def test_good_leaf_needs_no_renewal() -> None:
     ],
 )
 def test_changed_profile_is_a_reason_to_renew(profile: Profile, reason: str) -> None:
-    """The reason says what differs."""
     assert _reasons(_leaf(), profile, CA, NOW) == [reason]
 
 
 def test_changed_issuer_is_a_reason_to_renew() -> None:
-    """Even one of the same subject; both names are said."""
     new = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
     assert _reasons(_leaf(), PROFILE, new, NOW) == [f"issuer changed: {CA.common_name} → {new.common_name}"]
 
 
 def test_leaf_is_due_when_expired_or_within_the_renewal_window() -> None:
-    """Without a window only the end itself counts."""
     leaf, later = _leaf(), NOW + timedelta(days=80)
     assert _reasons(leaf, PROFILE, CA, later) == []
     assert _reasons(leaf, PROFILE, CA, later, timedelta(days=30)) == ["expires in 10 days, on 2030-08-15"]
@@ -90,13 +84,11 @@ def test_leaf_that_expires_with_its_ca_is_not_renewed() -> None:
 
 
 def test_mismatched_key_is_a_reason_to_renew() -> None:
-    """A certificate beside another one's key cannot serve."""
     leaf = read_leaf(CA.issue(PROFILE, NOW).certificate_pem, key_pem(new_key("ecdsa-p256")))
     assert _reasons(leaf, PROFILE, CA, NOW) == ["its key belongs to another certificate"]
 
 
 def test_all_reasons_to_renew_are_returned_together() -> None:
-    """An operator sees everything that is wrong, not the first thing."""
     new = Authority.create("other", "ecdsa-p256", 3650, NOW)
     wish = replace(PROFILE, dns=(), key="ecdsa-p384")
     assert len(why_renew(_leaf(), wish, new, NOW + timedelta(days=91))) == 4
@@ -112,13 +104,11 @@ def test_garbage_is_a_value_error(garbage: bytes) -> None:
 
 
 def test_a_leaf_is_no_ca() -> None:
-    """Only basic constraints make one."""
     assert is_ca(CA.parsed)
     assert not is_ca(_leaf().certificate)
 
 
 def test_expiring_and_expired_are_distinct_causes() -> None:
-    """Code asks for that: what has expired is not expiring as well."""
     wish = replace(PROFILE, key="ecdsa-p384")
     soon, late = (why_renew(_leaf(), wish, CA, NOW + timedelta(days=days), None) for days in (80, 90))
     assert [reason.cause for reason in soon] == [Trigger.EXPIRING, Trigger.KEY_TYPE]

@@ -26,13 +26,11 @@ def _profiles(node: NodeSpec, pki: PkiSpec | None = None) -> dict[Kind, Profile]
 
 
 def test_a_server_answers_to_loopback_name_and_address() -> None:
-    """Whatever a client of this node dials stands in the server certificate, and nothing else."""
     names = _profiles(NODE)[Kind.SERVER].names
     assert names == {"localhost", "127.0.0.1", "::1", "kube-node1", "10.0.0.11"}
 
 
 def test_a_peer_has_no_loopback_names() -> None:
-    """Nobody outside can be mistaken for a peer on the same host."""
     assert _profiles(NODE)[Kind.PEER].names == {"kube-node1", "10.0.0.11"}
 
 
@@ -64,7 +62,6 @@ def test_behind_nat_both_addresses_are_named() -> None:
 
 
 def test_names_of_the_inventory_go_to_servers_and_peers_only() -> None:
-    """`names` and `pki.names` widen what is served; a client needs none of them."""
     profiles = _profiles(replace(NODE, names=("N1.Example.",)), PkiSpec(names=("etcd.svc", "10.9.9.9")))
     for kind in (Kind.SERVER, Kind.PEER):
         assert {"n1.example", "etcd.svc", "10.9.9.9"} <= profiles[kind].names
@@ -83,7 +80,6 @@ def test_wildcard_addresses_are_dropped_from_the_names() -> None:
 
 
 def test_an_ipv6_address_has_one_spelling() -> None:
-    """Two spellings and a scope are the same address: no reason for a new certificate."""
     assert split_names(["fd00:0:0::1", "FD00::1", "fd00::1%wg0"])[1] == (ipaddress.ip_address("fd00::1"),)
 
 
@@ -94,7 +90,6 @@ def test_an_international_name_becomes_ascii() -> None:
 
 @pytest.mark.parametrize("name", ["", "a b", "-a", "a-.b", "a..b", "https://a", "a:2379", "x" * 64, "*.*.a"])
 def test_a_name_no_certificate_can_hold_is_an_error(name: str) -> None:
-    """The message shows the name and the keys it can come from."""
     with pytest.raises(UsageError) as caught:
         split_names([name])
     assert repr(name) in caught.value.message
@@ -109,7 +104,6 @@ def test_node_name_that_is_not_a_host_name_is_left_out() -> None:
 
 @given(st.text(min_size=1, max_size=300))
 def test_any_member_name_gives_distinct_common_names_that_fit(name: str) -> None:
-    """Names of any length and script give at most 64 characters, told apart by a digest."""
     first, second = common_name("etcd-server", name), common_name("etcd-server", name + "x")
     assert len(first) <= 64
     assert len(second) <= 64
@@ -122,7 +116,6 @@ def test_any_member_name_gives_distinct_common_names_that_fit(name: str) -> None
 def test_names_are_split_into_dns_and_ip_without_duplicates(
     addresses: list[ipaddress.IPv4Address | ipaddress.IPv6Address], words: list[str]
 ) -> None:
-    """Whatever comes twice stands once; addresses never end up as DNS names."""
     texts = [*map(str, addresses), *words]
     dns, found = split_names(texts + texts)
     assert list(dns) == list(dict.fromkeys(words))

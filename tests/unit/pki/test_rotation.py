@@ -55,7 +55,6 @@ def states(store: Store, cluster: ClusterSpec, which: frozenset[Which] = rotatio
 def test_only_adjacent_rotation_states_trust_each_other(
     cluster: ClusterSpec, store: Store, pki: PkiSpec
 ) -> None:
-    """Members of one and members of the next take each other's leaves; of any others not."""
     cluster = replace(cluster, pki=pki)
     if pki == SAME:
         store = Store(store.root.parent / "same")
@@ -81,7 +80,6 @@ def test_only_adjacent_rotation_states_trust_each_other(
 
 
 def test_old_and_new_cas_are_known_in_every_rotation_state(cluster: ClusterSpec, store: Store) -> None:
-    """The old and the new CAs are known in every state of a rotation, and in none else."""
     before, both, new, last, after = states(store, cluster)
     for state in (both, new, last):
         assert rotation.old_and_new(state) == (before.authorities, after.authorities)
@@ -100,7 +98,6 @@ def test_old_and_new_cas_are_known_in_every_rotation_state(cluster: ClusterSpec,
 def test_rotating_one_ca_leaves_the_other_ca_unchanged(
     cluster: ClusterSpec, store: Store, which: Which
 ) -> None:
-    """The other CA, its bundle and its leaves stay in every state."""
     every = states(store, cluster, frozenset((which,)))
     peers = which == "client"
     assert len({g.peer_ca_bundle if peers else g.ca_bundle for g in every}) == 1
@@ -112,7 +109,6 @@ def test_rotating_one_ca_leaves_the_other_ca_unchanged(
 
 
 def test_each_rotation_state_lists_its_changes(cluster: ClusterSpec, store: Store) -> None:
-    """In the words that a plan shows."""
     both = rotation.trust_both(held(store), cluster, NOW)
     assert (
         sum("(new, trusted in addition to the old one)" in line for line in both.news) == len(both.news) == 2
@@ -127,7 +123,6 @@ def test_each_rotation_state_lists_its_changes(cluster: ClusterSpec, store: Stor
 
 
 def test_advancing_without_a_rotation_is_an_error(store: Store) -> None:
-    """Nor before the first: only a rotation advances."""
     with pytest.raises(ValueError, match="no CA is being replaced"):
         rotation.advanced(held(store))
 
@@ -136,7 +131,6 @@ def test_advancing_without_a_rotation_is_an_error(store: Store) -> None:
     "pki", [PkiSpec(ca_days=100, leaf_days=90), replace(SAME, ca_days=100, leaf_days=90)]
 )
 def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pki: PkiSpec) -> None:
-    """Only the new ones are trusted, and every leaf is new; on disk as in memory."""
     cluster, store = replace(cluster, pki=pki), Store(store.root.parent / "short")
     store.save(store.prepare(cluster, NOW))
     before, late = held(store), NOW + timedelta(days=101)
@@ -169,7 +163,6 @@ def aging(cluster: ClusterSpec, store: Store, which: Which) -> tuple[ClusterSpec
 def test_replacing_expired_cas_reuses_the_ca_of_a_started_rotation(
     cluster: ClusterSpec, store: Store, which: Which
 ) -> None:
-    """And the CA that it left alone is replaced as well where it has ended too."""
     cluster, store, late = aging(cluster, store, which)
     before = held(store)
     assert before.rotation is not None
@@ -186,7 +179,6 @@ def test_replacing_expired_cas_reuses_the_ca_of_a_started_rotation(
 def test_valid_ca_is_kept_when_the_other_ca_has_expired(
     cluster: ClusterSpec, store: Store, which: Which
 ) -> None:
-    """The one that was replaced in time stays."""
     cluster, store, late = aging(cluster, store, which)
     for _ in range(3):
         store.save(renewed(rotation.advanced(held(store)), cluster, NOW + timedelta(days=51)))
@@ -200,7 +192,6 @@ def test_valid_ca_is_kept_when_the_other_ca_has_expired(
 
 
 def test_rotation_state_round_trips_through_the_store(cluster: ClusterSpec, store: Store) -> None:
-    """The CAs on their way in or out with their keys, each in a directory that stays."""
     both = rotation.trust_both(held(store), cluster, NOW)
     store.save(both)
     again = held(store)
@@ -234,7 +225,6 @@ def rewrite(store: Store, change: Callable[[dict[str, object]], None]) -> None:
 def test_a_damaged_state_is_named(
     cluster: ClusterSpec, store: Store, change: Callable[[dict[str, object]], None]
 ) -> None:
-    """Wrong usage, with the file; never taken for no rotation."""
     store.save(rotation.trust_both(held(store), cluster, NOW))
     rewrite(store, change)
     with pytest.raises(UsageError, match=r"generation\.json is damaged"):
@@ -242,7 +232,6 @@ def test_a_damaged_state_is_named(
 
 
 def test_cas_of_a_rotation_that_are_gone_are_named(cluster: ClusterSpec, store: Store) -> None:
-    """Another number, or a directory that was lost."""
     store.save(rotation.trust_both(held(store), cluster, NOW))
     rewrite(store, lambda found: found.update(other="0009"))
     with pytest.raises(UsageError, match=r"ca/0009/ca\.crt is missing"):
@@ -250,7 +239,6 @@ def test_cas_of_a_rotation_that_are_gone_are_named(cluster: ClusterSpec, store: 
 
 
 def test_former_returns_the_previous_state_which_can_be_saved(cluster: ClusterSpec, store: Store) -> None:
-    """Is the newest older one with other certificates; saved, it is a state of its own."""
     with pytest.raises(Refused, match="has no earlier certificates"):
         store.former()
     first, both, new, *_ = states(store, cluster)
@@ -265,7 +253,6 @@ def test_former_returns_the_previous_state_which_can_be_saved(cluster: ClusterSp
 
 
 def test_former_does_not_go_back_past_a_destroy(cluster: ClusterSpec, store: Store) -> None:
-    """Another token: those certificates were another cluster's."""
     store.save(held(store).with_new_token())
     with pytest.raises(Refused, match="generation 0001 belongs to a cluster that has been destroyed"):
         store.former()
@@ -274,7 +261,6 @@ def test_former_does_not_go_back_past_a_destroy(cluster: ClusterSpec, store: Sto
 
 
 def test_rollback_is_refused_after_another_run_changed_the_store(cluster: ClusterSpec, store: Store) -> None:
-    """Two runs at once: the second starts again from what is there."""
     store.save(renewed(rotation.trust_both(held(store), cluster, NOW), cluster, NOW))
     back = store.former()
     store.save(renewed(rotation.advanced(held(store)), cluster, NOW))
@@ -292,7 +278,6 @@ def _save_dying(store: Store, generation: Generation, change: int) -> int:
 def test_killed_save_leaves_the_old_or_the_new_rotation_state(
     cluster: ClusterSpec, store: Store, begun: int
 ) -> None:
-    """The one before or the new one, whole; and from there it goes on to the end."""
     cluster, outcomes = replace(cluster, nodes=NODES[:1]), set()
     for change in itertools.count():
         store = Store(store.root.parent / f"killed-{begun}-{change}")

@@ -64,7 +64,6 @@ def age(identity: Path) -> CaKeySpec:
 
 
 def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> None:
-    """Twice when it is new. Who looks, and a plan, are not asked; nothing lies in the clear."""
     sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
     person = PassphraseTypist()
     save(opened(sealed, person), sealed)
@@ -108,7 +107,6 @@ def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> No
 
 
 def test_placeholder_certificates_cannot_be_saved(cluster: ClusterSpec, age: CaKeySpec) -> None:
-    """What a plan was computed with is no certificate."""
     sealed = kept(cluster, age)
     save(opened(sealed), sealed)
     store = opened(sealed)
@@ -121,7 +119,6 @@ def test_placeholder_certificates_cannot_be_saved(cluster: ClusterSpec, age: CaK
 
 
 def test_a_new_passphrase_is_typed_twice_and_not_empty(cluster: ClusterSpec) -> None:
-    """Else no CA is made."""
     sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
     answers = itertools.cycle(["one", "two"])
     with pytest.raises(UsageError, match="the two passphrases differ"):
@@ -132,7 +129,6 @@ def test_a_new_passphrase_is_typed_twice_and_not_empty(cluster: ClusterSpec) -> 
 
 
 def test_passphrase_is_read_from_environment_or_file_descriptor(monkeypatch: pytest.MonkeyPatch) -> None:
-    """From the environment or a file descriptor, read once; what is not there is told."""
     monkeypatch.delenv("CA_PASSPHRASE", raising=False)
     with pytest.raises(UsageError, match=r"\$CA_PASSPHRASE, which is not set"):
         Passphrase("env:CA_PASSPHRASE").get("of x")
@@ -165,7 +161,6 @@ def test_file_descriptor_not_open_at_startup_is_never_read(tmp_path: Path) -> No
 
 
 def test_write_only_or_empty_file_descriptor_is_a_usage_error() -> None:
-    """The writing end of a pipe; one from which nothing comes at the moment gives an empty passphrase."""
     reader, writer = os.pipe()
     with pytest.raises(UsageError, match=f"file descriptor {writer}: it is open for writing only"):
         Passphrase(f"fd:{writer}").get("of x")
@@ -177,7 +172,6 @@ def test_write_only_or_empty_file_descriptor_is_a_usage_error() -> None:
 
 
 def test_missing_passphrase_names_the_setting_or_flag(monkeypatch: pytest.MonkeyPatch) -> None:
-    """It names the key of the inventory, or the flag, that says where it comes from."""
     monkeypatch.delenv("NOPE", raising=False)
     for given in (Passphrase(), Passphrase("env:NOPE")):
         with pytest.raises(UsageError) as caught:
@@ -189,7 +183,6 @@ def test_missing_passphrase_names_the_setting_or_flag(monkeypatch: pytest.Monkey
 
 
 def test_file_path_as_recipient_is_refused_with_a_hint(tmp_path: Path) -> None:
-    """Its content is wanted; what else is none is told what one is."""
     public = tmp_path / "id.pub"
     public.write_text("ssh-ed25519 AAAA")
     with pytest.raises(UsageError) as caught:
@@ -202,7 +195,6 @@ def test_file_path_as_recipient_is_refused_with_a_hint(tmp_path: Path) -> None:
 
 
 def test_passphrase_encryption_has_a_work_factor_above_10(monkeypatch: pytest.MonkeyPatch) -> None:
-    """More than age ever takes for too little; with the right one it opens."""
     monkeypatch.setattr(pyrage.passphrase, "encrypt", age_file.REAL)
     monkeypatch.setattr(keyring, "SEALINGS", 1)
     sealed = encrypt(Secret(b"a key"), Secret(b"correct horse"))
@@ -217,7 +209,6 @@ def test_passphrase_encryption_has_a_work_factor_above_10(monkeypatch: pytest.Mo
 def test_encryption_is_retried_for_a_higher_work_factor(
     monkeypatch: pytest.MonkeyPatch, found: tuple[int, ...], kept: int, left: int
 ) -> None:
-    """It takes itself for a slow one, and so little work for enough: it is asked again, and the best is kept."""
     files = [b"age-encryption.org/v1\n-> scrypt salt %d\nkey\n" % work for work in found]
     monkeypatch.setattr(pyrage.passphrase, "encrypt", lambda content, passphrase: files.pop(0))
     assert keyring.work_factor(encrypt(Secret(b"a key"), Secret(b"horse"))) == kept
@@ -228,7 +219,6 @@ def test_encryption_is_retried_for_a_higher_work_factor(
 def test_excessive_work_error_is_retried_then_reported_as_busy(
     monkeypatch: pytest.MonkeyPatch, busy: int
 ) -> None:
-    """It tries again, and says in the end what is the matter."""
     monkeypatch.setattr(keyring, "PAUSE", 0.0)
     answers = [pyrage.DecryptError("Excessive work parameter for passphrase.")] * busy
 
@@ -249,7 +239,6 @@ def test_excessive_work_error_is_retried_then_reported_as_busy(
 def test_only_the_matching_age_identity_decrypts_the_ca_key(
     cluster: ClusterSpec, age: CaKeySpec, tmp_path: Path
 ) -> None:
-    """Nothing is saved that the identity would not open: it is tried first."""
     sealed = kept(cluster, age)
     save(opened(sealed), sealed)
     save(opened(sealed), sealed, ALL)
@@ -269,7 +258,6 @@ def test_only_the_matching_age_identity_decrypts_the_ca_key(
 
 
 def test_encrypted_key_of_another_ca_is_refused(cluster: ClusterSpec, age: CaKeySpec) -> None:
-    """It opens, but it is not the key of this CA: known only now."""
     sealed = kept(cluster, age)
     save(opened(sealed), sealed)
     folder = Store.beside(sealed).root / "ca/0001"
@@ -285,7 +273,6 @@ def reinit(cluster: ClusterSpec, person: Callable[[str], Secret] | None = None) 
 
 
 def test_certs_init_changes_key_protection_and_keeps_the_cas(cluster: ClusterSpec, age: CaKeySpec) -> None:
-    """The certificates stay; of every key there is one file, as the inventory says."""
     cluster = kept(cluster, CaKeySpec(), peer_ca="same")
     save(opened(cluster), cluster)
     before = opened(cluster).load()
@@ -311,7 +298,6 @@ def test_certs_init_changes_key_protection_and_keeps_the_cas(cluster: ClusterSpe
 
 
 def test_sealing_killed_anywhere_loses_no_key(cluster: ClusterSpec, age: CaKeySpec) -> None:
-    """Each key is there, plain or sealed, at every moment; the next run finishes."""
     sealed = kept(cluster, age)
     for change in itertools.count():
         cluster = replace(cluster, name=f"killed-{change}")
@@ -331,7 +317,6 @@ def test_sealing_killed_anywhere_loses_no_key(cluster: ClusterSpec, age: CaKeySp
 
 
 def test_key_protection_that_differs_from_the_inventory_gives_a_warning(cluster: ClusterSpec) -> None:
-    """The inventory was edited, and `certs.init` not run since; where all is as it says, nothing is told."""
     plain = kept(cluster, CaKeySpec(), peer_ca="same")
     sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
     assert protection_warnings(Store.beside(sealed)) == ()
@@ -350,7 +335,6 @@ def test_key_protection_that_differs_from_the_inventory_gives_a_warning(cluster:
 
 
 def test_unreadable_encrypted_key_gives_a_warning(cluster: ClusterSpec) -> None:
-    """Whoever only looks goes on."""
     sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
     save(opened(sealed, PassphraseTypist()), sealed)
     path = Store.beside(sealed).root / "ca/0001/ca.key.age"

@@ -25,7 +25,6 @@ from .stores import NODES, NOW, before_each_change, contents
 
 
 def test_first_prepare_issues_and_lists_all_certificates(cluster: ClusterSpec) -> None:
-    """Two CAs and three leaves a node, a line each, and nothing on the disk before `save`."""
     generation = Store.beside(cluster).prepare(cluster, NOW)
     assert re.fullmatch(r"CA 'demo etcd CA \w{8}' \(new, valid until 2040-05-14\)", generation.news[0])
     assert re.fullmatch(r"CA 'demo etcd peer CA \w{8}' \(new, valid until 2040-05-14\)", generation.news[1])
@@ -39,7 +38,6 @@ def test_first_prepare_issues_and_lists_all_certificates(cluster: ClusterSpec) -
 
 
 def test_saved_generation_loads_unchanged(cluster: ClusterSpec) -> None:
-    """Certificates, keys, bundles and the token come back byte for byte."""
     store = Store.beside(cluster)
     made = store.prepare(cluster, NOW)
     store.save(made)
@@ -55,7 +53,6 @@ def test_saved_generation_loads_unchanged(cluster: ClusterSpec) -> None:
 
 
 def test_second_prepare_issues_and_writes_nothing(store: Store, cluster: ClusterSpec) -> None:
-    """Same serials, same token; saving writes not a byte."""
     before, again = contents(store.root), store.prepare(cluster, NOW + timedelta(days=200))
     assert again.issued == ()
     store.save(again)
@@ -63,8 +60,6 @@ def test_second_prepare_issues_and_writes_nothing(store: Store, cluster: Cluster
 
 
 def test_preparing_touches_nothing(store: Store, cluster: ClusterSpec) -> None:
-    """A plan that would issue everything anew changes neither content nor time of any file."""
-
     def stamps() -> dict[Path, int]:
         return {path: path.lstat().st_mtime_ns for path in (store.root, *store.root.rglob("*"))}
 
@@ -83,7 +78,6 @@ def test_a_node_gets_exactly_its_files(store: Store, cluster: ClusterSpec) -> No
 
 
 def test_no_ca_key_ever_goes_to_a_node(store: Store, cluster: ClusterSpec) -> None:
-    """Neither the CAs' keys nor those of another node are in what a node gets."""
     generation = store.prepare(cluster, NOW)
     ca_keys = [path.read_bytes() for path in store.root.glob("ca/*/*.key")]
     assert len(ca_keys) == 2
@@ -104,7 +98,6 @@ def test_no_ca_key_ever_goes_to_a_node(store: Store, cluster: ClusterSpec) -> No
 
 
 def test_changed_names_renew_exactly_the_leaves_concerned(store: Store, cluster: ClusterSpec) -> None:
-    """The others keep their serial and key."""
     changed = replace(NODES[1], names=("n2.example",))
     later = replace(cluster, nodes=(NODES[0], changed, NODES[2]))
     before, after = store.prepare(cluster, NOW), store.prepare(later, NOW)
@@ -119,7 +112,6 @@ def test_changed_names_renew_exactly_the_leaves_concerned(store: Store, cluster:
 
 
 def test_a_new_node_is_signed_by_the_ca_that_is_there(store: Store, cluster: ClusterSpec) -> None:
-    """Adding a member makes no CA and no token."""
     before = store.load()
     bigger = replace(cluster, nodes=(*NODES, NodeSpec("n4", "n4", address="10.0.0.4")))
     after = store.prepare(bigger, NOW)
@@ -132,7 +124,6 @@ def test_a_new_node_is_signed_by_the_ca_that_is_there(store: Store, cluster: Clu
 
 
 def test_removing_a_node_issues_no_certificates(store: Store, cluster: ClusterSpec) -> None:
-    """Its certificates go when something else changes."""
     smaller = replace(cluster, nodes=NODES[:2])
     assert store.prepare(smaller, NOW).issued == ()
     store.save(store.prepare(replace(smaller, pki=PkiSpec(names=("x.example",))), NOW))
@@ -140,7 +131,6 @@ def test_removing_a_node_issues_no_certificates(store: Store, cluster: ClusterSp
 
 
 def test_only_the_selected_kinds_and_nodes_are_renewed(store: Store, cluster: ClusterSpec) -> None:
-    """Kinds and nodes narrow what is looked at; the rest stays and is still shipped."""
     later = replace(cluster, pki=PkiSpec(names=("x.example",)))
     after = store.prepare(later, NOW, Due(kinds=(Kind.PEER,), only=["n3"]))
     assert after.news == ("peer certificate for n3 (names changed: +x.example)",)
@@ -148,14 +138,12 @@ def test_only_the_selected_kinds_and_nodes_are_renewed(store: Store, cluster: Cl
 
 
 def test_a_leaf_never_issued_is_refused_by_name(cluster: ClusterSpec) -> None:
-    """What was left out by `only` cannot be shipped by mistake."""
     generation = Store.beside(cluster).prepare(cluster, NOW, Due(only=["n1"]))
     with pytest.raises(Refused, match="no server certificate for n2"):
         generation.node_files("n2")
 
 
 def test_expired_leaves_are_replaced_and_ending_ones_on_demand(store: Store, cluster: ClusterSpec) -> None:
-    """deploy leaves an ending certificate alone; a window takes it in."""
     late = NOW + timedelta(days=360)
     assert store.prepare(cluster, late).issued == ()
     assert len(store.prepare(cluster, late, Due(within=timedelta(days=30))).news) == 9
@@ -164,13 +152,11 @@ def test_expired_leaves_are_replaced_and_ending_ones_on_demand(store: Store, clu
 
 
 def test_leaf_shortened_to_the_ca_expiry_is_reported(store: Store, cluster: ClusterSpec) -> None:
-    """A CA of ten years signs no full year in its tenth."""
     line = store.prepare(cluster, NOW + timedelta(days=3500)).news[0]
     assert line.endswith("(expired on 2031-05-17; valid only until 2040-05-14, when its CA expires)")
 
 
 def test_expired_ca_is_refused_with_a_hint_to_rotate(store: Store, cluster: ClusterSpec) -> None:
-    """No new CA is made under a running cluster."""
     with pytest.raises(Refused, match=r"expired on 2040-05-14") as caught:
         store.prepare(cluster, NOW + timedelta(days=3651))
     assert "rotate-certs --ca" in caught.value.hint
@@ -187,7 +173,6 @@ def test_the_peer_ca_of_a_cluster_cannot_be_switched(cluster: ClusterSpec, first
 
 
 def test_a_new_token_is_a_change_and_keeps_the_cas(store: Store, cluster: ClusterSpec) -> None:
-    """A cluster that starts over after destroy has its CAs and nothing else of the former one's."""
     before = store.prepare(cluster, NOW)
     store.save(before.with_new_token())
     held, after = store.load(), store.prepare(cluster, NOW)
@@ -199,7 +184,6 @@ def test_a_new_token_is_a_change_and_keeps_the_cas(store: Store, cluster: Cluste
 
 
 def test_only_the_last_four_generations_are_kept(store: Store, cluster: ClusterSpec) -> None:
-    """Three ways back, and no heap of old keys."""
     for number in range(5):
         store.save(store.prepare(replace(cluster, pki=PkiSpec(names=(f"x{number}.example",))), NOW))
     names = sorted(path.name for path in (store.root / "generations").iterdir())
@@ -209,7 +193,6 @@ def test_only_the_last_four_generations_are_kept(store: Store, cluster: ClusterS
 
 
 def test_a_state_that_another_run_changed_is_refused(store: Store, cluster: ClusterSpec) -> None:
-    """The second of two that prepared from one state starts again."""
     wish = replace(cluster, pki=PkiSpec(names=("x.example",)))
     one, two = store.prepare(wish, NOW), store.prepare(wish, NOW)
     store.save(one)
@@ -220,7 +203,6 @@ def test_a_state_that_another_run_changed_is_refused(store: Store, cluster: Clus
 
 @pytest.mark.parametrize("umask", [0o000, 0o022, 0o077, 0o277])
 def test_files_are_private_whatever_the_umask(cluster: ClusterSpec, umask: int) -> None:
-    """0700 and 0600, up to the directory of all clusters."""
     store, before = Store.beside(cluster), os.umask(umask)
     try:
         store.save(store.prepare(cluster, NOW))
@@ -232,7 +214,6 @@ def test_files_are_private_whatever_the_umask(cluster: ClusterSpec, umask: int) 
 
 
 def test_no_key_is_ever_open_even_for_an_instant(cluster: ClusterSpec) -> None:
-    """At each single change under umask 000, whatever lies on the disk is already private."""
     seen: list[Path] = []
 
     def look(_: str) -> None:
@@ -254,7 +235,6 @@ def test_no_key_is_ever_open_even_for_an_instant(cluster: ClusterSpec) -> None:
 
 
 def test_files_are_synced_before_the_current_link_is_switched(cluster: ClusterSpec) -> None:
-    """Each file and directory is synced before a rename can make it visible."""
     log: list[str] = []
     root = Store.beside(cluster).root
     store = Store(root)
@@ -274,7 +254,6 @@ def test_files_are_synced_before_the_current_link_is_switched(cluster: ClusterSp
 
 @pytest.mark.parametrize("name", ["../n1", "a/b", ".hidden", "ca.crt"])
 def test_node_name_that_is_unsafe_as_a_path_is_refused(cluster: ClusterSpec, name: str) -> None:
-    """Whatever passes elsewhere for a member name is not used as a path."""
     store = Store.beside(cluster)
     generation = store.prepare(replace(cluster, nodes=(replace(NODES[0], name=name),)), NOW)
     with pytest.raises(UsageError, match="cannot be used as a folder name"):

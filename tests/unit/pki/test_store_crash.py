@@ -38,7 +38,6 @@ def _save_dying(store: Store, cluster: ClusterSpec, change: int) -> int:
 
 @pytest.mark.long
 def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: ClusterSpec) -> None:
-    """A CA that reached the disk is used, never replaced; nothing half done is left."""
     certs = Store.beside(cluster).root.parent
     first = Store(certs / "first").prepare(cluster, NOW)
     for change in itertools.count():
@@ -58,7 +57,6 @@ def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: Clust
 
 
 def test_a_later_save_killed_anywhere_leaves_the_old_state_or_the_new(cluster: ClusterSpec) -> None:
-    """Every node's files are all from before or all from after, and the next run completes."""
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
     outcomes = set()
@@ -105,7 +103,6 @@ except Refused as refused:
 
 
 def test_two_first_deploys_at_once_make_one_ca(cluster: ClusterSpec) -> None:
-    """Of several processes that prepared a first state, one saves; the others are refused."""
     store = Store.beside(cluster)
     command = [sys.executable, "-c", RACER, str(store.root)]
     package = Path(__file__).parents[3]
@@ -131,7 +128,6 @@ def test_two_first_deploys_at_once_make_one_ca(cluster: ClusterSpec) -> None:
 
 
 def test_second_writer_is_refused_during_a_save(cluster: ClusterSpec) -> None:
-    """The lock is held from the first change to the last, and a reader needs none."""
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
     wish = replace(cluster, pki=PkiSpec(names=("x.example",)))
@@ -156,7 +152,6 @@ def _enrol_dying(store: Store, files: Mapping[str, bytes], change: int) -> int:
 
 
 def test_killed_write_of_a_register_entry_is_all_or_nothing(cluster: ClusterSpec) -> None:
-    """Killed anywhere, the register is read, the store is as it was, and the next entry gets its number."""
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
     held, made = store.load(), issue(cluster, IssueOptions("app"), NOW).certificate

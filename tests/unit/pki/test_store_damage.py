@@ -81,7 +81,6 @@ DAMAGE = {
 def test_damage_is_named_with_file_and_fix_and_nothing_is_repaired(
     store: Store, cluster: ClusterSpec, damage: str
 ) -> None:
-    """Exit code 2, the very file, a hint; no CA is made to paper over it."""
     act, said = DAMAGE[damage]
     act(store.root)
     before = contents(store.root)
@@ -108,7 +107,6 @@ def test_a_key_open_to_others_is_refused(store: Store, cluster: ClusterSpec, fil
 
 
 def test_missing_ca_key_is_an_error_only_when_signing(store: Store, cluster: ClusterSpec) -> None:
-    """A CA key kept elsewhere is missed only when something must be signed; then it is an error."""
     (store.root / "ca/0001/ca.key").unlink()
     assert store.prepare(cluster, NOW).issued == ()
     with pytest.raises(Refused, match=r"ca/0001/ca\.key is missing") as caught:
@@ -117,7 +115,6 @@ def test_missing_ca_key_is_an_error_only_when_signing(store: Store, cluster: Clu
 
 
 def test_a_lost_generation_is_issued_by_the_old_ca(store: Store, cluster: ClusterSpec) -> None:
-    """As long as the CA is there, the cluster's trust is."""
     before = store.load()
     shutil.rmtree(store.root / "generations")
     (store.root / "current").unlink()
@@ -146,7 +143,6 @@ def test_deleted_leaf_certificate_and_key_are_reissued(store: Store, cluster: Cl
 
 
 def test_file_in_place_of_the_certs_folder_is_reported(cluster: ClusterSpec) -> None:
-    """`certs` may be anything; the message names the path and no traceback shows."""
     (cluster.source.parent / "certs").write_text("not a directory")
     store = Store.beside(cluster)
     with pytest.raises(Problem) as caught:
@@ -175,8 +171,6 @@ def test_store_of_another_user_is_reported_with_a_chown_hint(store: Store, clust
 
 
 def test_a_full_disk_leaves_the_old_state(store: Store, cluster: ClusterSpec) -> None:
-    """A failure to write is reported, and the former certificates stay in force."""
-
     def full(change: str) -> None:
         if change.startswith("write") and "n2" in change:
             raise OSError(28, "No space left on device", change)

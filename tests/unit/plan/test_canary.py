@@ -34,7 +34,6 @@ def end(tally: Tally) -> CanaryReport:
 
 
 def test_the_longest_gap_is_between_two_acknowledgements(clock: Clock, tally: Tally) -> None:
-    """However many tries there were in it; before the first write there is none."""
     for at in (100.0, 100.05, 100.1, 101.4, 101.45):
         clock.now = at
         tally.refused()
@@ -44,7 +43,6 @@ def test_the_longest_gap_is_between_two_acknowledgements(clock: Clock, tally: Ta
 
 
 def test_wait_for_the_first_write_counts_as_a_gap(clock: Clock, tally: Tally) -> None:
-    """From when a member could be asked first, and no later time of asking."""
     tally.asked()
     clock.now = 102.5
     tally.asked()
@@ -53,7 +51,6 @@ def test_wait_for_the_first_write_counts_as_a_gap(clock: Clock, tally: Tally) ->
 
 
 def test_open_gap_counts_only_after_a_failed_write(clock: Clock, tally: Tally) -> None:
-    """The time since the last write only if one failed since."""
     tally.acked()
     clock.now = 105.0
     assert end(tally).longest_gap == 0.0
@@ -62,7 +59,6 @@ def test_open_gap_counts_only_after_a_failed_write(clock: Clock, tally: Tally) -
 
 
 def test_downtime_counts_only_while_a_member_is_asked_and_silent(clock: Clock, tally: Tally) -> None:
-    """From its last answer to its next; a pause in asking is none."""
     tally.answered("n1", 2, 7)
     clock.now = 103.0
     tally.answered("n1", 2, 7)
@@ -77,7 +73,6 @@ def test_downtime_counts_only_while_a_member_is_asked_and_silent(clock: Clock, t
 
 
 def test_downtime_of_an_unreachable_member_is_unknown(clock: Clock, tally: Tally) -> None:
-    """It may well answer others."""
     tally.answered("n1", 2, 7)
     tally.silent("n1")
     clock.now = 109.0
@@ -96,13 +91,11 @@ def test_downtime_across_a_reboot_is_counted(clock, tally):
 
 
 def test_leaders_are_counted_by_their_terms(tally: Tally) -> None:
-    """A member that lags behind, or knows none, changes nothing."""
     for node, term, leader in (("n1", 2, 7), ("n2", 2, 7), ("n1", 3, 8), ("n2", 2, 7), ("n2", 4, 0)):
         tally.answered(node, term, leader)
     assert end(tally).leader_changes == 1
 
 
 def test_report_without_observations_is_all_zeros(tally: Tally) -> None:
-    """No write, no leader, no change."""
     found = tally.report(None, 1.0, "why")
     assert (found.acknowledged, found.leader_changes, found.longest_gap, found.why) == (0, 0, 0.0, "why")

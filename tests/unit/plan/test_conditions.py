@@ -75,7 +75,6 @@ def test_removal_waits_until_members_have_been_up_long_enough() -> None:
 
 @pytest.mark.parametrize("size", range(1, 5))
 def test_all_serve_holds_only_if_every_named_node_serves(size: int) -> None:
-    """It holds if and only if every one of the nodes serves; each silent one is named."""
     for members in states(size):
         now = observed(members)
         names = [f"n{number}" for number in range(1, size + 1)]
@@ -86,7 +85,6 @@ def test_all_serve_holds_only_if_every_named_node_serves(size: int) -> None:
 
 
 def test_all_serve_fails_if_members_are_in_different_clusters() -> None:
-    """Everybody serves, but not the same."""
     now = observed([Voter(), Voter(), Voter(cluster=0xC2)])
     assert (
         conditions.all_serve(["n1", "n2", "n3"])(now)
@@ -111,12 +109,10 @@ def test_all_serve_fails_if_members_are_in_different_clusters() -> None:
     ],
 )
 def test_why_silent_gives_the_unit_state_or_the_etcdctl_error(host: HostState, why: str) -> None:
-    """What systemd says of a process that is not there; what etcdctl says of one that is."""
     assert conditions.name_unhealthy(ClusterState({"n1": host}), "n1") == why
 
 
 def test_why_silent_gives_the_connection_error_of_an_unreachable_host() -> None:
-    """The reason of the connection."""
     assert conditions.name_unhealthy(ClusterState({}, {"n1": "no route"}), "n1") == "n1: no route"
     assert conditions.name_unhealthy(ClusterState({}), "n1") == "n1: not observed"
     assert conditions.name_unhealthy(observed([Voter()]), "n1") is None
@@ -142,7 +138,6 @@ def outdated(unit: UnitState) -> bool:
 def test_caught_up_measures_lag_against_the_committed_index(
     applied: tuple[int, ...], late: str | None
 ) -> None:
-    """Measured against what is committed, not against the named ones; nor against the claim of one alone."""
     now = observed([Voter(applied=index) for index in applied])
     assert conditions.caught_up(["n2", "n3"])(now) == late
     end = now.hosts["n1"].endpoint
@@ -152,14 +147,12 @@ def test_caught_up_measures_lag_against_the_committed_index(
 
 
 def test_caught_up_fails_for_a_member_that_does_not_serve() -> None:
-    """A member that does not serve has no lag to speak of."""
     now = observed([Voter(), Voter(), Voter(alive=False)])
     assert conditions.caught_up(["n3"])(now) == "n3: etcd is failed (failed, exit-code)"
     assert conditions.caught_up(["n1"])(lost(now, "n1")) == "n1: timed out"
 
 
 def test_caught_up_holds_only_within_the_allowed_lag() -> None:
-    """Every lag of three members, seen from each of them."""
     for applied in itertools.product((0, 10, 11), repeat=3):
         now = observed([Voter(applied=index) for index in applied])
         for number, index in enumerate(applied, 1):
@@ -171,7 +164,6 @@ def test_caught_up_holds_only_within_the_allowed_lag() -> None:
 @pytest.mark.parametrize("digest", ["new", "old"])
 @pytest.mark.parametrize("applied", [100, 9000])
 def test_restarted_needs_a_new_serving_and_caught_up_process(alive: bool, digest: str, applied: int) -> None:
-    """All three, in every combination."""
     others = Voter(applied=applied)
     now = observed([Voter(alive=alive, digest=digest), others, others])
     holds = conditions.restarted("n1", outdated)(now) is None
@@ -179,7 +171,6 @@ def test_restarted_needs_a_new_serving_and_caught_up_process(alive: bool, digest
 
 
 def test_restarted_says_what_is_missing() -> None:
-    """The old process, that there is none, the silence, or the host; nothing of it is a fault yet."""
     old = observed([Voter(digest="old"), Voter(), Voter()])
     gate = conditions.restarted("n1", outdated)
     assert gate(old) == "n1: the old process has not exited yet"
@@ -215,12 +206,10 @@ def shown(wire: Wire | None) -> str | None:
 
 
 def test_shows_holds_if_both_ports_serve_the_new_certificates() -> None:
-    """Both ports, by their own certificate, to connections that are made anew."""
     assert shown(GOOD) is None
 
 
 def test_shows_fails_if_the_ports_were_not_checked() -> None:
-    """A stage that forgot to dial, or a host that was lost: never taken for shown."""
     assert shown(None) == "n1: its ports were not checked"
     gate = conditions.shows("n1", SERVER[1], PEER[1])
     assert gate(lost(dialled(GOOD), "n1")) == "n1: timed out"
@@ -241,13 +230,11 @@ def test_shows_fails_if_the_ports_were_not_checked() -> None:
 def test_shows_names_the_port_with_a_missing_or_wrong_certificate(
     port: str, served: Served, reason: str
 ) -> None:
-    """Unseen, or another certificate: which port it is stands in the reason."""
     wire = replace(GOOD, client=served) if port == "client" else replace(GOOD, peer=served)
     assert shown(wire) == f"n1: {reason.format(port)}"
 
 
 def test_shows_fails_if_the_client_port_serves_the_peer_certificate() -> None:
-    """The peer certificate on the client port is another certificate."""
     assert (
         shown(replace(GOOD, client=GOOD.peer)) == "n1: its client port still serves a different certificate"
     )
@@ -255,7 +242,6 @@ def test_shows_fails_if_the_client_port_serves_the_peer_certificate() -> None:
 
 @pytest.mark.parametrize("port", ["client", "peer"])
 def test_shows_fails_if_a_port_rejects_the_nodes_own_certificate(port: str) -> None:
-    """Whoever shows the new one and takes nobody's has not the right bundle."""
     served = Served((SERVER if port == "client" else PEER)[0], False, "tls alert unknown ca")
     wire = replace(GOOD, client=served) if port == "client" else replace(GOOD, peer=served)
     assert shown(wire) == f"n1: its {port} port rejects this node's own certificate: tls alert unknown ca"
@@ -273,7 +259,6 @@ def test_shows_and_linked_fail_if_a_peer_link_is_missing() -> None:
 
 
 def test_linked_ignores_links_to_members_that_are_down() -> None:
-    """n3 is down: nobody has a link to it."""
     cut = replace(GOOD, links=frozenset((2,)))
     assert conditions.linked("n1")(dialled(cut, Voter(), Voter(), Voter(alive=False))) is None
 
@@ -286,7 +271,6 @@ def test_linked_holds_if_the_links_are_unknown(wire: Wire | None) -> None:
 
 
 def test_every_stops_at_the_first_closed_gate() -> None:
-    """The first that does not says why, and those behind it are not asked."""
     now, asked = observed([Voter()] * 3), []
 
     def gate(reason: str | None) -> Gate:

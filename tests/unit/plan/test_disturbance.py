@@ -112,7 +112,6 @@ def test_every_step_is_gated_or_known_to_be_harmless() -> None:
 
 
 def test_only_gated_steps_contain_disruptive_commands() -> None:
-    """By the sources: who stops, restarts, removes, promotes, moves or has another one lead is a gated step."""
     root = Path(etcdctl_remote.__path__[0])
     sources = [path for path in root.rglob("*.py") if "lab" not in path.relative_to(root).parts]
     found = {name for path in sources for name in _disturbers(path)}

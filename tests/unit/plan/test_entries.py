@@ -51,7 +51,6 @@ def damaged() -> list[str]:
 
 
 def test_valid_entries_are_read_unchanged() -> None:
-    """And read as it stands."""
     assert list(entries(map(json.dumps, SOUND))) == SOUND
 
 
@@ -77,7 +76,6 @@ def test_journal_readers_survive_any_damaged_entry() -> None:
 
 @pytest.mark.parametrize("line", ["[1, 2]", '"x"', '{"run": "a", "event": 5}', "no json", '{"run": 1}'])
 def test_damage_is_named_once_a_run(tmp_path: Path, line: str) -> None:
-    """Not what a dead laptop has cut off, which is nobody's mistake."""
     messages: list[str] = []
     path = tmp_path / "inventory.yaml"
     opened = replace(
@@ -103,7 +101,6 @@ def test_a_journal_that_cannot_be_read_ends_no_task(tmp_path: Path) -> None:
 def test_backwards_reads_lines_from_the_end_for_any_block_size(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Whatever their length is beside that of a block."""
     path = tmp_path / "journal"
     for size in (1, 3, 4096):
         monkeypatch.setattr(module, "BLOCK", size)

@@ -39,7 +39,6 @@ from tests.waiting import PATIENCE
 
 
 def test_each_hosts_steps_are_reported_in_order() -> None:
-    """A host's steps run in their order; each is announced before it runs and closed after."""
     harness = ExecutorHarness()
     steps = [FunctionStep(host, f"step {number}") for number in range(3) for host in ("n1", "n2")]
     harness.run(Stage("first", tuple(steps)), Stage("second", (FunctionStep("n1", "last"),)))
@@ -57,7 +56,6 @@ def test_each_hosts_steps_are_reported_in_order() -> None:
 
 
 def test_hosts_run_a_stage_in_parallel() -> None:
-    """Three hosts meet in the middle of a stage: each waits there for the two others."""
     meeting = threading.Barrier(3, timeout=PATIENCE)
     steps = tuple(
         FunctionStep(name, "meet", lambda host, progress: void(meeting.wait())) for name in ("n1", "n2", "n3")
@@ -72,21 +70,18 @@ def void(_: object) -> None:
 
 
 def test_transfer_progress_is_reported() -> None:
-    """Bytes done and bytes in all, for the host that sends them."""
     harness = ExecutorHarness()
     harness.run(Stage("send", (FunctionStep("n2", "send", lambda host, progress: progress(3, 9)),)))
     assert Transferred("n2", 3, 9) in harness.events
 
 
 def test_step_durations_are_reported() -> None:
-    """By the clock that was passed in."""
     harness = ExecutorHarness()
     harness.run(Stage("wait", (FunctionStep("n1", "wait", lambda host, progress: harness.time.sleep(7)),)))
     assert StepDone("n1", "wait", 7.0) in harness.events
 
 
 def test_step_message_is_reported_and_the_next_step_runs() -> None:
-    """Once it is done; the next step goes on."""
     harness = ExecutorHarness()
     harness.run(Stage("both", (FunctionStep("n1", "first", said="not quite"), FunctionStep("n1", "second"))))
     assert harness.of("n1") == ["start first", "done first", "start second", "done second"]
@@ -94,14 +89,12 @@ def test_step_message_is_reported_and_the_next_step_runs() -> None:
 
 
 def test_an_empty_plan_observes_nothing() -> None:
-    """Nothing to do is nothing done."""
     harness = ExecutorHarness()
     harness.run()
     assert (harness.events, harness.observations) == ([], 0)
 
 
 def test_broadcast_sends_an_event_to_every_listener() -> None:
-    """Each listener in turn."""
     first: list[Event] = []
     second: list[Event] = []
     broadcast(first.append, second.append)(Waiting("x"))
@@ -112,7 +105,6 @@ def test_broadcast_sends_an_event_to_every_listener() -> None:
 
 
 def test_a_failure_stops_the_next_stage_not_the_other_hosts() -> None:
-    """One host's disk is full: the others finish this stage, nobody begins the next."""
     harness = ExecutorHarness()
     slow = threading.Event()
     first = (
@@ -133,8 +125,6 @@ def test_a_failure_stops_the_next_stage_not_the_other_hosts() -> None:
 
 
 def test_every_failure_is_kept() -> None:
-    """The gravest gives the kind, and each host has its line."""
-
     def gone(host: str, progress: Progress) -> None:
         raise Unreachable(f"{host}: no route")
 
@@ -155,8 +145,6 @@ def test_every_failure_is_kept() -> None:
 
 
 def test_a_programming_error_names_its_host() -> None:
-    """It is no Problem, and still says where and what."""
-
     def bug(host: str, progress: Progress) -> None:
         raise KeyError("x")
 
@@ -165,7 +153,6 @@ def test_a_programming_error_names_its_host() -> None:
 
 
 def test_step_on_an_unconnected_host_fails_before_the_stage_starts() -> None:
-    """It is an error before any step of the stage runs."""
     harness = ExecutorHarness()
     with pytest.raises(Failed, match="not connected to n4"):
         harness.run(Stage("install", (FunctionStep("n1", "write"), FunctionStep("n4", "write"))))
@@ -177,8 +164,6 @@ def test_step_on_an_unconnected_host_fails_before_the_stage_starts() -> None:
 
 @pytest.mark.parametrize("where", ["observe", "tell", "sleep"])
 def test_an_interrupt_passes_through(where: str) -> None:
-    """Nothing swallows it, wherever the main thread is."""
-
     def interrupted(*_: object) -> Any:
         raise KeyboardInterrupt
 
@@ -217,7 +202,6 @@ except KeyboardInterrupt:
 
 
 def test_ctrl_c_ends_a_stage_that_hangs() -> None:
-    """Steps hang on two hosts: the interrupt comes through, although nothing unblocks them."""
     process = subprocess.Popen([sys.executable, "-c", INTERRUPTED], stdout=subprocess.PIPE, text=True)
     assert process.stdout
     assert [process.stdout.readline() for _ in range(2)] == ["running\n"] * 2

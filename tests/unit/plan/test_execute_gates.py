@@ -29,7 +29,6 @@ from tests.unit.plan.executor_harness import CLOSED, OPEN, ExecutorHarness, Fake
 
 
 def test_a_closed_gate_stops_the_run_before_the_first_step() -> None:
-    """The reason, and what to do; nothing of the stage or of later ones happens."""
     harness = ExecutorHarness()
     with pytest.raises(Refused) as caught:
         harness.run(
@@ -43,7 +42,6 @@ def test_a_closed_gate_stops_the_run_before_the_first_step() -> None:
 
 
 def test_an_open_gate_is_asked_once() -> None:
-    """On one observation, made after the stage before has ended."""
     harness = ExecutorHarness()
     seen: list[float] = []
     gate: Gate = lambda now: seen.append(now.taken_at)  # noqa: E731
@@ -55,7 +53,6 @@ def test_an_open_gate_is_asked_once() -> None:
 
 @pytest.mark.parametrize("takes", [FRESH + 0.01, 60.0])
 def test_gate_refuses_if_every_observation_is_too_slow(takes: float) -> None:
-    """The gate would open, but what it saw is too old by then; for a minute a quicker look is hoped for."""
     harness = ExecutorHarness(takes=takes)
     with pytest.raises(Refused, match=r"too slow for a reliable safety check"):
         harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
@@ -69,7 +66,6 @@ def test_gate_refuses_if_every_observation_is_too_slow(takes: float) -> None:
 
 
 def test_a_host_that_is_busy_for_a_while_is_waited_for() -> None:
-    """Its first answers are stale; the first fresh one opens the gate."""
     harness = ExecutorHarness(takes=FRESH + 0.5)
 
     def gate(now: ClusterState) -> None:
@@ -81,7 +77,6 @@ def test_a_host_that_is_busy_for_a_while_is_waited_for() -> None:
 
 
 def test_an_observation_of_two_seconds_is_fresh() -> None:
-    """The border belongs to the fresh side."""
     harness = ExecutorHarness(takes=FRESH)
     harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
     assert harness.observations == 1
@@ -110,7 +105,6 @@ class Asked(Permit):
 def test_fresh_observation_from_the_previous_stage_is_reused_by_the_gate(
     takes: float, no: frozenset[float], seen: list[float], observations: int
 ) -> None:
-    """If it was seen less than a second ago, and says yes; a no of it is not taken: all is looked at anew."""
     harness, gate = ExecutorHarness(takes=takes), Asked((), no=no)
     harness.run(
         Stage("first", (FunctionStep("n1", "a"),), until=OPEN),
@@ -122,7 +116,6 @@ def test_fresh_observation_from_the_previous_stage_is_reused_by_the_gate(
 
 
 def test_links_of_all_members_are_probed_before_a_safety_check() -> None:
-    """What ends the stage before it dials all of them, too; before any other gate it dials whom it says."""
     harness = ExecutorHarness()
     ends = Stage("first", (FunctionStep("n1", "a"),), until=OPEN, dials=("n1",))
     harness.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=Asked(())))
@@ -134,7 +127,6 @@ def test_links_of_all_members_are_probed_before_a_safety_check() -> None:
 
 @pytest.mark.parametrize(("takes", "until", "looks"), [(0.4, OPEN, 2), (1.1, OPEN, 3), (0.4, None, 2)])
 def test_any_gate_reuses_only_a_recent_observation_from_after_the_last_step(takes, until, looks) -> None:
-    """Not the one that opened the stage before: the gate may be about what that stage did."""
     harness = ExecutorHarness(takes=takes)
     first = Stage("first", (FunctionStep("n1", "a"),), gate=OPEN, until=until)
     harness.run(first, Stage("second", (FunctionStep("n2", "b"),), gate=OPEN))
@@ -143,7 +135,6 @@ def test_any_gate_reuses_only_a_recent_observation_from_after_the_last_step(take
 
 @pytest.mark.parametrize(("disturbing", "looks"), [(False, 1), (True, 2)])
 def test_gate_observation_is_reused_unless_a_step_was_disruptive(disturbing: bool, looks: int) -> None:
-    """Files are written before a restart: the gate of that need not look anew; after a restart it must."""
     harness, gate = ExecutorHarness(takes=0.4), Asked(())
     stages = (
         Stage("first", (FunctionStep("n1", "a"),), gate=gate),
@@ -161,7 +152,6 @@ def test_gate_observation_is_reused_unless_a_step_was_disruptive(disturbing: boo
 def test_fresh_planning_observation_is_reused_by_the_first_gate(
     dials: Sequence[str], later: float, looks: int
 ) -> None:
-    """If that was just now, and every member was asked for its links."""
     harness = ExecutorHarness()
     now = harness.observe(dials)
     harness.time.sleep(later)
@@ -183,7 +173,6 @@ class Moves(MoveLeader):
 def test_move_leader_is_skipped_for_a_known_follower_about_to_stop(
     leader: int, stops: bool, asked: int
 ) -> None:
-    """If it stops next: then etcd hands over whatever it has by then. All else is told as it always is."""
     harness, step = (
         ExecutorHarness(state=lambda number: observed([Voter()] * 3, leader)),
         Moves("n2", "n3", 3, (), stops),
@@ -278,7 +267,6 @@ def test_a_removal_that_came_too_soon_is_tried_again_behind_the_gate() -> None:
 
 
 def test_one_slow_observation_is_retried() -> None:
-    """A host that was busy once does not end a rolling restart."""
     harness = ExecutorHarness(takes=3.0)
 
     def then_quick(number: int) -> ClusterState:
@@ -310,7 +298,6 @@ def passing(harness: ExecutorHarness, until: float) -> Gate:
 
 @pytest.mark.parametrize("takes", [0.0, 1.4])
 def test_transient_refusal_is_waited_out(takes: float) -> None:
-    """To its end, however slow the looks are."""
     harness = ExecutorHarness(takes=takes)
     harness.run(
         Stage("restart", (FunctionStep("n1", "restart"),), gate=passing(harness, harness.time.now + 14))
@@ -333,7 +320,6 @@ def test_wait_for_a_transient_refusal_times_out() -> None:
 
 
 def test_closed_gates_reason_is_reported_even_if_observation_is_slow() -> None:
-    """What was seen is said even if it was seen slowly."""
     harness = ExecutorHarness(takes=5.0)
     with pytest.raises(Refused, match="restart: not now"):
         harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=CLOSED))
@@ -346,7 +332,6 @@ def after(number: int) -> Gate:
 
 
 def test_waits_until_the_gate_holds() -> None:
-    """Each time it does not, the reason is told; then the next stage begins."""
     harness = ExecutorHarness()
     harness.run(
         Stage("start", (FunctionStep("n1", "start"),), until=after(3)),
@@ -358,7 +343,6 @@ def test_waits_until_the_gate_holds() -> None:
 
 
 def test_the_deadline_is_explained() -> None:
-    """Members run and never serve: at the deadline whoever knows the journals says why."""
     harness = ExecutorHarness()
     with pytest.raises(TimedOut, match="explained: start: not now"):
         harness.run(
@@ -370,7 +354,6 @@ def test_the_deadline_is_explained() -> None:
 
 
 def test_without_an_explanation_the_reason_is_raised() -> None:
-    """The default."""
     time = FakeClock()
     state = observed([Voter()])
     executor = Executor(Fleet({}), lambda dials: state, lambda event: None, clock=time, sleep=time.sleep)
@@ -388,7 +371,6 @@ def down(*names: str) -> ClusterState:
 
 
 def test_a_crashed_process_is_not_waited_for() -> None:
-    """Gone for longer than systemd would need: explained long before the deadline."""
     harness = ExecutorHarness(state=lambda number: down("n2"))
     with pytest.raises(TimedOut, match="explained"):
         harness.run(
@@ -398,7 +380,6 @@ def test_a_crashed_process_is_not_waited_for() -> None:
 
 
 def test_crash_looping_process_is_not_waited_for() -> None:
-    """It runs whenever it is seen; systemd has counted. Crashes from before the wait do not count."""
     now = down()
 
     def state(number: int):
@@ -440,7 +421,6 @@ def test_slow_exec_start_pre_is_waited_for() -> None:
 
 
 def test_a_process_that_comes_back_is_waited_for() -> None:
-    """Down now and then, but never for long: patience begins anew each time."""
     harness = ExecutorHarness(state=lambda number: down("n1") if number % 3 else down())
     with pytest.raises(TimedOut):
         harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
@@ -449,7 +429,6 @@ def test_a_process_that_comes_back_is_waited_for() -> None:
 
 @pytest.mark.parametrize(("host", "dials"), [("n1", ()), ("n2", ("n1",))])
 def test_a_lost_host_is_not_waited_for(host: str, dials: tuple[str, ...]) -> None:
-    """Its link will not come back in this run, be it to act there or to ask; a short silence is no loss."""
     lost = replace(down(), hosts={}, unreachable={"n1": "the link broke"})
     harness = ExecutorHarness(state=lambda number: lost if number > 20 or number == 5 else down())
     with pytest.raises(Unreachable) as caught:
@@ -459,7 +438,6 @@ def test_a_lost_host_is_not_waited_for(host: str, dials: tuple[str, ...]) -> Non
 
 
 def test_hosts_of_other_stages_are_not_waited_for() -> None:
-    """A process that is gone elsewhere is not this stage's crash."""
     harness = ExecutorHarness(state=lambda number: down("n3"))
     with pytest.raises(TimedOut):
         harness.run(Stage("restart", (FunctionStep("n1", "s"),), until=CLOSED, deadline=20))

@@ -48,7 +48,6 @@ def test_quorum_with_two_silent_members_tolerates_no_failure():
     ],
 )
 def test_broken_links_lower_the_failure_tolerance(now, bears, expected):
-    """The worst loss counts: of the one that holds the others together."""
     assert fault_tolerance.tolerates(now) == bears
     line = fault_tolerance.describe(now)
     assert bool(line) == bool(fault_tolerance.broken_links(now))

@@ -19,14 +19,12 @@ RELEASED = read(Path(__file__).with_name("format1.jsonl"))
 
 
 def test_audit_shows_a_released_journal_as_it_was_written() -> None:
-    """No line is passed over, and none is changed."""
     (run,) = runs(RELEASED)
     shown = [{"run": run.id, **each} for each in history.run_document(run)["entries"]]
     assert shown == [json.loads(line) for line in RELEASED]
 
 
 def test_audit_of_a_current_journal_keeps_the_released_format(tmp_path: Path) -> None:
-    """Kinds and codes stay in the file."""
     journal = Journal(tmp_path / "journal")
     journal.plan(
         Plan("remove n1", (Stage("Stop n1", (FunctionStep("n1", "stop"),), kind=StageKind.STOP_REMOVED),))

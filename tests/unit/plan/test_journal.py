@@ -42,7 +42,6 @@ def entries(path: Path) -> list[dict[str, Any]]:
 
 
 def test_run_is_recorded_with_start_plan_steps_and_end(tmp_path: Path) -> None:
-    """Who, when, which task, the plan, each step before and after, the end."""
     path = tmp_path / "j.jsonl"
     journal, now = Journal(path, clock=lambda: AT), clock()
     journal.start("deploy", "demo", {"yes": True})
@@ -82,19 +81,16 @@ def test_run_is_recorded_with_start_plan_steps_and_end(tmp_path: Path) -> None:
 
 
 def test_every_run_has_its_own_name(tmp_path: Path) -> None:
-    """Even two that begin in the same second."""
     runs = {Journal(tmp_path / "j", clock=lambda: AT).run for _ in range(20)}
     assert len(runs) == 20
 
 
 def test_journal_lives_next_to_its_inventory() -> None:
-    """Each inventory of a folder has its own."""
     assert beside(Path("/x/prod.yaml")) == Path("/x/prod.journal.jsonl")
     assert read(Path("/nowhere/prod.journal.jsonl")) == []
 
 
 def test_entry_with_control_characters_stays_on_one_line(tmp_path: Path) -> None:
-    """Line breaks and strange characters of an error are escaped."""
     path = tmp_path / "j.jsonl"
     Journal(path).end(1, "first\nsecond\r\x1b[2J\u2028\udcff")
     (line,) = path.read_bytes().splitlines()
@@ -103,7 +99,6 @@ def test_entry_with_control_characters_stays_on_one_line(tmp_path: Path) -> None
 
 @pytest.mark.parametrize("mask", [0o000, 0o077])
 def test_journal_has_mode_0600_under_any_umask(tmp_path: Path, mask: int) -> None:
-    """Whatever the umask."""
     path = tmp_path / "j.jsonl"
     before = os.umask(mask)
     try:
@@ -114,7 +109,6 @@ def test_journal_has_mode_0600_under_any_umask(tmp_path: Path, mask: int) -> Non
 
 
 def test_a_step_is_on_disk_before_it_runs(tmp_path: Path) -> None:
-    """The step itself reads the journal and finds its own announcement, and nothing later."""
     path = tmp_path / "j.jsonl"
     found: list[str] = []
 
@@ -169,7 +163,6 @@ def test_a_plan_is_recorded_once_although_its_notes_and_gates_change(tmp_path):
 
 
 def test_a_killed_process_leaves_a_readable_journal(tmp_path: Path) -> None:
-    """The last line names the step that was under way; there is no end; the next run appends."""
     path = tmp_path / "j.jsonl"
     done = subprocess.run([sys.executable, "-c", KILLED, str(path)], check=False)
     assert done.returncode == -9
@@ -194,7 +187,6 @@ for number in range(400):
 
 
 def test_two_processes_do_not_tear_each_others_lines(tmp_path: Path) -> None:
-    """Two operators at once: every line of both is whole and in its own order."""
     path = tmp_path / "j.jsonl"
     writers = [
         subprocess.Popen(
@@ -230,7 +222,6 @@ def test_a_torn_last_line_spoils_no_other(tmp_path: Path) -> None:
 
 
 def test_threads_write_whole_lines(tmp_path: Path) -> None:
-    """Several hosts' steps end at once."""
     path = tmp_path / "j.jsonl"
     journal = Journal(path)
     steps = tuple(
@@ -244,7 +235,6 @@ def test_threads_write_whole_lines(tmp_path: Path) -> None:
 
 
 def test_unwritable_journal_is_a_usage_error_at_the_start(tmp_path: Path) -> None:
-    """Said before anything is begun, with the path, and once: how the run ends cannot be noted either."""
     said: list[str] = []
     journal = Journal(tmp_path, warn=said.append)
     with pytest.raises(UsageError) as caught:
@@ -257,7 +247,6 @@ def test_unwritable_journal_is_a_usage_error_at_the_start(tmp_path: Path) -> Non
 def test_locked_journal_fails_a_new_run_and_warns_a_running_one_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A new run says what holds the journal and ends; one that goes on already warns, and goes on."""
     monkeypatch.setattr(module, "PATIENCE", 0.1)
     path, messages = tmp_path / "j.jsonl", list[str]()
     journal = Journal(path, warn=messages.append)
@@ -275,7 +264,6 @@ def test_locked_journal_fails_a_new_run_and_warns_a_running_one_once(
 
 
 def test_a_disk_that_fills_up_fails_no_step(tmp_path: Path) -> None:
-    """What was done on a host is done: the gap in the journal is said, once."""
     said: list[str] = []
     journal = Journal(tmp_path / "none" / "j.jsonl", warn=said.append)
     journal(StepDone("n1", "write /a", 0.1))
@@ -285,7 +273,6 @@ def test_a_disk_that_fills_up_fails_no_step(tmp_path: Path) -> None:
 
 
 def test_a_plan_is_recorded_once(tmp_path: Path) -> None:
-    """When it is shown; so it stands there too where the answer was no."""
     path = tmp_path / "j.jsonl"
     journal = Journal(path)
     for _ in range(2):

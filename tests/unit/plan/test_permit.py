@@ -27,7 +27,6 @@ def with_host(now: ClusterState, name: str, **facts: object) -> ClusterState:
 
 @pytest.mark.parametrize("name", ["n1", "n2", "n3"])
 def test_plan_made_right_after_a_boot_proceeds_once_the_host_has_settled(name: str) -> None:
-    """Whichever host it was: the ordinary risk of three members was in the plan."""
     young = with_host(THREE, name, booted=3.0)
     gate = planned(RESTART, now=young)
     assert gate.accepted == {Risk.SPARE}
@@ -36,7 +35,6 @@ def test_plan_made_right_after_a_boot_proceeds_once_the_host_has_settled(name: s
 
 
 def test_pending_shutdown_or_package_update_is_not_an_accepted_risk() -> None:
-    """Nor one whose packages change: that is not past by itself."""
     for fact in ("halting", "packaging"):
         gone = with_host(THREE, "n1", **{fact: "something"})
         assert planned(RESTART, now=gone).accepted == frozenset()
@@ -51,7 +49,6 @@ class Restart(RestartEtcd):
 
 
 def test_step_event_says_whether_the_step_stops_etcd() -> None:
-    """When it begins: what a canary sees from then on is to be expected of that host."""
     harness = ExecutorHarness()
     harness.run(Stage("both", (FunctionStep("n2", "write"), Restart("n2")), gate=planned(RESTART, now=THREE)))
     began = [event for event in harness.events if isinstance(event, StepStarted)]

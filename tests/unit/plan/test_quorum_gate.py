@@ -12,13 +12,11 @@ from tests.unit.plan.mutants import UNCHANGED
 
 @pytest.mark.parametrize("size", range(1, 6))
 def test_gate_matches_the_specification_in_every_member_state(size: int) -> None:
-    """Every combination of what members can be, every act, on one of each kind; no allowed one costs the quorum."""
     assert gate_model.agrees(UNCHANGED, gate_model.cases(size))
 
 
 @pytest.mark.parametrize("size", range(1, 6))
 def test_gate_matches_the_specification_with_broken_links(size: int) -> None:
-    """What is left has to reach one of its own: it is to lead them."""
     assert gate_model.agrees(UNCHANGED, gate_model.cut_link_cases(size))
 
 
@@ -26,17 +24,14 @@ def test_gate_matches_the_specification_with_broken_links(size: int) -> None:
     ("size", "kinds"), [(3, ("steady", "behind", "silent", "dead", "learner")), (4, ("steady", "behind"))]
 )
 def test_gate_counts_broken_links_together_with_unhealthy_members(size: int, kinds: tuple[str, ...]) -> None:
-    """A cut link beside a member that is not well: both are missing."""
     assert gate_model.agrees(UNCHANGED, gate_model.cut_link_cases(size, kinds))
 
 
 @pytest.mark.parametrize("size", range(2, 5))
 def test_gate_matches_the_specification_for_several_acts_at_once(size: int) -> None:
-    """What is left once all of them are away, removed or promoted."""
     assert gate_model.agrees(UNCHANGED, gate_model.multi_member_cases(size))
 
 
 @pytest.mark.parametrize("check", gate_checks.CHECKS, ids=lambda check: check.__name__)
 def test_gate_gives_the_expected_verdict_and_message(check: Callable[[gate_model.Gate], None]) -> None:
-    """What it says in which case, and what it makes of an observation."""
     check(UNCHANGED)

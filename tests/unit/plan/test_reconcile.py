@@ -51,7 +51,6 @@ def without(path: str) -> HostState:
 
 
 def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
-    """Where it is, its owner and mode are whoever's made it; one whose owner was deleted is nobody's."""
     log = DirSpec("/var/log/etcd", 0o750, "etcd", "etcd", kept=True)
     want, now = replace(WANT, dirs=(*WANT.dirs, log)), as_it_should_be()
     (step,) = files(want, now)
@@ -77,7 +76,6 @@ def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
 def test_shared_directory_keeps_its_rights_only_if_safe_and_in_use(
     names: tuple[str, ...], owner: str, group: str, left: bool
 ) -> None:
-    """It stays as it is if ours are safe in it; with nothing but ours in it, it gets its owner and mode back."""
     want = replace(WANT, dirs=(replace(CONFIG, shared=True), DATA))
     steps = files(want, but(CONFIG.path, mode=0o755, owner=owner, group=group, others=names))
     assert (steps == []) is left
@@ -96,12 +94,10 @@ def touched_by(step: WriteFiles) -> set[str]:
 
 
 def test_no_difference_gives_no_step() -> None:
-    """Nothing to do means nothing at all."""
     assert files(WANT, as_it_should_be()) == []
 
 
 def test_unmanaged_paths_are_left_alone() -> None:
-    """More files on the host than wanted are not ours to judge."""
     now = as_it_should_be()
     more = {**now.paths, "/etc/etcd/notes": PathState("file", 0o777, "joe", "joe", "ff", "x")}
     assert files(WANT, replace(now, paths=more)) == []
@@ -115,7 +111,6 @@ OTHER = {"mode": 0o600, "owner": "joe", "group": "joe"}
     "change", [{"sha256": "0" * 64}, {"sha256": None}, {"kind": "link"}, {"kind": "directory"}]
 )
 def test_other_content_writes_that_file_only(file: FileSpec, change: dict[str, object]) -> None:
-    """Other bytes, or no regular file at all."""
     step = written(but(file.path, **change))
     assert (step.files, step.dirs, step.links) == ((file,), (), ())
     assert str(step) == f"write {file.path}"
@@ -125,7 +120,6 @@ def test_other_content_writes_that_file_only(file: FileSpec, change: dict[str, o
 @pytest.mark.parametrize("file", [ENV, KEY, CRT], ids=lambda file: file.path)
 @pytest.mark.parametrize("aspect", OTHER)
 def test_other_rights_write_that_file_only(file: FileSpec, aspect: str) -> None:
-    """Mode, owner or group; the diff shows rights, and the key's nothing else."""
     step = written(but(file.path, **{aspect: OTHER[aspect]}))
     assert step.files == (file,)
     if not file.secret:
@@ -139,7 +133,6 @@ def test_other_rights_write_that_file_only(file: FileSpec, aspect: str) -> None:
 
 @pytest.mark.parametrize("path", [ENV.path, KEY.path, CRT.path, CONFIG.path, DATA.path, CURRENT.path])
 def test_missing_path_is_created(path: str) -> None:
-    """Each kind alone."""
     step = written(without(path))
     assert touched_by(step) == {path}
     assert path in step.diff
@@ -148,7 +141,6 @@ def test_missing_path_is_created(path: str) -> None:
 @pytest.mark.parametrize("directory", [CONFIG, DATA], ids=lambda each: each.path)
 @pytest.mark.parametrize("change", [*({aspect: OTHER[aspect]} for aspect in OTHER), {"kind": "file"}])
 def test_directory_with_wrong_rights_is_fixed_alone(directory: DirSpec, change: dict[str, object]) -> None:
-    """Only the directory itself is mended; what is in it stays."""
     step = written(but(directory.path, **change))
     assert (step.files, step.dirs, step.links) == ((), (directory,), ())
     assert step.diff == f"{directory.path}/: {directory.mode:04o} {directory.owner}:{directory.group}"
@@ -156,14 +148,12 @@ def test_directory_with_wrong_rights_is_fixed_alone(directory: DirSpec, change: 
 
 @pytest.mark.parametrize("change", [{"target": "g0"}, {"kind": "file", "target": None}])
 def test_wrong_link_is_rewritten(change: dict[str, object]) -> None:
-    """Or that is no link."""
     step = written(but(CURRENT.path, **change))
     assert (step.files, step.dirs, step.links) == ((), (), (CURRENT,))
     assert step.diff.endswith("→ g1")
 
 
 def test_the_rights_of_a_link_are_no_difference() -> None:
-    """Links have none."""
     assert files(WANT, but(CURRENT.path, owner="joe", mode=0o755)) == []
 
 
@@ -186,19 +176,16 @@ def test_the_unit_goes_last() -> None:
 
 @pytest.mark.parametrize("unit", [replace(RIGHT, needs_reload=True), replace(RIGHT, enabled="disabled")])
 def test_unloaded_or_disabled_unit_is_loaded(unit: UnitState) -> None:
-    """Not read, or not enabled: what a cut-off run left undone."""
     assert files(WANT, replace(as_it_should_be(), unit=unit)) == [LoadUnit("n1")]
 
 
 def test_a_new_unit_is_loaded_once() -> None:
-    """Installing it loads and enables it: no second step for that."""
     now = replace(without(Layout.UNIT), unit=UnitState(needs_reload=True))
     (step,) = files(WANT, now)
     assert isinstance(step, InstallUnit)
 
 
 def test_changed_text_file_gets_a_unified_diff() -> None:
-    """As `diff -u` would show it."""
     step = written(but(ENV.path, sha256="0" * 64, text="A=1\nB=3\n"))
     assert step.diff.splitlines() == [
         "--- /etc/etcd/etcdctl.env", "+++ /etc/etcd/etcdctl.env", "@@ -1,2 +1,2 @@", " A=1", "-B=3", "+B=2",
@@ -206,14 +193,12 @@ def test_changed_text_file_gets_a_unified_diff() -> None:
 
 
 def test_diff_says_when_only_line_endings_differ() -> None:
-    """A missing line end at the end of the file, or those of another system."""
     for text in ("A=1\nB=2", "A=1\r\nB=2\r\n"):
         step = written(but(ENV.path, sha256="0" * 64, text=text))
         assert step.diff == "/etc/etcd/etcdctl.env: 0640 root:etcd (only line endings differ)"
 
 
 def test_title_lists_three_paths_and_counts_the_rest() -> None:
-    """The first three and how many more."""
     assert titles(["/a", "/b"]) == "/a, /b"
     assert titles(["/a", "/b", "/c", "/d", "/e"]) == "/a, /b, /c and 2 more"
 
@@ -234,7 +219,6 @@ ASPECTS = st.fixed_dictionaries(
 @given(st.dictionaries(st.sampled_from(sorted(as_it_should_be().paths)), st.none() | ASPECTS))
 @settings(deadline=None, max_examples=150)
 def test_any_mix_of_differences_is_fixed_in_one_pass(changes: dict[str, dict[str, object] | None]) -> None:
-    """Carrying the steps out leaves nothing to do, and touches nothing that was right."""
     now = as_it_should_be()
     paths = dict(now.paths)
     for path, change in changes.items():

@@ -78,7 +78,6 @@ def hosts(secret: bytes) -> list[HostState]:
 @given(SECRETS)
 @settings(deadline=None, max_examples=60)
 def test_plans_and_diffs_contain_no_key_material(drawn: bytes) -> None:
-    """Steps, stages and plans, as text and as repr, whatever the host had before."""
     secret = random_looking(drawn)
     for now in hosts(secret):
         steps = files(spec(secret), now)
@@ -91,7 +90,6 @@ def test_plans_and_diffs_contain_no_key_material(drawn: bytes) -> None:
 @given(SECRETS)
 @settings(deadline=None, max_examples=60)
 def test_secret_is_hidden_in_every_string_format(drawn: bytes) -> None:
-    """However it is put into a text."""
     secret = Secret(random_looking(drawn))
     shown = [str(secret), repr(secret), f"{secret}", f"{secret!r}", f"{[secret]}", f"{Problem(str(secret))}"]
     shown += ["%s %r" % (secret, secret)]  # noqa: UP031 (that way too)
@@ -126,7 +124,6 @@ def place(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @given(drawn=SECRETS)
 @settings(deadline=None, max_examples=30)
 def test_failed_run_leaks_no_key_to_events_journal_or_errors(place: Path, drawn: bytes) -> None:
-    """The command line, the events, the journal and the error: key material is on standard input only."""
     secret = random_looking(drawn)
     host, events = Refusing(), list[Event]()
     journal = Journal(place / "journal.jsonl")
@@ -156,7 +153,6 @@ def test_failed_run_leaks_no_key_to_events_journal_or_errors(place: Path, drawn:
 
 
 def test_leak_check_finds_a_key_in_every_encoding() -> None:
-    """A key in the open is found in each spelling."""
     leaks: list[Callable[[bytes], str]] = [
         lambda key: key.decode("latin-1"),
         repr,

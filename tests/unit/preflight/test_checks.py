@@ -45,7 +45,6 @@ def refuse_failing(host: Any) -> tuple[Finding, ...]:
 
 
 def test_without_network_checks_a_running_member_is_only_inspected() -> None:
-    """One question; nothing is dialled, nothing listens: the members prove their network themselves."""
     host = Printing(member())
     found = refuse_failing(host)
     assert host.asked == ["inspect the host"]
@@ -53,7 +52,6 @@ def test_without_network_checks_a_running_member_is_only_inspected() -> None:
 
 
 def test_every_failure_is_in_the_refusal() -> None:
-    """All at once, under the node's name."""
     text = member().replace("@@missing\n", "@@missing\ngzip\n").replace("\nsystemd\n", "\ninit\n")
     host = Printing(text)
     with pytest.raises(Refused) as caught:
@@ -63,7 +61,6 @@ def test_every_failure_is_in_the_refusal() -> None:
 
 
 def test_progress_counts_each_host_once() -> None:
-    """Each host counts once it has answered, or failed: a check of many takes long."""
     progress: dict[str, list[int]] = {}
 
     @contextmanager
@@ -79,7 +76,6 @@ def test_progress_counts_each_host_once() -> None:
 
 
 def test_all_hosts_are_asked_at_once() -> None:
-    """Twelve, each of which answers only once all of them were asked."""
     meeting = threading.Barrier(12, timeout=PATIENCE)
 
     class Waiting(Printing):

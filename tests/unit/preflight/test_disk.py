@@ -15,32 +15,27 @@ ONE = "1+0 records in\n1+0 records out\n2300 bytes (2.3 kB, 2.2 KiB) copied, {} 
 
 
 def test_times_are_read_from_dd() -> None:
-    """Milliseconds, sorted, scientific notation too."""
     text = "".join(ONE.format(seconds) for seconds in ("0.000331021", "0.0021", "9.9e-05"))
     assert read(text) == pytest.approx((0.099, 0.331021, 2.1))
 
 
 def test_percentile_uses_the_nearest_rank() -> None:
-    """Nearest rank: of a hundred writes the 99th, of ten the slowest."""
     assert "at most 99 ms" in judge("n1", "/d", range(1, 101)).message
     assert "at most 10 ms" in judge("n1", "/d", range(1, 11)).message
 
 
 @pytest.mark.parametrize(("slow", "result"), [(1.0, Grade.PASS), (11.0, Grade.WARN), (600.0, Grade.WARN)])
 def test_fsync_slower_than_ten_milliseconds_is_a_warning(slow: float, result: Grade) -> None:
-    """Two slow writes of a hundred decide; however slow, a deploy would go on: it is a warning."""
     found = judge("n1", "/var/lib/etcd", sorted([0.5] * 98 + [slow] * 2))
     assert found.result is result
     assert f"{slow:.3g} ms" in found.message
 
 
 def test_no_write_in_time_is_a_warning() -> None:
-    """A probe that measured nothing says so."""
     assert judge("n1", "/d", []).result is Grade.WARN
 
 
 def test_the_probe_writes_measures_and_removes(tmp_path: Path) -> None:
-    """On a real disk: a hundred times or two seconds, and the directory is as before."""
     data = tmp_path / "var" / "etcd"
     probe = command(str(data))
     assert probe.writes
@@ -55,7 +50,6 @@ def test_the_probe_writes_measures_and_removes(tmp_path: Path) -> None:
 
 @runs("preflight/fsync", "preflight/fsync.owner")
 def test_a_directory_of_data_is_never_written_to(tmp_path: Path) -> None:
-    """An existing data directory stays untouched: the probe goes beside it, on the same disk."""
     data = tmp_path / "etcd"
     data.mkdir()
     before = data.stat().st_mtime_ns

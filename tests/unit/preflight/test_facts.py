@@ -23,7 +23,6 @@ pytestmark = runs()
 
 
 def test_facts_of_a_running_member_are_parsed() -> None:
-    """Every section of a real Debian 12 node lands in its field."""
     seen = deployed_facts()
     assert (seen.uid, seen.user_exists, seen.machine, seen.init, seen.systemd) == (
         0,
@@ -43,7 +42,6 @@ def test_facts_of_a_running_member_are_parsed() -> None:
 
 
 def test_ports_of_the_managed_etcd_are_not_foreign() -> None:
-    """What our etcd listens on is told by the inode, and counts as served."""
     seen = deployed_facts()
     assert {str(found.local.address) for found in seen.on(2379)} == {"127.0.0.1", "10.226.82.11"}
     assert seen.serves(2379)
@@ -54,7 +52,6 @@ def test_ports_of_the_managed_etcd_are_not_foreign() -> None:
 
 
 def test_etcd_listener_without_the_unit_digest_is_foreign() -> None:
-    """The same sockets held by an etcd of another making are not ours."""
     unit = replace(deployed_facts().unit, digest=None)
     seen = replace(deployed_facts(), unit=unit)
     assert not seen.serves(2379)
@@ -62,7 +59,6 @@ def test_etcd_listener_without_the_unit_digest_is_foreign() -> None:
 
 
 def test_places_name_the_file_system_under_each_path() -> None:
-    """Free space, mount point and options belong to the nearest directory that exists."""
     place = deployed_facts().places["/var/lib/etcd"]
     assert (place.mount, place.type) == ("/", "overlay")
     assert "rw" in place.options
@@ -71,7 +67,6 @@ def test_places_name_the_file_system_under_each_path() -> None:
 
 @runs("preflight/facts")
 def test_the_script_runs_in_a_plain_shell_and_reads_only() -> None:
-    """Here, without any of our files: no error output, and every section is there."""
     wish = replace(cluster(), paths=replace(cluster().paths, data="/nowhere/a/b", config="/nowhere"))
     command = facts_command.command(wish)
     assert not command.writes
@@ -99,19 +94,16 @@ def test_without_ip_the_kernels_own_tables_give_the_addresses() -> None:
 
 
 def test_truncated_output_gives_unknown_facts() -> None:
-    """Output cut short by a broken host gives unknowns, not a crash."""
     seen = facts.read(cluster(), "n1", "@@host\nx86_64\n1.5\n@@places\n")
     assert (seen.clock, seen.uid, seen.systemd, seen.places, seen.enforcing) == (1.5, None, None, {}, None)
 
 
 def test_systemd_version_is_parsed_from_a_distribution_string() -> None:
-    """`systemd 239 (239-82.el8)` is 239."""
     seen = facts.read(cluster(), "n1", "@@init\nsystemd\nsystemd 239 (239-82.el8)\n")
     assert seen.systemd == 239
 
 
 def test_foreign_unit_and_program_files_are_detected(tmp_path: Path) -> None:
-    """A unit without our digest, a mask, a real program; our own unit and links are none."""
     unit, program, link = tmp_path / "etcd.service", tmp_path / "etcd", tmp_path / "etcdctl"
     link.symlink_to("/nowhere/etcdctl")
     unit.write_text("Environment=ETCDCTL_REMOTE_DIGEST=0\n")
@@ -125,7 +117,6 @@ def test_foreign_unit_and_program_files_are_detected(tmp_path: Path) -> None:
 
 
 def test_data_dir_override_in_a_unit_or_drop_in_is_detected(tmp_path: Path) -> None:
-    """The unit, or a drop-in of it, if it is elsewhere than the inventory says; a comment sends nobody."""
     unit, dropin = tmp_path / "etcd.service", tmp_path / "etcd.service.d/mine.conf"
     (tmp_path / "there/member").mkdir(parents=True)
     dropin.parent.mkdir()
@@ -174,7 +165,6 @@ CONFIGS = [
 def test_foreign_files_in_the_config_directory_are_detected(
     tmp_path: Path, layout: tuple[str, ...], seen: tuple[tuple[str, tuple[str, ...]], ...]
 ) -> None:
-    """What a package brings and what a cut-off run left is no obstacle; a link of ours says the place is ours."""
     config = tmp_path / "config"
     for name in layout:
         path, _, target = name.partition(" -> ")
@@ -215,7 +205,6 @@ PROGRAMS = re.findall(
 
 
 def test_ip_is_needed_where_an_interface_is_named() -> None:
-    """Nothing else tells its address."""
     assert "ip" not in needed(cluster())
     first, *others = cluster().nodes
     assert "ip" in needed(replace(cluster(), nodes=(replace(first, interface="eth0"), *others)))

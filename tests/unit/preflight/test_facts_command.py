@@ -19,7 +19,6 @@ from tests.simulation.fake_hosts import LocalHost, cluster_spec
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="changes owners, so it runs as root only")
 def test_only_member_files_with_the_wrong_owner_are_reported(tmp_path: Path) -> None:
-    """What tasks moved aside, or left when they were cut off, is root's, and no reason to change owners."""
     user, data = pwd.getpwuid(65534), tmp_path / "data"
     log = data / "member/wal"
     for folder in (log, data / "moved-aside.20261220T154727/member", data / "restored", data / "lost+found"):
@@ -38,7 +37,6 @@ def test_only_member_files_with_the_wrong_owner_are_reported(tmp_path: Path) -> 
 @pytest.mark.parametrize("user", ["daemon", "not-yet"])
 @runs("preflight/facts")
 def test_every_closed_directory_above_the_data_is_found(tmp_path: Path, user: str) -> None:
-    """One within another, and behind a link. A user who exists may pass by its group."""
     (tmp_path / "disk/a/grouped/data").mkdir(parents=True)
     (tmp_path / "link").symlink_to("disk/a/grouped/data")
     for name, mode in (("disk", 0o700), ("disk/a", 0o744), ("disk/a/grouped", 0o710)):

@@ -35,7 +35,6 @@ def said(*rules):
     ],
 )  # fmt: skip
 def test_blocking_chain_is_found_with_the_rule_that_opens_the_port(there, here, found):
-    """The packet is followed out of one host, into the other, and back."""
     assert (
         list(opening(HostRules("n2", N2, rules=said(*here)), HostRules("n3", N3, rules=said(*there)), 2380))
         == found
@@ -43,7 +42,6 @@ def test_blocking_chain_is_found_with_the_rule_that_opens_the_port(there, here, 
 
 
 def test_iptables_rule_is_suggested_only_for_drops_outside_ufw_chains():
-    """What ufw closes is opened by ufw; a rule that somebody put before its chains is not."""
     source, chains = HostRules("n2", N2), (":INPUT DROP [0:0]", "-A INPUT -j ufw-before-input")
     behind = HostRules("n3", N3, frozenset({"ufw"}), said(*chains))
     before = HostRules("n3", N3, frozenset({"ufw"}), said("-A INPUT -p tcp --dport 2380 -j DROP", *chains))
@@ -52,7 +50,6 @@ def test_iptables_rule_is_suggested_only_for_drops_outside_ufw_chains():
 
 
 def test_nftables_and_ipv6_chains_get_matching_rules():
-    """Each chain that may drop it has to let it in; what a host says of a name is no word of a command."""
     rules = read(
         [
             "nft inet filter input INPUT",

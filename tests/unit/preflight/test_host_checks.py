@@ -44,14 +44,12 @@ def only(facts: Facts, check: str, wish: ClusterSpec | None = None) -> Finding:
 
 
 def test_a_fresh_host_passes_everything() -> None:
-    """Nothing warns on a node that is in order."""
     found = [finding for several in findings(fresh_facts()).values() for finding in several]
     assert {finding.result for finding in found} == {Grade.PASS}
     assert {"ssh", "sudo", "clock", "ports", "data", "disk", "memory", "address"} <= {f.check for f in found}
 
 
 def test_a_deployed_host_passes_everything() -> None:
-    """Our own etcd, its ports and its data are nothing to complain about."""
     facts = replace(deployed_facts(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
     found = [finding for several in findings(facts).values() for finding in several]
     assert [finding for finding in found if finding.result is not Grade.PASS] == []
@@ -59,7 +57,6 @@ def test_a_deployed_host_passes_everything() -> None:
 
 
 def test_etcd_package_gives_a_warning_unless_its_own_etcd_runs() -> None:
-    """Beside ours, or before the first deploy; an etcd that runs from it is somebody's."""
     one = (Package("dpkg", "etcd-server", restarts=True),)
     for facts in (fresh_facts(), deployed_facts()):
         found = only(replace(facts, packages=one), "package")
@@ -69,7 +66,6 @@ def test_etcd_package_gives_a_warning_unless_its_own_etcd_runs() -> None:
 
 
 def test_sudo_input_logging_fails_and_output_logging_warns() -> None:
-    """Keys forbid it, a backup's data is worth a warning; the line for sudoers is there."""
     for said, result in (("input free ops", Grade.FAIL), ("output password ops", Grade.WARN)):
         found = only(replace(fresh_facts(), recorded=recording([said])), "sudo log")
         assert found.result is result
@@ -78,13 +74,11 @@ def test_sudo_input_logging_fails_and_output_logging_warns() -> None:
 
 
 def test_new_port_of_a_running_member_is_reported_as_free() -> None:
-    """The inventory gives a running member another port: it has not got it yet."""
     wish = replace(cluster(), ports=PortsSpec(peer=2390))
     assert only(deployed_facts(), "ports", wish).message == "2379 in use by this member; 2390 free"
 
 
 def test_member_without_local_certificates_fails_the_check() -> None:
-    """The folder is named, once a host; where nothing is a member yet it is just not made."""
     made = replace(certificates(), new_authorities=True)
     hosts = {"n1": deployed_facts("n1"), "n2": fresh_facts("n2")}
     found = host_checks.judge(cluster(), made, hosts)
@@ -325,7 +319,6 @@ def test_existing_problems_of_a_stopped_member_do_not_block_deploy(check: str, c
 def test_unit_with_another_data_directory_is_reported(
     data: Data, holds: bool, result: Grade, says: str
 ) -> None:
-    """Neither are the data gone, nor is all well."""
     sent = (DataDirOverride("/etc/systemd/system/etcd.service", "/srv/etcd", holds),)
     found = only(replace(deployed_facts(), data=data, sent=sent), "data")
     assert (found.result, says in found.message) == (result, True), found
@@ -341,14 +334,12 @@ def test_a_full_disk_forbids_the_next_release_on_a_running_member() -> None:
 def test_each_finding_names_the_bad_value_or_the_fix(
     check: str, change: Change, result: Grade, says: str
 ) -> None:
-    """One thing wrong gives one finding of that check, in words that name it."""
     finding = only(change(fresh_facts()), check)
     assert finding.result is result
     assert says in finding.message
 
 
 def test_free_space_below_the_quota_is_a_warning() -> None:
-    """There is room to start, but not for the database the settings allow."""
     finding = findings(replace(fresh_facts(), places=place("/var/lib/etcd", free=1 << 30)))["disk"][0]
     assert finding.result is Grade.WARN
     assert "2 GiB" in finding.message
@@ -363,7 +354,6 @@ def test_a_new_member_needs_room_for_the_database_and_its_log(free: int, fails: 
 
 
 def test_the_wal_directory_is_judged_like_the_data() -> None:
-    """Foreign files in `paths.wal` are as bad as in `paths.data`."""
     wish = replace(cluster(), paths=Layout(wal="/wal"))
     found = findings(replace(fresh_facts(), wal=Data.OTHER), wish)["data"]
     assert [(f.result, f.message.split()[0]) for f in found] == [
@@ -383,7 +373,6 @@ def test_one_wrong_clock_does_not_spoil_the_others() -> None:
 
 
 def test_small_clock_offset_of_the_local_computer_passes() -> None:
-    """All nodes agree; the laptop being four minutes ahead of them is still within the certificates."""
     hosts = {
         name: replace(fresh_facts(name), clock=(NOW - timedelta(minutes=4)).timestamp())
         for name in ("n1", "n2", "n3")
@@ -394,7 +383,6 @@ def test_small_clock_offset_of_the_local_computer_passes() -> None:
 
 
 def test_large_clock_offset_names_the_clock_to_fix() -> None:
-    """It has dated the certificates, and all nodes deny them: no clock of theirs is to be set."""
     ago = (NOW - timedelta(hours=2)).timestamp()
     for odd, said in (
         (ago, "fix this computer's clock (`sudo timedatectl"),

@@ -36,7 +36,6 @@ def test_fastest_round_trip_is_read_per_address() -> None:
 
 
 def test_high_latency_warns_with_suggested_timeouts() -> None:
-    """The pair that is farthest apart decides."""
     (one,) = found(150.3)
     assert (one.node, one.check, one.result) == ("n1", "latency", Grade.WARN)
     assert (
@@ -48,13 +47,11 @@ def test_high_latency_warns_with_suggested_timeouts() -> None:
 
 @pytest.mark.parametrize("ms", [0.1, 20, 100, 105])
 def test_moderate_latency_gives_no_finding(ms: float) -> None:
-    """Nothing is said."""
     assert found(ms) == []
 
 
 @pytest.mark.parametrize("ms", [115, 150, 200, 333, 700, 2000])
 def test_suggested_timeouts_follow_the_etcd_guide_and_end_the_warning(ms: float) -> None:
-    """Pasted, it ends the warning, also if the next measurement is a little higher."""
     (one,) = found(ms)
     beat, election = (line.split()[1] for line in one.lines[1:])
     assert 0.5 * ms <= int(beat) <= 1.5 * ms
@@ -63,11 +60,9 @@ def test_suggested_timeouts_follow_the_etcd_guide_and_end_the_warning(ms: float)
 
 
 def test_custom_timeouts_that_follow_the_etcd_guide_give_no_warning() -> None:
-    """150 ms apart: 150 and 1500."""
     assert found(151.2, **{"heartbeat-interval": "150", "election-timeout": "1500"}) == []
     assert found(151.2, **{"heartbeat-interval": "50", "election-timeout": "1500"})
 
 
 def test_missing_measurement_gives_no_finding() -> None:
-    """A host without `ss`, or nobody reached."""
     assert list(latency(cluster(), {})) == []

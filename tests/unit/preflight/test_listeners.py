@@ -68,14 +68,12 @@ def test_ports_are_left_to_an_etcd_that_may_start(unit: UnitState) -> None:
 
 
 def test_a_running_etcd_is_probed_as_it_is() -> None:
-    """Its own listeners answer; nothing is opened."""
     host = Listening()
     assert opened(host, deployed_facts()) == ({"client": "etcd", "peer": "etcd"}, {})
     assert host.asked == []
 
 
 def test_new_port_of_a_running_etcd_is_reported_as_not_listening() -> None:
-    """The inventory has another port than the process: it runs, and does not listen there."""
     host: Any = Listening()
     ports = {"client": 2379, "peer": 2390}
     listeners = open_listeners(host, "10.226.82.11", ports, deployed_facts(), Contexts({}, {}))
@@ -84,7 +82,6 @@ def test_new_port_of_a_running_etcd_is_reported_as_not_listening() -> None:
 
 
 def test_ports_are_opened_on_the_new_address_of_a_moving_member() -> None:
-    """There its ports are opened to be tried; where it is, certificates for its new name come with the move."""
     host: Any = Listening()
     moving = replace(deployed_facts(), settled=True)
     assert open_listeners(host, "10.226.82.99", PORTS, moving, Contexts({}, {})).open == dict.fromkeys(

@@ -34,19 +34,16 @@ def odd(*args: object, **more: object) -> list[Finding]:
 
 
 def test_names_that_resolve_the_same_on_all_hosts_pass() -> None:
-    """Each host says what it takes them for."""
     assert [(one.node, one.result) for one in judged({})] == [(n, Grade.PASS) for n in ("n1", "n2", "n3")]
     assert "n2.example resolves to 10.226.82.12" in judged({})[0].message
 
 
 def test_ip_addresses_need_no_name_resolution() -> None:
-    """Only a host name in `advertise` is ever looked up."""
     (one,) = names(cluster(), {"n1": fresh_facts()})
     assert one.message == "not needed: all URLs use IP addresses"
 
 
 def test_a_name_that_cannot_be_resolved_fails() -> None:
-    """Members would look for that one in vain."""
     (one,) = odd({"n3": {"n1.example": ()}})
     assert (one.node, one.result) == ("n3", Grade.FAIL)
     assert one.message.startswith("this host cannot resolve n1.example:")
@@ -67,7 +64,6 @@ def test_a_hosts_own_name_at_127_0_1_1_is_a_warning_with_its_line() -> None:
 
 
 def test_loopback_beside_a_real_address_gives_no_finding() -> None:
-    """Who dials goes on to the next address."""
     assert odd({"n1": {"n1.example": ("127.0.1.1", "10.226.82.11")}}) == []
 
 
@@ -88,6 +84,5 @@ def test_name_resolving_differently_on_one_host_is_shown_and_passes() -> None:
 
 
 def test_behind_nat_a_host_may_know_its_own_address_and_others_the_outer_one() -> None:
-    """Both lead to the member."""
     outer = {"n1.example": ("192.0.2.1",)}
     assert odd({"n2": outer, "n3": outer}) == []

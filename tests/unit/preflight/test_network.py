@@ -42,7 +42,6 @@ def way(source: str, target: str, kind: str) -> Connection:
 
 
 def test_probe_covers_every_pair_on_both_ports_and_each_node_itself() -> None:
-    """Three nodes: six directed pairs on two ports, and etcdctl on its own node."""
     assert len(ALL) == len(set(ALL)) == 15
     assert {(w.source, w.kind) for w in ALL if w.source == w.target} == {(n, "client") for n in FACTS}
 
@@ -56,7 +55,6 @@ def test_peers_use_the_advertised_address_and_the_node_its_bind_address() -> Non
 
 
 def test_a_node_without_ssh_is_left_out() -> None:
-    """It can neither dial nor listen for us."""
     assert {(w.source, w.target) for w in among(cluster(), ["n1", "n3"])} == {
         ("n1", "n1"),
         ("n1", "n3"),
@@ -66,7 +64,6 @@ def test_a_node_without_ssh_is_left_out() -> None:
 
 
 def test_large_cluster_probes_each_node_over_tls_from_two_peers() -> None:
-    """By itself, too; every other way is tried without. Up to nine nodes dial each other over TLS, as etcd does."""
     for count, by_tls in ((9, 9 * 8 * 2 + 9), (10, 10 * 2 * 2 + 10)):
         nodes = cluster(count).nodes
         todo = list(among(cluster(count), [node.name for node in nodes]))
@@ -79,7 +76,6 @@ def test_large_cluster_probes_each_node_over_tls_from_two_peers() -> None:
 
 
 def test_connection_tried_without_tls_is_not_reported_as_tls() -> None:
-    """Of many nodes only some are."""
     found = findings([Trial(way("n1", "n3", kind), "connected") for kind in ("client", "peer")])
     assert [f.message for f in found if f.node == "n1"] == ["reaches both ports of n2 n3, n2 over TLS"]
     assert {f.result for f in found} == {Grade.PASS}
@@ -108,7 +104,6 @@ def tables(seen_as: str) -> dict[str, tuple[Socket, ...]]:
 
 
 def test_source_address_is_derived_from_both_socket_tables() -> None:
-    """Unchanged ends are certain; the one left over is the translated one."""
     opened = [way("n1", "n2", "peer"), way("n3", "n2", "peer")]
     plain = sources(2380, opened, tables("10.226.82.11"), addresses)
     assert {pair: {str(a) for a in source.addresses} for pair, source in plain.items()} == {
@@ -128,7 +123,6 @@ def test_connection_of_a_running_member_is_not_taken_for_another_nodes() -> None
 
 
 def test_working_network_gives_one_passing_finding_per_node() -> None:
-    """The line names whom it reaches and as whom it is seen."""
     seen = {("n1", "n2"): Source(frozenset({ip_address("10.226.82.11")}))}
     found = findings([], sources=seen)
     assert [f.result for f in found] == [Grade.PASS] * 3
@@ -136,7 +130,6 @@ def test_working_network_gives_one_passing_finding_per_node() -> None:
 
 
 def test_blocked_port_is_one_finding_that_lists_all_sources() -> None:
-    """Two nodes that run into one rule are one finding, on the host whose rule it is."""
     lost = [Trial(way(one, "n2", "peer"), "lost", "no response in 2 s") for one in ("n1", "n3")]
     (bad,) = [f for f in findings(lost) if f.result is Grade.FAIL]
     assert bad.node == "n2"
@@ -146,7 +139,6 @@ def test_blocked_port_is_one_finding_that_lists_all_sources() -> None:
 
 
 def test_suggested_fix_uses_the_active_firewall() -> None:
-    """If ufw runs there, the line is ufw's, one for each source, and nobody else's."""
     nodes = [NodeSpec("n1", "h", "10.0.0.1"), NodeSpec("n6", "h", "fd00::1")]
     ufw = open_port(replace(fresh_facts(), firewalls=frozenset({"ufw"})), nodes, 2380)
     assert "ufw allow from 10.0.0.1 to any port 2380 proto tcp; ufw allow from fd00::1" in ufw
@@ -184,7 +176,6 @@ def test_unknown_source_passes_when_san_verification_is_skipped() -> None:
 
 
 def test_uncertain_source_address_only_warns() -> None:
-    """Two candidates: it is said, but nothing is forbidden on a guess."""
     seen = {
         ("n1", "n2"): Source(frozenset({ip_address("192.0.2.7"), ip_address("192.0.2.8")}), certain=False)
     }
@@ -193,7 +184,6 @@ def test_uncertain_source_address_only_warns() -> None:
 
 
 def test_port_that_cannot_be_probed_only_warns() -> None:
-    """Forwarding forbidden, a port held, a host gone: warnings with the reason."""
     trials = [
         Trial(way("n1", "n2", "peer"), "tcp"),
         Trial(way("n3", "n2", "peer"), "unknown", "sshd forbids forwarding"),
@@ -207,7 +197,6 @@ def test_port_that_cannot_be_probed_only_warns() -> None:
 
 
 def test_tls_failure_names_source_target_and_address() -> None:
-    """Somebody else answers at the address: source, target and address are in the message."""
     trial = Trial(way("n1", "n2", "client"), "certificate", "unable to get local issuer certificate")
     (bad,) = [f for f in findings([trial]) if f.result is Grade.FAIL]
     assert "n1 → n2 (10.226.82.12 port 2379): TLS failed: unable to get local issuer" in bad.message
@@ -235,7 +224,6 @@ def test_bash_connect_result_overrides_the_ssh_error() -> None:
 
 
 def test_single_node_probes_only_its_own_client_port() -> None:
-    """A cluster of one dials its own client port and nothing else."""
     facts: dict[str, Facts] = {"n1": fresh_facts()}
     alone = cluster(1)
     found = reach(alone, certificates(), facts, Probe(tuple(Trial(w, "tls") for w in among(alone, facts))))
@@ -259,7 +247,6 @@ class Broken:
 
 
 def test_a_host_that_fails_to_listen_has_a_finding() -> None:
-    """Whatever went wrong: nothing that was not probed passes in silence."""
     wish = cluster(2)
     facts = {name: fresh_facts(name) for name in ("n1", "n2")}
     fleet = Fleet({name: Broken(name) for name in facts})  # type: ignore[misc]
@@ -271,7 +258,6 @@ def test_a_host_that_fails_to_listen_has_a_finding() -> None:
 
 
 def test_unreadable_socket_table_gives_a_warning() -> None:
-    """The source addresses of that node were not looked at."""
     unread = [f for f in findings([], unread={"n2": "the table is gone"}) if f.result is Grade.WARN]
     assert [f.node for f in unread] == ["n2"]
     assert "cannot be checked: the table is gone" in unread[0].message

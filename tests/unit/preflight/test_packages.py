@@ -43,7 +43,6 @@ def said(folder: Path, **files: str) -> list[str]:
 
 @runs("preflight/packages")
 def test_debian_package_is_detected_with_a_safe_removal_command(tmp_path: Path) -> None:
-    """An update restarts, a purge deletes; its scripts go first, so that it does neither."""
     (found,) = read_packages(cluster(), said(tmp_path, server_postinst=POSTINST, server_postrm=POSTRM))
     assert found == Package("dpkg", "server", restarts=True, deletes=("the user etcd", "/var/lib/etcd"))
     assert "`sudo rm /var/lib/dpkg/info/server.p*`" in found.fix
@@ -58,7 +57,6 @@ def test_removed_but_unpurged_package_is_detected(tmp_path: Path) -> None:
 
 
 def test_host_without_an_etcd_package_reports_none(tmp_path: Path) -> None:
-    """Other packages, and etcd's client alone, are none."""
     assert said(tmp_path) == []
 
 
@@ -74,7 +72,6 @@ def test_host_without_an_etcd_package_reports_none(tmp_path: Path) -> None:
 def test_purge_counts_only_for_the_paths_and_user_of_the_inventory(
     tmp_path: Path, paths: Layout, user: str, deletes: tuple[str, ...]
 ) -> None:
-    """By the inventory's own directories and user; what lies deeper goes as well."""
     wish = replace(cluster(), paths=paths, user=user)
     found = read_packages(wish, said(tmp_path, server_postrm=POSTRM))
     assert [package.deletes for package in found] == ([deletes] if deletes else [])
@@ -92,7 +89,6 @@ def test_rpm_package_is_detected_with_a_safe_removal_command() -> None:
 
 
 def test_invalid_package_lines_are_ignored() -> None:
-    """What a host says of itself becomes no word of a command that we advise."""
     assert (
         read_packages(
             cluster(), ["dpkg x;reboot systemctl restart etcd", "apt etcd systemctl restart etcd", "", "rpm"]

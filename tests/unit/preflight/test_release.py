@@ -25,14 +25,12 @@ def lacking(machine: str = "x86_64") -> Facts:
 
 
 def test_missing_archive_passes_when_every_host_has_the_release(tmp_path: Path) -> None:
-    """A missing archive is no failure then."""
     (one,) = found(tmp_path, replace(fresh_facts(), installed=True))
     assert (one.node, one.check, one.result) == ("laptop", "release", Grade.PASS)
     assert one.message == "every host has etcd 3.6.14"
 
 
 def test_archive_is_checked_for_every_architecture_that_needs_it(tmp_path: Path) -> None:
-    """The second fails in the words of a deploy, with the way out; what is there is said as well."""
     here = tmp_path / "etcd-amd64.tar.gz"
     here.write_bytes(b"archive")
     (tmp_path / "SHA256SUMS").write_text(f"{hashlib.sha256(b'archive').hexdigest()}  {here.name}\n")
@@ -45,6 +43,5 @@ def test_archive_is_checked_for_every_architecture_that_needs_it(tmp_path: Path)
 
 
 def test_without_an_architecture_there_is_no_finding(tmp_path: Path) -> None:
-    """No host answers, or there is no release for it, which its own row says."""
     assert found(tmp_path) == []
     assert found(tmp_path, lacking("riscv64")) == []

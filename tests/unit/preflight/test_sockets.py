@@ -25,7 +25,6 @@ def end(address: str, port: int) -> End:
 
 
 def test_lines_of_both_tables_are_read() -> None:
-    """IPv4, IPv6, and IPv4 through an IPv6 socket."""
     four, six, mapped = parse(["  sl  local_address rem_address   st tx_queue", TCP, TCP6, MAPPED])
     assert (four.local, four.remote, four.state, four.inode) == (
         end("10.226.82.11", 2380),
@@ -61,13 +60,11 @@ def test_only_the_state_column_makes_a_socket_established(line: str) -> None:
 
 
 def test_endpoint_in_both_tables_is_the_certain_source() -> None:
-    """Own end and far end agree: that is the source, for certain."""
     mine = end("10.0.0.1", 5000)
     assert source_of([mine], [mine, end("10.0.0.3", 6000)], []) == Source(frozenset({mine.address}))
 
 
 def test_unmatched_endpoint_is_taken_as_the_nat_source() -> None:
-    """The acceptor sees an end that no dialler has: NAT; one that is another's is not ours."""
     mine, other, seen = end("10.0.0.1", 5000), end("10.0.0.3", 6000), end("192.0.2.1", 44444)
     assert source_of([mine], [seen, other], [mine, other]) == Source(frozenset({seen.address}))
 
@@ -100,6 +97,5 @@ def test_a_peer_is_admitted_by_etcds_own_rule(names: list[str], resolved: list[s
 
 
 def test_as_address_rejects_host_names_and_strips_zones() -> None:
-    """Host names are None, zones are left out."""
     assert as_address("n1.example") is None
     assert as_address("fe80::1%eth0") == ip_address("fe80::1")

@@ -36,7 +36,6 @@ def plain() -> ClusterSpec:
 
 
 def test_deploy_lints_only_customised_units() -> None:
-    """A unit of our own words alone costs nothing; one setting of one node is that node's unit."""
     wish = plain()
     assert customised(wish, {"n1", "n2"}) == ()
     assert customised(replace(wish, service=service.resolve({"Nice": 0})), {"n1", "n2"}) == ("n1", "n2")
@@ -69,7 +68,6 @@ def linted(there: Linting, facts: Facts | None = None) -> list[Finding]:
 
 
 def test_complete_unit_is_linted_and_passes() -> None:
-    """The node's own, with its flags."""
     there = Linting()
     (found,) = linted(there)
     assert (found.node, found.check, found.result) == ("n1", "unit", Grade.PASS)
@@ -78,7 +76,6 @@ def test_complete_unit_is_linted_and_passes() -> None:
 
 
 def test_ignored_drop_in_line_is_a_warning() -> None:
-    """The file is the operator's: it is told, and left alone."""
     line = "/etc/systemd/system/etcd.service.d/z.conf:2: Unknown key 'Foo', ignoring."
     (found,) = linted(Linting(output=f"{line}\n"))
     assert (found.result, found.message) == (Grade.WARN, f"systemd ignores lines of a drop-in: {line}")
@@ -95,7 +92,6 @@ def test_option_unknown_to_an_old_systemd_passes_with_a_note() -> None:
 
 
 def test_systemd_complaint_fails_with_a_hint() -> None:
-    """Its words and the inventory's key; a lint that could not be made is a warning."""
     (found,) = linted(Linting("systemd would ignore Foo=1: Unknown key", units.BAD_UNIT))
     assert found.result is Grade.FAIL
     assert found.message == (
@@ -109,7 +105,6 @@ def test_systemd_complaint_fails_with_a_hint() -> None:
 
 
 def test_lint_is_skipped_without_systemd() -> None:
-    """Other checks say so already."""
     assert linted(Linting(), replace(fresh_facts(), init="init")) == []
     assert linted(Linting(), replace(fresh_facts(), missing=("systemd-analyze",))) == []
 
@@ -136,7 +131,6 @@ def test_lint_is_skipped_without_systemd() -> None:
 def test_lint_ignores_that_etcd_is_not_installed_yet(
     tmp_path: Path, said: str, status: int, refused: str
 ) -> None:
-    """Whatever else systemd says is judged as at the write; the temporary file is gone afterwards."""
     run, tool = tmp_path / "run", tmp_path / "systemd-analyze"
     run.mkdir()
     text = said.format(unit="$unit", program=PROGRAM)

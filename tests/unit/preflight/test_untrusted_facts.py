@@ -43,7 +43,6 @@ def judged(found: Facts) -> None:
 @untrusted_input.few_examples
 @given(untrusted_input.garbled_output(GOOD))
 def test_arbitrary_fact_lines_do_not_crash_the_checks(text: str) -> None:
-    """What can be read is judged; numbers beyond all reason and dates beyond the calendar included."""
     if found := seen(text):
         judged(found)
 
@@ -52,7 +51,6 @@ def test_arbitrary_fact_lines_do_not_crash_the_checks(text: str) -> None:
     "text", [*untrusted_input.DEEP, *untrusted_input.PIECES[:14], "9" * 20], ids=lambda text: repr(text)[:8]
 )
 def test_garbage_in_any_section_does_not_crash_the_checks(text: str) -> None:
-    """Each alone, in all places that a number or a name may have there."""
     for name in SECTIONS:
         for line in (text, f"a {text} {text} {text} {text}% /", f"MainPID={text}", f"[{text}] {text} {text}"):
             if found := seen(f"\n@@{name}\n{line}\n"):
@@ -62,18 +60,15 @@ def test_garbage_in_any_section_does_not_crash_the_checks(text: str) -> None:
 @untrusted_input.few_examples
 @given(untrusted_input.garbled_output(GOOD.partition("@@listen\n")[2].partition("\n\n")[0]))
 def test_arbitrary_socket_table_gives_only_valid_ports_and_inodes(text: str) -> None:
-    """Whatever is no line of a socket's is left out."""
     for found in sockets.parse(text.split("\n")):
         assert 0 <= found.local.port < 65536
         assert 0 <= found.inode < 10**20
 
 
 def test_process_name_cannot_inject_a_section_header() -> None:
-    """A name that a program gives itself ends no line, whatever Python takes for the end of one."""
     text = GOOD.replace("5218 etcd", "5218 \u2028@@token\u2028x")
     assert facts.read(cluster(), "n1", text).token == deployed_facts().token
 
 
 def test_unexpected_exception_is_reported_in_one_line() -> None:
-    """Also of an error that nobody thought of."""
     assert network.reason(RecursionError("deep")) == "RecursionError: deep"

@@ -104,7 +104,6 @@ def look(release: ReleaseSpec, tmp_path: Path) -> str:
 
 
 def test_availability_check_downloads_only_the_checksums(secure: Mirror, get: Get, tmp_path: Path) -> None:
-    """That the archive could be had is known by the answer's head; once it is there, by its sum."""
     release = ReleaseSpec(secure.url)
     assert look(release, tmp_path) == f"{secure.url}/v3.6.14/{NAME} can be downloaded"
     assert secure.asked == ["SHA256SUMS", NAME]
@@ -118,7 +117,6 @@ def test_availability_check_downloads_only_the_checksums(secure: Mirror, get: Ge
 def test_availability_check_fails_with_the_same_error_as_the_download(
     mirror: Mirror, secure: Mirror, get: Get, tmp_path: Path
 ) -> None:
-    """The same words: sums over plain http, an archive that is not published, nobody answers."""
     for release in (
         ReleaseSpec(mirror.url),
         ReleaseSpec("https://127.0.0.1:9"),
@@ -132,13 +130,11 @@ def test_availability_check_fails_with_the_same_error_as_the_download(
 
 
 def test_availability_check_skips_checksums_when_the_sum_is_pinned(secure: Mirror, tmp_path: Path) -> None:
-    """The mirror's own sums are not asked for."""
     assert look(pinned(secure), tmp_path).endswith("can be downloaded")
     assert secure.asked == [NAME]
 
 
 def test_urls_follow_the_official_release_layout() -> None:
-    """One folder a release, one archive an architecture, one file of sums."""
     release = ReleaseSpec("https://mirror/etcd/")
     assert names.archive_url(release, VERSION, "arm64") == (
         "https://mirror/etcd/v3.6.14/etcd-v3.6.14-linux-arm64.tar.gz"
@@ -152,13 +148,11 @@ def test_urls_follow_the_official_release_layout() -> None:
 
 
 def test_checksum_file_is_parsed_in_every_usual_format() -> None:
-    """Text and binary mode, paths, upper case; anything else is skipped."""
     text = f"{'a' * 64}  one\n{'B' * 64} *dir/two\n# no sum\n{'c' * 63}  short\n\n"
     assert names.parse_sums(text) == {"one": "a" * 64, "two": "b" * 64}
 
 
 def test_a_download_is_cached_and_verified_again(mirror: Mirror, get: Get) -> None:
-    """The second time nothing is fetched; the archive is the same, and was hashed."""
     first = get(pinned(mirror))
     assert (first.path.read_bytes(), first.sha256, first.size) == (CONTENT, SUM, len(CONTENT))
     assert list(first.path.parent.iterdir()) == [first.path]
@@ -167,7 +161,6 @@ def test_a_download_is_cached_and_verified_again(mirror: Mirror, get: Get) -> No
 
 
 def test_corrupted_cached_archive_is_downloaded_again(mirror: Mirror, get: Get) -> None:
-    """One changed byte in the cache, and it is fetched again."""
     path = get(pinned(mirror)).path
     path.write_bytes(b"x" + CONTENT[1:])
     assert get(pinned(mirror)).path.read_bytes() == CONTENT
@@ -175,7 +168,6 @@ def test_corrupted_cached_archive_is_downloaded_again(mirror: Mirror, get: Get) 
 
 
 def test_checksum_mismatch_reports_both_sums_and_the_size(mirror: Mirror, get: Get) -> None:
-    """Nothing lands in the cache; the next run starts from nothing."""
     with pytest.raises(Failed) as caught:
         get(pinned(mirror, "0" * 64))
     assert f"expected {'0' * 64}" in caught.value.message
@@ -193,14 +185,12 @@ def test_a_cut_transfer_is_resumed(mirror: Mirror, secure: Mirror, get: Get, res
 
 
 def test_download_keeps_retrying_while_it_makes_progress(mirror: Mirror, get: Get, pauses) -> None:
-    """More cuts than there are retries."""
     mirror.cut_at = [1000] * 8
     assert get(pinned(mirror)).sha256 == SUM
     assert pauses == [1] * 8
 
 
 def test_a_busy_server_is_asked_again(secure: Mirror, tmp_path: Path, pauses) -> None:
-    """For the checksums too, with growing pauses that are announced."""
     secure.busy = [429, 503, 0, 502]
     lines: list[str] = []
     assert acquire(ReleaseSpec(secure.url), VERSION, "amd64", tmp_path, lines.append).sha256 == SUM
@@ -211,7 +201,6 @@ def test_a_busy_server_is_asked_again(secure: Mirror, tmp_path: Path, pauses) ->
 def test_retry_after_is_honoured_unless_it_is_too_long(
     mirror: Mirror, get: Get, tmp_path: Path, pauses
 ) -> None:
-    """One of an hour is reported instead."""
     mirror.busy, mirror.retry_after = [429], "30"
     assert look(pinned(mirror), tmp_path).endswith("can be downloaded")
     mirror.busy, mirror.retry_after = [429], "3600"
@@ -221,7 +210,6 @@ def test_retry_after_is_honoured_unless_it_is_too_long(
 
 
 def test_cut_checksums_are_fetched_again(secure: Mirror, get: Get, pauses) -> None:
-    """With the archive in the cache, the last checksums do, without a pause."""
     for _ in range(2):
         secure.cut_at = [70]
         assert get(ReleaseSpec(secure.url)).sha256 == SUM
@@ -246,7 +234,6 @@ def test_truncated_checksums_are_not_reported_as_an_unknown_version(
 def test_a_failure_after_a_redirect_names_that_host(
     mirror: Mirror, secure: Mirror, get: Get, fault, monkeypatch
 ):
-    """Without the token in its URL, and with the proxy that is used for that host."""
     other = "https://127.0.0.1:9" if fault == "refuses" else secure.url
     mirror.redirect = {f"/v3.6.14/{NAME}": f"{other}/asset?token=secret"}
     secure.status = mirror.status = 403
@@ -267,7 +254,6 @@ def test_a_failure_after_a_redirect_names_that_host(
 def test_download_that_always_ends_early_fails_and_caches_nothing(
     mirror: Mirror, get: Get, tmp_path: Path
 ) -> None:
-    """The error says how much is missing; nothing is kept, and the next run fetches all of it."""
     mirror.cut_at, mirror.resumes = [200] * 5, False
     with pytest.raises(Failed, match=f"ended {len(CONTENT) - 200} bytes early") as caught:
         get(pinned(mirror))
@@ -299,7 +285,6 @@ def test_inventory_line_in_the_hint_loads_as_printed(tmp_path: Path) -> None:
 
 
 def test_release_missing_from_the_mirror_is_a_usage_error_unless_cached(secure: Mirror, get: Get) -> None:
-    """Bad input: its sums are not there. What was fetched before will still do."""
     release = ReleaseSpec(secure.url)
     path = get(release).path
     del secure.files["/v3.6.14/SHA256SUMS"]
@@ -310,7 +295,6 @@ def test_release_missing_from_the_mirror_is_a_usage_error_unless_cached(secure: 
 
 
 def test_refused_connection_names_the_url_and_gives_a_hint(get: Get) -> None:
-    """A refused connection names the address and the way out."""
     with pytest.raises(Failed, match=r"http://127\.0\.0\.1:9/.*[Rr]efused") as caught:
         get(ReleaseSpec("http://127.0.0.1:9", sha256={NAME: SUM}))
     assert "SHA256SUMS by hand" in caught.value.hint
@@ -324,7 +308,6 @@ def test_plain_http_needs_the_pinned_sum(mirror: Mirror, get: Get) -> None:
 
 
 def test_checksums_are_fetched_over_https_on_every_run(secure: Mirror, get: Get) -> None:
-    """Without a pinned sum SHA256SUMS decides; it is asked for anew each time."""
     release = ReleaseSpec(secure.url)
     assert get(release).sha256 == SUM
     assert secure.asked == ["SHA256SUMS", NAME]
@@ -333,7 +316,6 @@ def test_checksums_are_fetched_over_https_on_every_run(secure: Mirror, get: Get)
 
 
 def test_forged_cache_with_matching_local_checksums_is_replaced(secure: Mirror, get: Get) -> None:
-    """The mirror's sums decide, not the ones beside the archive."""
     release = ReleaseSpec(secure.url)
     path = get(release).path
     path.write_bytes(b"forged")
@@ -343,7 +325,6 @@ def test_forged_cache_with_matching_local_checksums_is_replaced(secure: Mirror, 
 
 
 def test_cached_archive_is_used_when_the_mirror_is_down(secure: Mirror, get: Get) -> None:
-    """What was fetched before will do; without an archive it is an error."""
     release = ReleaseSpec(secure.url)
     path = get(release).path
     secure.status = 503
@@ -354,7 +335,6 @@ def test_cached_archive_is_used_when_the_mirror_is_down(secure: Mirror, get: Get
 
 
 def test_damaged_cache_is_verified_against_fresh_checksums(secure: Mirror, get: Get) -> None:
-    """A damaged cache is judged by fresh sums, not by the old ones."""
     release = ReleaseSpec(secure.url)
     get(release).path.write_bytes(b"rot")
     fresh = b"another build"
@@ -364,7 +344,6 @@ def test_damaged_cache_is_verified_against_fresh_checksums(secure: Mirror, get: 
 
 
 def test_checksums_redirected_to_plain_http_are_refused(secure: Mirror, mirror: Mirror, get: Get) -> None:
-    """Sums that come over plain http after a redirect are not believed."""
     mirror.files["/v3.6.14/SHA256SUMS"] = secure.files["/v3.6.14/SHA256SUMS"]
     secure.redirect["/v3.6.14/SHA256SUMS"] = f"{mirror.url}/v3.6.14/SHA256SUMS"
     with pytest.raises(Failed, match="where the checksum can be forged"):
@@ -374,7 +353,6 @@ def test_checksums_redirected_to_plain_http_are_refused(secure: Mirror, mirror: 
 def test_untrusted_mirror_certificate_fails_with_a_hint(
     secure: Mirror, get: Get, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """https that cannot be verified is no https."""
     monkeypatch.setenv("SSL_CERT_FILE", "/nonexistent")
     with pytest.raises(Failed, match="certificate verify failed") as caught:
         get(ReleaseSpec(secure.url))
@@ -382,14 +360,12 @@ def test_untrusted_mirror_certificate_fails_with_a_hint(
 
 
 def test_checksum_file_without_the_archive_is_a_usage_error(secure: Mirror, get: Get) -> None:
-    """An architecture that this release was not made for is said so: bad input."""
     secure.files["/v3.6.14/SHA256SUMS"] = f"{SUM}  other.tar.gz\n".encode()
     with pytest.raises(UsageError, match=f"has no checksum for {NAME}; nothing was changed"):
         get(ReleaseSpec(secure.url))
 
 
 def test_concurrent_downloads_all_get_the_whole_archive(mirror: Mirror, tmp_path: Path) -> None:
-    """Each ends with the whole archive."""
     found: list[Archive] = []
 
     def run() -> None:
@@ -408,7 +384,6 @@ def test_concurrent_downloads_all_get_the_whole_archive(mirror: Mirror, tmp_path
 def test_only_a_long_download_prints_progress(
     mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """How much of how much, up to the end; a short download says nothing of it."""
     for news, expected in ((3600.0, False), (0.0, True)):
         monkeypatch.setattr(download, "PROGRESS_GAP", news)
         lines: list[str] = []

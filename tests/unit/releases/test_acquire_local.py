@@ -31,13 +31,11 @@ def here(path: Path, **sums: str) -> ReleaseSpec:
 
 
 def test_local_archive_is_verified_by_the_checksum_file_beside_it(local: Path) -> None:
-    """Version and architecture are filled in; the file is used where it lies."""
     local.with_name("SHA256SUMS").write_text(f"{SUM}  {NAME}\n", "utf-8")
     assert get(here(local), local.parent) == Archive(local, SUM, len(CONTENT))
 
 
 def test_pinned_sum_overrides_the_local_checksum_file(local: Path) -> None:
-    """The inventory's sum goes before the one that lies beside."""
     local.with_name("SHA256SUMS").write_text(f"{'0' * 64}  {NAME}\n", "utf-8")
     assert get(here(local, **{NAME: SUM}), local.parent).sha256 == SUM
 
@@ -53,7 +51,6 @@ def test_pinned_sum_overrides_the_local_checksum_file(local: Path) -> None:
 def test_missing_or_damaged_local_archive_is_refused_with_a_hint(
     local: Path, damage: Callable[[Path], None], kind: type[Problem], said: str
 ) -> None:
-    """Missing, unverifiable, cut short: what was expected, what was seen, the fix."""
     local.with_name("SHA256SUMS").write_text(f"{SUM}  {NAME}\n", "utf-8")
     damage(local)
     with pytest.raises(kind) as caught:

@@ -61,7 +61,6 @@ def netrc(folder: Path, text: str) -> None:
 def test_login_in_the_url_is_used_and_never_printed(
     served: Served, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """As it is typed, with what has to be escaped; the progress does not tell it."""
     mirror = served()
     mirror.login = f"me:{PASSWORD}"
     assert got(with_login(mirror), tmp_path) == CONTENT
@@ -75,7 +74,6 @@ def test_login_in_the_url_is_used_and_never_printed(
 def test_netrc_login_is_sent_only_to_its_host_and_on_demand(
     denial: int, served: Served, tmp_path: Path
 ) -> None:
-    """For who asks for it, or hides what is there, and whose entry it is."""
     open_, closed = served(), served()
     closed.login, closed.denial = "me:secret", denial
     netrc(tmp_path, "machine 127.0.0.1 login me password secret")
@@ -88,7 +86,6 @@ def test_netrc_login_is_sent_only_to_its_host_and_on_demand(
 
 
 def test_login_is_not_forwarded_on_a_redirect_to_another_host(served: Served, tmp_path: Path) -> None:
-    """To which the mirror sends us on; on the mirror itself it is told again."""
     mirror, store = served(), served()
     mirror.login = "me:secret"
     path = f"/v3.6.14/{NAME}"
@@ -104,7 +101,6 @@ def test_login_is_not_forwarded_on_a_redirect_to_another_host(served: Served, tm
 def test_proxy_login_is_used_and_never_printed(
     known: bool, served: Served, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It is used, and a wrong one is not repeated."""
     proxy = served()
     proxy.proxy, proxy.login = True, "me:secret" if known else "me:another"
     proxy.files = {f"http://mirror.test/v3.6.14/{NAME}": CONTENT}
@@ -128,7 +124,6 @@ def test_proxy_login_is_used_and_never_printed(
 def test_unusable_proxy_is_named_without_its_password(
     proxy: str, expected: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It is named in the place of the mirror, which was not asked, and its login is not."""
     monkeypatch.setenv("http_proxy", proxy)
     with pytest.raises(Problem) as caught:
         look(ReleaseSpec("http://mirror.test", sha256=PINNED), VERSION, "amd64", tmp_path / "cache", print)
@@ -146,7 +141,6 @@ def test_unusable_proxy_is_named_without_its_password(
 def test_bad_mirror_login_is_a_usage_error_without_the_password(
     text: str, expected: str, served: Served, tmp_path: Path
 ) -> None:
-    """Exit 2 with what helps, and no password in it."""
     mirror = served()
     mirror.login = "me:secret"
     netrc(tmp_path, text)

@@ -47,14 +47,12 @@ def run(script: str, *values: object) -> subprocess.CompletedProcess[str]:
 
 
 def test_command_runs_as_the_owner_of_the_directory(data: Path) -> None:
-    """The owner, in his group and no other; root where it is root's."""
     assert run(as_owner("id -u; id -G"), data).stdout.split() == [str(ETCD.pw_uid), str(ETCD.pw_gid)]
     assert run(as_owner("id -u"), data.parent).stdout.split() == ["0"]
     assert run(as_owner("id -u"), data / "none").returncode == 1
 
 
 def test_symlink_gives_no_access_to_files_of_root(data: Path) -> None:
-    """A file of root's is neither written nor read."""
     secret = data.parent / "secret"
     secret.write_text("root's")
     secret.chmod(0o600)
@@ -64,7 +62,6 @@ def test_symlink_gives_no_access_to_files_of_root(data: Path) -> None:
 
 
 def test_lock_descriptor_is_not_inherited_by_the_owners_command(data: Path) -> None:
-    """He cannot hold it, nor write in its file; what root does meanwhile can."""
     busy = data.parent / "busy"
     script = f'{AS_OWNER}exec 9>>"$2"; as_owner "$1" ls /proc/self/fd; ls /proc/self/fd'
     his, ours = run(script, data, busy).stdout.split("0\n")[1:]
@@ -73,7 +70,6 @@ def test_lock_descriptor_is_not_inherited_by_the_owners_command(data: Path) -> N
 
 
 def test_terminated_command_waits_for_the_owners_cleanup(data: Path) -> None:
-    """What ends a command ends all of its processes, perhaps twice: the last one to go is the one with our lock."""
     clearing = """trap ': >"$1/clearing"; until [ -e "$1/go" ]; do sleep 0.05; done; rm "$1/mine"' EXIT
     trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE; : >"$1/mine"; while :; do sleep 0.1; done"""
     words = sh(as_owner(clearing), data)
@@ -100,7 +96,6 @@ def test_terminating_the_outer_shell_ends_the_command(data: Path) -> None:
 
 
 def test_command_runs_with_the_primary_group_of_the_owner(data: Path) -> None:
-    """Whatever group the directory has: his keys are for his group."""
     os.chown(data, ETCD.pw_uid, 0)
     assert run(as_owner("id -g"), data).stdout == f"{ETCD.pw_gid}\n"
     os.chown(data, 54321, 54322)
@@ -116,7 +111,6 @@ def test_root_directory_inside_a_user_directory_runs_as_that_user(data: Path) ->
 
 
 def test_hand_over_changes_the_owner_without_following_symlinks(data: Path) -> None:
-    """Of what a member has there, and of all where that is asked for; what links lead to stays as it is."""
     for name in ("member/wal", "moved-aside.1", "backups"):
         (data / name).mkdir(parents=True)
     (data / "member/wal/0.wal").touch(0o600)
@@ -134,7 +128,6 @@ def test_hand_over_changes_the_owner_without_following_symlinks(data: Path) -> N
 
 @pytest.mark.parametrize("mounted", ["false", "true"])
 def test_user_directory_is_given_to_root_before_removal(data: Path, mounted: str) -> None:
-    """So nobody puts anything there meanwhile; a directory of root's keeps its rights until it is gone."""
     (data / "member").mkdir()
     (data / "link").symlink_to(data.parent)
     seen = f"stat -c '%a %u' {shlex.quote(str(data))} >&2"

@@ -23,7 +23,6 @@ LINK = LinkSpec("/etc/etcd/pki/current", "1")
 
 
 def test_payload_is_a_tar_under_temporary_names() -> None:
-    """Each entry waits beside its place, root's and with its final mode."""
     _, payload = files.written([KEY, UNIT], [], [LINK], "77")
     with tarfile.open(fileobj=io.BytesIO(payload)) as tar:
         members = {member.name: member for member in tar.getmembers()}
@@ -38,7 +37,6 @@ def test_payload_is_a_tar_under_temporary_names() -> None:
 
 
 def test_command_names_sum_directories_owners_and_places() -> None:
-    """Each as a value of its own: none is a piece of shell."""
     command, _ = files.written([KEY, UNIT], [DirSpec("/etc/etcd", 0o750, "root", "etcd")], [LINK], "77")
     assert command.args[0] == "sum=" + hashlib.sha256(b"key[Unit]\n").hexdigest()
     assert command.args[2:] == (
@@ -57,7 +55,6 @@ def test_command_names_sum_directories_owners_and_places() -> None:
 
 
 def test_description_names_three_paths_and_counts_the_rest() -> None:
-    """A few by name, the rest by number."""
     command, _ = files.written([UNIT], [], [], "1")
     assert command.about == "write /etc/systemd/system/etcd.service"
     many = [FileSpec(f"/f{number}", b"") for number in range(5)]
@@ -65,7 +62,6 @@ def test_description_names_three_paths_and_counts_the_rest() -> None:
 
 
 def test_secret_is_shown_nowhere_but_in_the_payload() -> None:
-    """Neither by the command nor by its text."""
     command, payload = files.written([FileSpec("/k", Secret(b"hunter2"))], [], [], "1")
     assert b"hunter2" in payload
     assert "hunter2" not in repr(command)
@@ -77,7 +73,6 @@ def run(words: str, *args: str) -> None:
 
 
 def test_keys_of_old_generations_do_not_stay(tmp_path: Path) -> None:
-    """The current generation and the one before stay, and so does what is none."""
     names = [digit * 16 for digit in "1234"]
     for name in (*names, "a-directory-of-16", "0" * 15):
         (tmp_path / name).mkdir()

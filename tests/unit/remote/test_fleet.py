@@ -23,7 +23,6 @@ def fleet() -> Fleet:
 
 
 def test_results_keep_the_order_of_the_items() -> None:
-    """Whatever finishes first."""
     first = threading.Event()
 
     def work(item: int) -> int:
@@ -37,8 +36,6 @@ def test_results_keep_the_order_of_the_items() -> None:
 
 
 def test_failure_of_one_item_is_returned_beside_the_other_results() -> None:
-    """One host's failure is nobody else's."""
-
     def work(item: int) -> int:
         if item == 2:
             raise Refused("no")
@@ -51,7 +48,6 @@ def test_failure_of_one_item_is_returned_beside_the_other_results() -> None:
 
 
 def test_most_severe_failure_sets_the_error_type() -> None:
-    """Unreachable beats refused beats failed, and every host has its line."""
     errors = {"a": Failed("bad"), "b": Unreachable("gone"), "c": Refused("no")}
     hosts = Fleet({name: Named(name) for name in errors})  # type: ignore[misc]
 
@@ -79,14 +75,12 @@ def test_nothing_starts_once_the_run_is_interrupted() -> None:
 
 
 def test_fan_out_can_be_nested() -> None:
-    """A step may fan out itself."""
     outer = fleet()
     found = outer.spread({"a": 1, "b": 2}, lambda item: outer.spread({"x": item, "y": item + 1}, lambda x: x))
     assert found == {"a": {"x": 1, "y": 2}, "b": {"x": 2, "y": 3}}
 
 
 def test_an_interrupt_waits_less_than_a_second_for_all_threads(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Together, and none of them ever ends."""
     now = [100.0]
 
     class Stuck:

@@ -38,12 +38,10 @@ FILE = Path("/known_hosts")
     ],
 )
 def test_only_star_and_question_mark_are_wildcards(pattern: str, name: str, wanted: bool) -> None:
-    """Only * and ? are wild."""
     assert matches(pattern, name) is wanted
 
 
 def test_line_is_parsed_into_names_key_and_revoked_flag() -> None:
-    """Names, kind, key, and where it stands."""
     key = parse(f"a,b ssh-ed25519 {KEY} a comment", FILE, 7)
     assert key is not None
     assert (key.blob, key.line, key.revoked) == (BLOB, 7, False)
@@ -57,7 +55,6 @@ def test_line_is_parsed_into_names_key_and_revoked_flag() -> None:
 @given(st.binary(max_size=60))
 @example(KEY.encode())
 def test_arbitrary_line_gives_a_complete_key_or_none(noise: bytes) -> None:
-    """Whatever a line holds, reading it gives a whole key or nothing."""
     for prefix in ("", "host ssh-ed25519 ", "@revoked "):
         key = parse(prefix + noise.decode("utf-8", "replace"), FILE, 1)
         assert key is None or whole(key.kind, key.blob)
@@ -65,27 +62,22 @@ def test_arbitrary_line_gives_a_complete_key_or_none(noise: bytes) -> None:
 
 @given(st.integers(min_value=0, max_value=len(BLOB) - 1))
 def test_truncated_key_is_no_key(size: int) -> None:
-    """A cut line never matches anything."""
     assert not whole("ssh-ed25519", BLOB[:size])
 
 
 def test_kind_must_match_the_key() -> None:
-    """A line that says one kind and holds another is garbage."""
     assert parse(f"a ssh-rsa {KEY}", FILE, 1) is None
 
 
 def test_missing_file_gives_no_keys(tmp_path: Path) -> None:
-    """It is not an error."""
     assert list(read(tmp_path / "none")) == []
 
 
 def test_fingerprint_has_the_openssh_format() -> None:
-    """OpenSSH's form: base64 without padding."""
     assert fingerprint(b"") == "SHA256:47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU"
 
 
 def test_read_only_run_records_new_keys_only_in_memory(tmp_path: Path) -> None:
-    """No file is written, and a second key in the same run is refused all the same."""
     file = tmp_path / "known_hosts"
     plain = Server("10.0.0.1", 22, "root", known_hosts=(file,), accept_new=True)
     server = Route(plain).remembering([]).target

@@ -106,7 +106,6 @@ SICK = (
 def test_host_that_cannot_be_locked_is_left_out(
     monkeypatch: pytest.MonkeyPatch, why: Exception, said: str, name: str
 ) -> None:
-    """Whichever it is, and whatever it has: the others are locked, and it is told why it is not."""
     monkeypatch.setattr(locks, "PATIENCE", 0.0)
     them = nodes(3)
     fleet = seen(them, **{name: why})
@@ -129,7 +128,6 @@ def test_every_locked_host_gets_heartbeats(monkeypatch: pytest.MonkeyPatch) -> N
 
 
 def test_an_unreachable_host_is_left_out() -> None:
-    """With the reason that was known before."""
     gone = Unreachable("n3: no route to host")
     with hold_most(seen(nodes(3)[:2]), {"n3": gone}, "ann", "start") as lock:
         assert (sorted(lock.held), lock.left_out) == (["n1", "n2"], {"n3": gone})
@@ -146,7 +144,6 @@ def test_two_nodes_on_one_host_are_a_mistake() -> None:
 
 @pytest.mark.parametrize(("size", "unhealthy"), [(2, ()), (3, ("n1",)), (4, ("n2",)), (5, ("n1", "n4"))])
 def test_less_than_a_majority_is_not_enough(size: int, unhealthy: tuple[str, ...]) -> None:
-    """The gravest error, with a line for each host that is left out; nothing stays locked."""
     *them, last = nodes(size)
     gone = {last.name: Unreachable(f"{last.name}: no route to host", "mend the route")}
     fleet = seen(them, **{name: Failed(f"{name}: it is sick", "heal it") for name in unhealthy})
@@ -172,7 +169,6 @@ def test_locking_stops_once_a_majority_is_impossible() -> None:
 
 @pytest.mark.parametrize("name", ["n1", "n2", "n3"])
 def test_lock_of_another_run_on_any_host_refuses_this_run(name: str) -> None:
-    """Not even beside a sick host: one lock of his on a host we can use keeps us out."""
     them = nodes(3)
     other = next(node for node in them if node.name == name)
     other.owner = json.dumps({"who": "bob", "task": "deploy", "since": "noon"})
@@ -187,7 +183,6 @@ def test_lock_of_another_run_on_any_host_refuses_this_run(name: str) -> None:
 
 
 def test_unexpected_exception_ends_the_run() -> None:
-    """It ends the run."""
     with pytest.raises(Failed, match="ZeroDivisionError"):
         hold_most(seen(nodes(3), n3=ZeroDivisionError()), {}, "ann", "start").__enter__()
 
@@ -200,7 +195,6 @@ def choices(size: int) -> Iterator[tuple[str, ...]]:
 
 @pytest.mark.parametrize("size", [1, 2, 3, 4])
 def test_at_most_one_of_two_runs_gets_the_lock(size: int) -> None:
-    """Whatever hosts each finds sick; if both find the same minority sick, one of them gets through."""
     for mine, yours in product(choices(size), repeat=2):
         through = both(nodes(size), {"ann": mine, "bob": yours})
         assert len(through) <= 1, (mine, yours)
@@ -228,7 +222,6 @@ def both(them: list[Node], unhealthy: dict[str, tuple[str, ...]]) -> list[str]:
 
 
 def test_the_lock_has_exit_codes_of_its_own() -> None:
-    """What another script means by one of them would be told as a lock that somebody else has."""
     own = re.compile(rf"exit ({TAKEN}|{BUSY})\b")
     found = {
         path.name for path in scripts.FOLDER.rglob("*.sh") if own.search(path.read_text(encoding="utf-8"))

@@ -37,12 +37,10 @@ def offered(error: Exception) -> bool:
 
 
 def test_refused_key_is_not_an_error() -> None:
-    """The host has spoken."""
     assert not offered(paramiko.AuthenticationException("Authentication failed."))
 
 
 def test_authentication_timeout_is_not_a_refused_key() -> None:
-    """Its login hangs: that is told as a mute host, not as a wrong key."""
     with pytest.raises(paramiko.SSHException, match="timeout") as caught:
         offered(paramiko.AuthenticationException("Authentication timeout."))
     assert not isinstance(caught.value, paramiko.AuthenticationException)
@@ -52,7 +50,6 @@ def test_authentication_timeout_is_not_a_refused_key() -> None:
 def test_pkcs8_key_is_read_with_and_without_a_passphrase(
     tmp_path: Path, kind: str, secret: bytes | None
 ) -> None:
-    """PKCS#8, with and without a passphrase: it is the same key."""
     made: Any = {
         "rsa": lambda: rsa.generate_private_key(65537, 2048),
         "ecdsa": lambda: ec.generate_private_key(ec.SECP384R1()),
@@ -79,8 +76,6 @@ def test_openssh_login_is_retried_only_after_a_dropped_connection(monkeypatch: p
 
 
 def test_key_in_an_unreadable_folder_is_assumed_to_exist(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nobody can tell whether it is there: it is passed over once it cannot be read."""
-
     def closed(path: Path) -> bool:
         raise PermissionError(13, "Permission denied", str(path))
 

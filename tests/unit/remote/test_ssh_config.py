@@ -42,19 +42,16 @@ hostkeyalias none
 def test_jump_host_is_parsed_in_every_openssh_form(
     text: str, wanted: tuple[str | None, str, int | None]
 ) -> None:
-    """OpenSSH's ways to write a jump host."""
     assert parse_hop(text) == wanted
 
 
 @pytest.mark.parametrize("text", ["", "ann@", "-oProxyCommand=x", "ann@-x", "host:port", ":22"])
 def test_invalid_jump_host_is_refused(text: str) -> None:
-    """What could be taken for an option, or is nothing, is refused."""
     with pytest.raises(UsageError, match="not a valid jump host"):
         parse_hop(text)
 
 
 def test_ssh_config_supplies_values_missing_from_the_inventory() -> None:
-    """Name, user, port, keys, agent and files come from `ssh -G`."""
     server = endpoint(SshSpec(), "bastion", parse_answer(ANSWER))
     assert str(server) == "ann@10.0.0.1:2222"
     assert server.identities == (Path("~/.ssh/id_ed25519").expanduser(), Path("/keys/other"))
@@ -74,7 +71,6 @@ def test_proxy_tokens_are_expanded_and_quotes_are_kept() -> None:
 
 
 def test_inventory_overrides_the_ssh_config(monkeypatch: pytest.MonkeyPatch) -> None:
-    """User, port, key and known_hosts of the inventory are the ones used; its key is the only one."""
     monkeypatch.setattr(
         ssh_config, "ask_openssh", lambda host, *_: parse_answer(ANSWER) if host == "bastion" else {}
     )
@@ -97,14 +93,12 @@ def test_jump_hosts_keep_their_own_user_and_also_try_our_key(monkeypatch: pytest
 
 
 def test_loop_of_jump_hosts_is_a_usage_error(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A jump host that needs itself is an error, not a hang."""
     monkeypatch.setattr(ssh_config, "ask_openssh", lambda *_: {"proxyjump": ["gate"]})
     with pytest.raises(UsageError, match="forms a loop"):
         route(SshSpec(), "n1")
 
 
 def test_ipv6_is_shown_in_brackets() -> None:
-    """So that the port can be told."""
     assert str(endpoint(SshSpec(user="ops"), "fd00::1", {})) == "ops@[fd00::1]:22"
 
 
@@ -121,7 +115,6 @@ def test_ipv6_is_shown_in_brackets() -> None:
 def test_identity_agent_is_resolved_in_every_form(
     monkeypatch: pytest.MonkeyPatch, value: str, wanted: str | None
 ) -> None:
-    """Each form OpenSSH knows."""
     monkeypatch.setenv("SSH_AUTH_SOCK", "/env")
     monkeypatch.setenv("OTHER", "/other")
     assert ssh_config.agent_of({"identityagent": [value]}) == wanted

@@ -16,7 +16,6 @@ pytestmark = runs()
 
 
 def test_journal_only_reads() -> None:
-    """So a read-only connection allows it."""
     read, followed = units.journal(50), units.journal(50, follow=True)
     fields = "MESSAGE,PRIORITY,_PID,_SYSTEMD_INVOCATION_ID,INVOCATION_ID"
     assert read.args == (
@@ -29,7 +28,6 @@ def test_journal_only_reads() -> None:
 
 
 def test_start_stop_load_and_forget_are_write_commands() -> None:
-    """So a read-only connection refuses it."""
     commands = (units.start(), units.stop(), units.load_unit(), units.forget_unit("/x"))
     assert all(command.writes and command.root for command in commands)
 
@@ -71,10 +69,6 @@ ReadOnlyPaths=a/b
 def test_unit_lines_that_systemd_would_ignore_are_refused(
     tmp_path: Path, said: str, status: int, refused: str
 ) -> None:
-    """But for our own lines, which an old systemd may not know; and what it refuses is refused as ever.
-
-    However it counts: the text it gets has neither comments nor continued lines.
-    """
     unit, tool = tmp_path / "new" / "etcd.service", tmp_path / "systemd-analyze"
     unit.parent.mkdir()
     unit.write_text(UNIT, encoding="ascii")

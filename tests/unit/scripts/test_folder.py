@@ -66,14 +66,12 @@ def commands() -> Iterator[tuple[str, ast.Call]]:
 
 
 def test_every_command_is_a_file_of_the_folder() -> None:
-    """By a fixed name: no text is formatted, joined or chosen by a value."""
     found = {f"{file}:{call.lineno}": loaded(call.args[0]) for file, call in commands()}
     assert len(found) > 50
     assert {where for where, name in found.items() if name not in PROGRAMS} == set()
 
 
 def test_the_script_of_a_command_changes_only_by_another_before_it() -> None:
-    """That one is a file of the folder too."""
     assert {loaded(call.args[0]) for _, call in calls("after") if call.args and loaded(call.args[0])} == {
         "lock/under",
         "lock/beside",
@@ -93,7 +91,6 @@ def test_the_script_of_a_command_changes_only_by_another_before_it() -> None:
 
 
 def test_there_are_two_ways_to_start_a_program_over_ssh() -> None:
-    """A command, and the checksum on a server that stores backups."""
     assert [file for file, _ in calls("exec_command")] == [
         "remote/connection.py"
     ] * 2  # one waits for a command
@@ -110,7 +107,6 @@ def test_there_are_two_ways_to_start_a_program_over_ssh() -> None:
 
 
 def test_no_argument_is_a_program_for_a_shell() -> None:
-    """Only the scripts that read a command evaluate text, and only two modules spell `-c`: with a script after it."""
     assert [name for name in TEXTS if re.search(r"\beval\b", code(name))] == ["ssh/boot", "ssh/wait"]
     after = {
         file: node.elts[at + 2]
@@ -127,7 +123,6 @@ def test_no_argument_is_a_program_for_a_shell() -> None:
 
 
 def test_no_python_string_is_a_shell_program() -> None:
-    """Messages may quote one line for an operator."""
     shell = re.compile(r'"\$[@1-9{(]|; (do|then)$|^ *(done|fi|esac)$|2>/dev/null', re.M)
     for path in PACKAGE.rglob("*.py"):
         tree = ast.parse(path.read_text("utf-8"))
@@ -138,7 +133,6 @@ def test_no_python_string_is_a_shell_program() -> None:
 
 
 def test_templates_contain_only_the_known_shell_code() -> None:
-    """Two scripts and some lines of units, all in `templates`."""
     texts = {path.name: path.read_text("utf-8") for path in render.templates().iterdir()}
     assert {name for name, text in texts.items() if ".sh." in name or text.startswith("#!")} == {
         "etcd-backup.sh.j2",
@@ -178,7 +172,6 @@ def code(name: str) -> str:
 
 
 def test_every_file_is_used() -> None:
-    """By Python, or by another script."""
     by_python = {loaded(call) for _, call in calls("load")}
     by_scripts = {
         found for name in TEXTS for found in re.findall(r"(?:^\. |\(cat )(\S+)\.sh", code(name), re.M)
@@ -187,7 +180,6 @@ def test_every_file_is_used() -> None:
 
 
 def test_every_script_is_run_under_both_shells() -> None:
-    """Some test of `make test` names it in `runs`, and so fails unless it runs it. They include all of `lib/`."""
     named = {
         name
         for folder in ("unit", "contract")
@@ -199,13 +191,11 @@ def test_every_script_is_run_under_both_shells() -> None:
 
 
 def test_every_script_has_a_header() -> None:
-    """What it does, its arguments, and what it writes."""
     header = re.compile(r"#!/bin/(sh|bash)\n(# .*\n)+# Arguments: (.*\n# )+Writes: ")
     assert {name for name in PROGRAMS if not header.match(TEXTS[name])} == set()
 
 
 def test_read_only_commands_use_scripts_declared_to_write_nothing() -> None:
-    """A connection that only reads goes by `writes=False`, an auditor by the header: they agree."""
     reading = {loaded(call.args[0]) for _, call in commands() if "writes=False" in ast.unparse(call)}
     assert "observe/host" in reading
     assert {name for name in reading if "\n# Writes: nothing.\n" not in TEXTS[name]} == set()
@@ -222,8 +212,6 @@ def test_no_comment_is_sent_and_each_script_fits_in_an_argument() -> None:
 
 
 def test_dropping_comments_changes_no_program() -> None:
-    """As it would in a quoted text or a here-document: bash prints the same function of both."""
-
     def parsed(texts: list[str]) -> list[str]:
         program = "".join(f"f() {{\n{text}}}\ndeclare -f f\n" for text in texts)
         done = subprocess.run(["bash"], input=program, capture_output=True, text=True, check=True)
@@ -236,6 +224,5 @@ def test_dropping_comments_changes_no_program() -> None:
 
 
 def test_loading_a_missing_script_fails() -> None:
-    """It fails here, before anything is sent."""
     with pytest.raises(FileNotFoundError):
         scripts.load("systemd/none")

@@ -23,7 +23,6 @@ def held(host: Programs, folder: Path, holder: str) -> Iterator[subprocess.Popen
 
 @runs("lock/hold")
 def test_second_run_gets_the_name_and_pid_of_the_lock_holder(host: Programs, tmp_path: Path) -> None:
-    """With the process that holds it."""
     with held(host, tmp_path, "ann") as process:
         found = host.run("lock/hold", tmp_path / "lock", tmp_path / "busy", "bob", 600)
     assert found == (TAKEN, "", f"ann\n{process.pid}\n")
@@ -39,7 +38,6 @@ def test_third_line_of_the_lock_file_is_empty_for_the_first_release(host: Progra
 
 @runs("lock/under")
 def test_command_runs_only_for_the_lock_holder(host: Programs, tmp_path: Path) -> None:
-    """Not for another run, and not once the lock is free. The file is as the first release left it, with a number."""
     (tmp_path / "lock").write_text("a run with a longer name\n1\n12\n")
 
     def under(holder: str) -> tuple[int, str, str]:
@@ -54,7 +52,6 @@ def test_command_runs_only_for_the_lock_holder(host: Programs, tmp_path: Path) -
 
 @runs("lock/beside")
 def test_check_runs_only_while_the_lock_is_free(host: Programs, tmp_path: Path) -> None:
-    """It notes what it does, for a run that comes meanwhile."""
     values = (tmp_path / "busy", tmp_path / "lock", "listen")
     assert host.run("lock/beside", *values) == (0, "", "")
     assert (tmp_path / "busy").read_text().endswith(" listen\n")
@@ -64,6 +61,5 @@ def test_check_runs_only_while_the_lock_is_free(host: Programs, tmp_path: Path) 
 
 @runs("lock/due")
 def test_command_past_its_deadline_is_refused(host: Programs) -> None:
-    """By the host's uptime."""
     up = int(float(Path("/proc/uptime").read_text().split()[0]))
     assert [host.run("lock/due", by)[0] for by in (up - 1, up + 600)] == [LATE, 0]

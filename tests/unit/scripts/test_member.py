@@ -20,7 +20,6 @@ from .programs import Programs
 
 @runs("etcdctl/read")
 def test_etcdctl_output_and_exit_code_are_passed_on(host: Programs) -> None:
-    """Both outputs, and its exit code."""
     etcdctl = host.add("etcdctl", 'echo "$2"; echo no >&2; exit 3')
     assert host.run("etcdctl/read", etcdctl, "get", "$(a b)") == (3, "$(a b)\n", "no\n")
 
@@ -71,7 +70,6 @@ def test_etcdctl_uses_the_address_that_the_member_listens_on(
 
 @runs("etcdctl/patiently")
 def test_only_the_given_transient_error_is_retried(host: Programs) -> None:
-    """Once a second, for as many seconds as it is given."""
     host.add("sleep")
     etcdctl = host.add("etcdctl", "echo unhealthy cluster; exit 1")
     assert host.run("etcdctl/patiently", "not in sync", 2, etcdctl, "a") == (1, "", "unhealthy cluster\n")
@@ -81,7 +79,6 @@ def test_only_the_given_transient_error_is_retried(host: Programs) -> None:
 
 @runs("releases/check_v2")
 def test_the_v2_store_is_checked_as_etcds_user(host: Programs) -> None:
-    """With the tool's exit code."""
     host.add("runuser", "exit 3")
     assert host.run("releases/check_v2", "etcd", "etcdutl", "check")[0] == 3
     assert host.calls == ["runuser -u etcd -- etcdutl check"]
@@ -98,7 +95,6 @@ def test_a_snapshot_is_printed_and_never_stored(host: Programs, tmp_path: Path) 
 
 @runs("data/set_aside", "data/set_aside.owner")
 def test_data_is_set_aside_only_while_no_etcd_has_it(host: Programs, tmp_path: Path) -> None:
-    """Neither one that systemd runs, nor one that locks the database."""
     data, wal = tmp_path / "data", tmp_path / "log"
     for folder in (data / "member/snap", wal / "wal"):
         folder.mkdir(parents=True)
@@ -117,7 +113,6 @@ def test_data_is_set_aside_only_while_no_etcd_has_it(host: Programs, tmp_path: P
 
 @runs("observe/read_files")
 def test_only_small_regular_files_are_read(host: Programs, tmp_path: Path) -> None:
-    """A missing one is left out."""
     (tmp_path / "small").write_text("abc")
     (tmp_path / "large").write_bytes(bytes((1 << 20) + 1))
     assert host.run("observe/read_files", tmp_path, "none", "bin", "large", "small") == (
@@ -129,5 +124,4 @@ def test_only_small_regular_files_are_read(host: Programs, tmp_path: Path) -> No
 
 @runs("observe/boot_id")
 def test_boot_id_is_read_from_the_kernel(host: Programs) -> None:
-    """The kernel's."""
     assert host.run("observe/boot_id")[1] == Path("/proc/sys/kernel/random/boot_id").read_text()

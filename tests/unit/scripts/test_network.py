@@ -13,28 +13,24 @@ from .programs import Programs
 
 @runs("observe/has_address")
 def test_address_missing_from_the_host_is_reported_as_absent(host: Programs) -> None:
-    """`ip` prints nothing for it."""
     host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')
     assert [host.run("observe/has_address", at)[1] for at in ("10.0.0.1", "10.0.0.2")] == ["", "absent\n"]
 
 
 @runs("observe/source_addresses")
 def test_source_address_is_printed_for_each_peer(host: Programs) -> None:
-    """One line a peer."""
     host.add("ip", 'echo "$4 dev eth0 src ${4%.*}.1 uid 0"')
     assert host.run("observe/source_addresses", "10.0.0.2", "10.1.0.2") == (0, "10.0.0.1\n10.1.0.1\n", "")
 
 
 @runs("preflight/resolve")
 def test_a_name_that_does_not_resolve_is_no_error(host: Programs) -> None:
-    """The others are still asked."""
     host.add("getent", '[ "$2" = known ] || exit 2; echo "10.0.0.1 STREAM $2"')
     assert host.run("preflight/resolve", "none", "known", "none") == (0, "10.0.0.1 STREAM known\n", "")
 
 
 @runs("preflight/firewall")
 def test_firewall_script_lists_the_chains_that_may_drop_packets(host: Programs) -> None:
-    """Of the filter table's own chains, and each chain of nftables once."""
     host.add(
         "iptables-save",
         r"printf '*nat\n:INPUT ACCEPT\nCOMMIT\n*filter\n:INPUT DROP\n:FORWARD DROP\nCOMMIT\n'",
@@ -48,7 +44,6 @@ def test_firewall_script_lists_the_chains_that_may_drop_packets(host: Programs) 
 
 @runs("preflight/connections")
 def test_connections_are_printed_without_ss_too(host: Programs) -> None:
-    """From the kernel's table."""
     host.add("ss", "exit 127")
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
@@ -58,7 +53,6 @@ def test_connections_are_printed_without_ss_too(host: Programs) -> None:
 
 @runs("preflight/dial", "preflight/dial.bash")
 def test_each_connection_has_its_outcome(host: Programs) -> None:
-    """In the kernel's words where it fails."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         ways = (f"0 127.0.0.1 {server.getsockname()[1]}", f"1 127.0.0.1 {free_port()}")
         with host.start("preflight/dial", 600, int(PATIENCE), *ways) as process:
@@ -68,7 +62,6 @@ def test_each_connection_has_its_outcome(host: Programs) -> None:
 
 @runs("preflight/listen")
 def test_listeners_stay_until_the_input_closes(host: Programs) -> None:
-    """One line tells of all, and names those that failed."""
     failed = 'case $2 in *:2) echo "Failed to listen on $2: in use"; exit 1 ;; esac'
     host.add("systemd-socket-activate", f'{failed}; echo "Listening on $2"; exec sleep 600')
     with host.start("preflight/listen", 600, "127.0.0.1:1 -", "127.0.0.1:2 -") as process:

@@ -16,7 +16,6 @@ from .programs import Programs
 
 @runs("ssh/boot")
 def test_boot_reads_the_script_and_leaves_it_the_rest(host: Programs) -> None:
-    """The mark comes first on both outputs, and the script's exit code is passed on."""
     text = b"pwd; umask; cat; exit 7"
     found = host.run("ssh/boot", "READY", len(text), "plain", given=text + b"data")
     assert found == (7, "READY\n/\n0022\ndata", "READY\n")
@@ -24,14 +23,12 @@ def test_boot_reads_the_script_and_leaves_it_the_rest(host: Programs) -> None:
 
 @runs("ssh/wait")
 def test_a_waiting_shell_runs_one_line_and_leaves_it_the_rest(host: Programs) -> None:
-    """A line that was cut off is not run."""
     assert host.run("ssh/wait", given=b"exec cat\nscript and data") == (0, "script and data", "")
     assert host.run("ssh/wait", given=b"echo half") == (1, "", "")
 
 
 @runs("ssh/before_sudo")
 def test_before_sudo_appends_stdin_stdout_and_user(host: Programs) -> None:
-    """Input, output and user, behind the command's own arguments."""
     _, said, _ = host.run("ssh/before_sudo", "echo", "own")
     own, given, printed, user = said.split()
     assert (own, given[:5], printed[:5], user) == ("own", "pipe:", "pipe:", getpass.getuser())
@@ -39,7 +36,6 @@ def test_before_sudo_appends_stdin_stdout_and_user(host: Programs) -> None:
 
 @runs("ssh/recorded")
 def test_pipes_inserted_by_sudo_logging_are_detected(host: Programs) -> None:
-    """Without sudo there is nothing to compare."""
     assert host.run("ssh/recorded") == (0, "", "")
     before = {"stdin": "pipe:[1]", "stdout": "pipe:[2]", "asks": "free", "login": "ops", "PATH": host.path}
     done = subprocess.run(sh(scripts.load("ssh/recorded")), env=before, capture_output=True, check=True)
@@ -55,7 +51,6 @@ def test_sudo_is_found_and_not_run(host: Programs) -> None:
 
 @runs("ssh/stream")
 def test_a_streamed_script_gets_its_pieces_and_ends_with_our_input(host: Programs) -> None:
-    """The end of its own input does not end it."""
     with host.start("ssh/stream", 0, "cat; echo read; exec sleep 600") as process:
         process.stdin.write((piece(b"one ") + piece(b"two\n") + NO_MORE).decode())
         process.stdin.flush()
@@ -67,7 +62,6 @@ def test_a_streamed_script_gets_its_pieces_and_ends_with_our_input(host: Program
 
 @runs("ssh/relay", "ssh/relay.bash")
 def test_a_relay_carries_both_ways() -> None:
-    """By bash, whichever shell starts it."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         words = sh(scripts.load("ssh/relay"), *server.getsockname())
         server.settimeout(PATIENCE)

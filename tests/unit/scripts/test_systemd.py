@@ -38,7 +38,6 @@ def of_systemctl(host: Programs) -> list[str]:
 def test_a_unit_is_linted_before_it_takes_its_place(
     host: Programs, tmp_path: Path, state: str, loads: str
 ) -> None:
-    """One that is refused leaves no trace. Another is loaded by one reload, or by `enable` alone."""
     host.add("systemd-analyze", STRICT)
     host.add("systemctl", f'[ "$1" != is-enabled ] || echo {state}')
     unit = tmp_path / "it's $a place" / "etcd.service"
@@ -55,7 +54,6 @@ def test_a_unit_is_linted_before_it_takes_its_place(
 
 @runs()
 def test_unit_is_written_and_enabled_when_lint_is_off(host: Programs, tmp_path: Path) -> None:
-    """It is written and loaded all the same."""
     host.add("systemd-analyze", STRICT)
     host.add("systemctl")
     write(host, units.replace_unit(lint=False), {tmp_path / "etcd.service": "bad=1\n"})
@@ -64,7 +62,6 @@ def test_unit_is_written_and_enabled_when_lint_is_off(host: Programs, tmp_path: 
 
 @runs("systemd/await_start")
 def test_await_start_exits_0_when_the_start_fails(host: Programs) -> None:
-    """The wait for it succeeds."""
     host.add("systemctl", "exit 1")
     assert host.run("systemd/await_start", "etcd.service")[0] == 0
     assert host.calls == ["systemctl start etcd.service"]
@@ -72,7 +69,6 @@ def test_await_start_exits_0_when_the_start_fails(host: Programs) -> None:
 
 @runs("systemd/write_timer")
 def test_a_timer_starts_once_both_units_are_accepted(host: Programs, tmp_path: Path) -> None:
-    """If the second is refused, the first does not take its place either."""
     host.add("systemd-analyze", STRICT)
     host.add("systemctl")
     service, timer = tmp_path / "units/b.service", tmp_path / "units/b.timer"
@@ -86,7 +82,6 @@ def test_a_timer_starts_once_both_units_are_accepted(host: Programs, tmp_path: P
 
 @runs("systemd/journal")
 def test_journalctl_output_and_exit_code_are_passed_on(host: Programs) -> None:
-    """Its output and its exit code."""
     host.add("journalctl", 'echo "$@"; exit 3')
     assert host.run("systemd/journal", "-u", "etcd.service") == (3, "-u etcd.service\n", "")
 
@@ -106,7 +101,6 @@ UNIT = f"[Unit]\nAfter=x\n[Service]\nUser={getpass.getuser()}\nSyslogIdentifier=
 
 @runs("install/trial")
 def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -> None:
-    """Of the unit and of each drop-in, with etcd's name for `%n`; nothing stays."""
     swapped, place = trial(host, tmp_path, "@@0\\n"), tmp_path / "trial"
     place.mkdir()
     (place / "unit").write_text(UNIT)
@@ -128,7 +122,6 @@ def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -
 
 @runs("install/rehearse")
 def test_rehearsal_returns_the_exit_code_of_the_trial_start(host: Programs, tmp_path: Path) -> None:
-    """Files and trial take one round trip."""
     swapped, place = trial(host, tmp_path, "no client\\n@@81\\n"), tmp_path / "trial"
     sent = [FileSpec(f"{place}/unit", UNIT.encode()), FileSpec(f"{place}/last", b"")]
     by = Command(

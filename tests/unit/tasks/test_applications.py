@@ -48,7 +48,6 @@ def journal(path: Path) -> list[dict[str, Any]]:
 
 
 def test_issue_contacts_no_host_and_is_journaled(path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Standard output has one document without a key; the journal says who got one."""
     certs_issue(Context(), name="app", inventory=str(path), output="json")
     found = json.loads(capsys.readouterr().out)
     assert (found["name"], found["files"]) == ("app", [])
@@ -72,7 +71,6 @@ def test_a_signed_request_is_printed_alone(path: Path, capsys: pytest.CaptureFix
 
 
 def test_export_prints_an_etcdctl_command(path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """All addresses are in the inventory: no host is asked here either."""
     out = path.parent / "client"
     certs_export(Context(), out=str(out), inventory=str(path))
     assert (
@@ -83,7 +81,6 @@ def test_export_prints_an_etcdctl_command(path: Path, capsys: pytest.CaptureFixt
 
 @pytest.mark.parametrize("name", ["", "../x"])
 def test_bad_input_ends_with_2(path: Path, name: str, capsys: pytest.CaptureFixture[str]) -> None:
-    """Nothing is issued, and the journal tells how it ended."""
     with pytest.raises(Exit) as caught:
         certs_issue(Context(), name=name, inventory=str(path))
     assert caught.value.code == 2
@@ -98,7 +95,6 @@ def test_bad_input_ends_with_2(path: Path, name: str, capsys: pytest.CaptureFixt
 def test_a_bad_revocation_ends_before_any_host_is_asked(
     path: Path, given: dict[str, str], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """What the laptop alone can tell is told at once."""
     with pytest.raises(Exit) as caught:
         certs_revoke(Context(), inventory=str(path), yes=True, **given)
     assert caught.value.code == 2
@@ -108,7 +104,6 @@ def test_a_bad_revocation_ends_before_any_host_is_asked(
 def test_export_asks_the_hosts_for_addresses_that_only_they_know(
     path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Nodes that name an interface; the line that is printed has to work."""
     path.write_text(INVENTORY.replace("n1: 10.255.255.1", "n1: {host: h1, interface: eth1}"))
 
     @contextmanager
@@ -142,7 +137,6 @@ SEALED = INVENTORY + "pki: {peer_ca: same, ca_key: {protect: passphrase, passphr
 def test_passphrase_is_taken_from_environment_or_file_descriptor(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """From the environment, or a file descriptor; a wrong one is bad input, and changes nothing."""
     path = tmp_path / "inventory.yaml"
     path.write_text(SEALED.replace("SOURCE", "env:CA_PHRASE"))
     monkeypatch.setenv("CA_PHRASE", "right")

@@ -95,7 +95,6 @@ IMPORTS = {
 
 @pytest.mark.parametrize("case", IMPORTS)
 def test_unusable_ca_import_is_refused(case: str, folder: Callable[[bool], Path]) -> None:
-    """No store is begun for it; the passphrase is not repeated."""
     words, *said = IMPORTS[case]
     refused(folder(False), words, *said)
 
@@ -117,13 +116,11 @@ OTHERS = {
 
 @pytest.mark.parametrize("case", OTHERS)
 def test_invalid_certificate_commands_are_refused(case: str, folder: Callable[[bool], Path]) -> None:
-    """Not with these words, these files, these names."""
     words, *said = OTHERS[case]
     refused(folder(True), words, *said)
 
 
 def test_wrong_ca_passphrase_is_refused(folder: Callable[[bool], Path]) -> None:
-    """Where the CA's key is sealed: nothing is signed, and nothing resealed."""
     place = folder(False)
     inventory = place / "inventory.yaml"
     inventory.write_text(INVENTORY.replace("\npki: {peer_ca: same}\n", SEALED))

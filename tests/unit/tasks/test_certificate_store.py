@@ -23,7 +23,6 @@ def folder(tmp_path: Path) -> Path:
 
 
 def test_init_creates_or_imports_the_cas(folder: Path) -> None:
-    """Without contacting a host; the other CA is made, and said to be."""
     ca = openssl.root(folder, "theirs")
     given = f"{ca.certificate.name},{ca.key.name}"
     tried = run("certs.init", "--import", given, "-n", folder=folder)
@@ -58,7 +57,6 @@ def test_init_creates_or_imports_the_cas(folder: Path) -> None:
     ],
 )
 def test_wrong_input_is_exit_2_and_changes_nothing(folder: Path, words: tuple[str, ...], said: str) -> None:
-    """Told, with nothing written; a passphrase given by mistake is not repeated."""
     done = run(*words, folder=folder)
     assert done.returncode == 2, done
     assert said in done.stderr
@@ -67,7 +65,6 @@ def test_wrong_input_is_exit_2_and_changes_nothing(folder: Path, words: tuple[st
 
 
 def test_lost_store_is_restored_from_its_backup(folder: Path) -> None:
-    """To the place given, for the recipients given; a store that is lost comes back whole."""
     assert run("certs.backup", folder=folder).returncode == 4
     assert run("certs.init", folder=folder).returncode == 0
     key = folder / "id"
@@ -87,7 +84,6 @@ def test_lost_store_is_restored_from_its_backup(folder: Path) -> None:
 
 
 def test_a_passphrase_is_typed_once_a_run(folder: Path) -> None:
-    """On a terminal: a new one twice, for both keys; it is not shown, and nobody is asked who signs nothing."""
     inventory = folder / "inventory.yaml"
     inventory.write_text(HEAD + "pki: {ca_key: {protect: passphrase}}\n")
     secrets.opened_by("a long one")

@@ -47,7 +47,6 @@ def test_exit_code_follows_the_report_and_json_is_always_printed(
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """The result is shown in any case; a host that was not looked at weighs more than what was seen."""
     monkeypatch.setattr(certificates, "look", lambda *_: report)
     ended = 0
     try:
@@ -73,7 +72,6 @@ def test_metrics_are_written_even_with_an_unreachable_host(
 def test_all_invalid_flags_are_reported_together(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Before any host is asked."""
     monkeypatch.setattr(certificates, "look", lambda *_: pytest.fail("it looked"))
     with pytest.raises(Exit) as caught:
         certificates.certs_list(Context(), within="x", fail_within="3", metrics=str(tmp_path))
@@ -85,7 +83,6 @@ def test_all_invalid_flags_are_reported_together(
 
 @pytest.mark.parametrize(("flag", "value"), [("--within", ""), ("--fail-within", ""), ("--within", "-5d")])
 def test_empty_or_negative_duration_is_a_usage_error(flag: str, value: str, tmp_path: Path) -> None:
-    """A variable that is not set is no reason to check nothing; a negative one is no flag."""
     done = run("certs", flag, value, "-o", "json", folder=tmp_path)
     assert done.returncode == 2
     assert f"{flag} {value!r} is not a duration" in json.loads(done.stdout)["error"]
@@ -93,7 +90,6 @@ def test_empty_or_negative_duration_is_a_usage_error(flag: str, value: str, tmp_
 
 @pytest.mark.parametrize("name", ["certs", "certs.list"])
 def test_certs_and_certs_list_take_the_same_flags(name: str, tmp_path: Path) -> None:
-    """The collection itself runs the list; the flags are the same."""
     done = run(name, "--fail-within", "soon", "-o", "json", folder=tmp_path)
     assert done.returncode == 2
     assert "'soon' is not a duration" in json.loads(done.stdout)["error"]

@@ -57,7 +57,6 @@ def flags(name: str) -> dict[str, Argument]:
 
 
 def test_all_documented_tasks_exist() -> None:
-    """What the README promises is there."""
     assert CHANGING | PRINTING | {"etcdctl", "certs.issue", "certs.export"} <= set(TASKS)
 
 
@@ -69,7 +68,6 @@ def test_nothing_is_positional(name: str) -> None:
 
 @EVERY
 def test_short_flags_mean_the_same_in_every_task(name: str) -> None:
-    """-i, -o, -y, -n and no letter that Invoke chose by the order of arguments."""
     for argument in flags(name).values():
         long, *short = argument.names
         known = SHORT.get(long.replace("-", "_"))
@@ -78,26 +76,22 @@ def test_short_flags_mean_the_same_in_every_task(name: str) -> None:
 
 @pytest.mark.parametrize("name", sorted(CHANGING))
 def test_every_changing_task_has_yes_and_dry_run_flags(name: str) -> None:
-    """--yes, --dry-run, an inventory and an output format."""
     assert {"inventory", "output", "yes", "dry_run"} <= set(flags(name))
     assert flags(name)["yes"].kind is flags(name)["dry_run"].kind is bool
 
 
 def test_only_the_expected_tasks_have_yes_and_dry_run_flags() -> None:
-    """Every task that asks has a dry run. Of those that never ask, only `certs.init` has one."""
     assert {name for name in TASKS if "yes" in flags(name)} == CHANGING | UNASKING
     assert {name for name in TASKS if "dry_run" in flags(name)} == CHANGING | {"certs.init"}
 
 
 @EVERY
 def test_every_task_but_etcdctl_has_an_output_flag(name: str) -> None:
-    """Every task but etcdctl, which passes another program's output on."""
     assert ("output" in flags(name)) == (name not in ("etcdctl", "help", "completion"))
 
 
 @EVERY
 def test_every_task_and_flag_has_help_text(name: str) -> None:
-    """One short sentence without flags for the list, an example at the end, and help for every flag."""
     first, *_, last = (TASKS[name].__doc__ or "").strip().splitlines()
     assert len(first) <= 60
     assert first.endswith(".")
@@ -118,7 +112,6 @@ def test_a_labs_inventory_is_kept_or_written(
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """A lab that stands keeps the inventory somebody may have changed, and that is said."""
     lab = SimpleNamespace(name="demo", inventory=tmp_path / "inventory.yaml", nodes=())
     if stands:
         lab.inventory.write_text("cluster: demo")
@@ -134,7 +127,6 @@ def test_a_labs_inventory_is_kept_or_written(
 def test_lab_up_refuses_an_unwritable_state_folder(
     there: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Wrong usage, before an image or a container is made."""
     state = tmp_path / ".lab"
     if there:
         state.mkdir()
@@ -150,7 +142,6 @@ def test_lab_up_refuses_an_unwritable_state_folder(
 
 
 def test_destroy_has_a_confirm_flag_and_keeps_data_by_default() -> None:
-    """And deletes nothing by default."""
     assert flags("destroy")["confirm"].kind is str
     assert flags("destroy")["delete_data"].default is False
 
@@ -169,7 +160,6 @@ def opening(opened: Session, seen: list[object]) -> Callable[..., Any]:
 def test_logs_warns_about_unreachable_nodes_and_exits_3(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """A silent node must not look quiet: it is named, and the exit code says it too."""
     opened = fake_session(CannedHost("n1"), unreachable={"n2": Unreachable("n2: no route to host")})
     monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.session", opening(opened, []))
     (tmp_path / "i.yaml").touch()
@@ -181,7 +171,6 @@ def test_logs_warns_about_unreachable_nodes_and_exits_3(
 
 
 def test_logs_refuses_follow_with_json_output(capsys: pytest.CaptureFixture[str]) -> None:
-    """So following is refused with JSON, before anything is done."""
     with pytest.raises(Exit) as caught:
         TASKS["logs"](Context(), follow=True, output="json")
     assert caught.value.code == 2
@@ -191,7 +180,6 @@ def test_logs_refuses_follow_with_json_output(capsys: pytest.CaptureFixture[str]
 def test_etcdctl_member_remove_is_refused_before_connecting(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Wrong usage: no connection is made for it."""
     seen: list[object] = []
     monkeypatch.setattr(
         "etcdctl_remote.tasks.runner.open_session.session", opening(fake_session(unreachable={}), seen)
@@ -203,7 +191,6 @@ def test_etcdctl_member_remove_is_refused_before_connecting(
 
 
 def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """What can cost data above all; of etcdctl's words only the first."""
     seen: list[object] = []
     monkeypatch.setattr(
         "etcdctl_remote.tasks.runner.open_session.session", opening(fake_session(unreachable={}), seen)
@@ -221,7 +208,6 @@ def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 
 def test_plan_is_journaled_even_without_confirmation(tmp_path: Path) -> None:
-    """It is noted when it is shown, before the question."""
     path = tmp_path / "i.journal.jsonl"
     consent = consent_on(Output(stderr=StringIO()), yes=False, dry_run=False, journal=Journal(path))
     with pytest.raises(UsageError):  # nobody to ask

@@ -67,7 +67,6 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_mistakes_are_reported_before_connecting(
     task: str, words: dict[str, object], code: int, said: list[str], folder: Path, capsys: Capture
 ) -> None:
-    """All of them at once; nothing was changed."""
     with pytest.raises(Exit) as caught:
         TASKS[task](Context(), inventory=str(folder / "i.yaml"), **words)
     assert caught.value.code == code
@@ -76,7 +75,6 @@ def test_mistakes_are_reported_before_connecting(
 
 
 def test_the_only_node_is_not_removed(folder: Path, capsys: Capture) -> None:
-    """A cluster cannot be without a member."""
     (folder / "i.yaml").write_text(ALONE)
     with pytest.raises(Exit) as caught:
         TASKS["remove-node"](Context(), inventory=str(folder / "i.yaml"), name="n1")
@@ -102,7 +100,6 @@ def test_the_only_node_is_not_removed(folder: Path, capsys: Capture) -> None:
 def test_request_that_the_inventory_cannot_rule_out_goes_to_the_hosts(
     task: str, words: dict[str, object], folder: Path, capsys: Capture
 ) -> None:
-    """A ghost has a name, too; and a member may be at its new address already."""
     with pytest.raises(Exit) as caught:
         TASKS[task](Context(), inventory=str(folder / "i.yaml"), **words)
     assert caught.value.code == 1

@@ -27,7 +27,6 @@ HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9,
 
 @pytest.mark.parametrize(("have", "said"), [(True, "127.0.0.1"), (False, "pki.age cannot be read")])
 def test_certificates_are_fetched_where_there_are_none(tmp_path: Path, have: bool, said: str) -> None:
-    """Somebody copied the backup without them: where this computer has its own, that is no reason to stop."""
     (tmp_path / "inventory.yaml").write_text(HEAD)
     found = put_backup(Folder(tmp_path / "backups"), replace(manifest(), pki=pki_of(manifest().name)))
     if have:
@@ -54,7 +53,6 @@ def deployed(folder: Path) -> tuple[ClusterSpec, Store]:
 
 @pytest.mark.parametrize("file", [False, True])
 def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, file: bool) -> None:
-    """Also where the backup is a file from elsewhere. The command that is named puts them in place."""
     cluster, _ = deployed(tmp_path)
     place, old = Folder(tmp_path / "backups"), manifest(NOW - timedelta(days=9))
     put_backup(place, replace(old, pki=pki_of(old.name)))
@@ -72,7 +70,6 @@ def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, fil
 
 
 def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) -> None:
-    """They come from where the backup lies, and nothing proves who made either: it takes the name before any is in place."""
     cluster, store = deployed(tmp_path)
     place, signer, pki = Folder(tmp_path / "backups"), store.signer(), sealed_pki(cluster)
     found = replace(manifest(), pki=pki_of(manifest().name), pki_sha256=hashlib.sha256(pki).hexdigest())
@@ -103,7 +100,6 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
 
 
 def test_restore_continues_when_no_backup_has_certificates(tmp_path: Path) -> None:
-    """Then a new CA is all there is: it goes on to the hosts."""
     (tmp_path / "inventory.yaml").write_text(HEAD)
     put_backup(Folder(tmp_path / "backups"), manifest())
     (tmp_path / "backups" / pki_of(manifest(cluster="demo-eu").name)).touch()
@@ -122,7 +118,6 @@ def test_backup_that_fills_the_quota_is_refused(tmp_path: Path, settings: str, r
 
 
 def test_backup_of_another_cluster_needs_the_foreign_flag(tmp_path: Path) -> None:
-    """Refused before any host hears of it, with the flag that takes it on purpose."""
     (tmp_path / "inventory.yaml").write_text(HEAD)
     found = put_backup(Folder(tmp_path / "there"), manifest(cluster="other"))
     words = ("restore", "--from", f"there/{found.name}", "--confirm", "demo")
@@ -144,14 +139,12 @@ def test_backup_of_another_cluster_needs_the_foreign_flag(tmp_path: Path) -> Non
 def test_invalid_restore_flags_are_refused_before_connecting(
     tmp_path: Path, words: tuple[str, ...], said: str
 ) -> None:
-    """Both or neither: no host hears of it."""
     done = run("restore", *words, folder=tmp_path)
     assert done.returncode == 2
     assert said in done.stderr
 
 
 def test_unreachable_host_gets_a_hint_to_replace_the_host(tmp_path: Path) -> None:
-    """Who recovers has some: the first thing to say of a host that cannot be reached is what to put in its place."""
     nodes = ", ".join(f"n{at}: {{address: 10.0.0.{at}, host: 127.0.0.{at}}}" for at in (1, 2))
     (tmp_path / "inventory.yaml").write_text(HEAD.replace("n1: 127.0.0.1", nodes))
     way = "if {} is lost for good, put a blank host at its address or remove it from the inventory"

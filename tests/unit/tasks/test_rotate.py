@@ -97,7 +97,6 @@ def ask(tmp_path: Path) -> Ask:
 def test_renewal_flags_select_the_due_certificates(
     call: Call, ask: Ask, flags: dict[str, object], due: Due
 ) -> None:
-    """Without a window, of each leaf the last third of its life."""
     ask(**flags)
     assert call.due == due
     assert call.task is None
@@ -116,14 +115,12 @@ def test_renewal_flags_select_the_due_certificates(
 def test_ca_flags_select_the_ca_replacement(
     call: Call, ask: Ask, flags: dict[str, object], task: CaRequest
 ) -> None:
-    """Both CAs, or one; with a pause, or none."""
     ask(**flags)
     assert call.task == task
     assert call.due is None
 
 
 def test_back_and_confirm_flags_are_passed_on(call: Call, ask: Ask) -> None:
-    """And stand in the journal, but for the name that was typed."""
     ask(back=True, confirm="demo")
     assert (call.went_back, call.due) == (True, None)
     assert call.confirm == "demo"
@@ -166,7 +163,6 @@ def test_back_and_confirm_flags_are_passed_on(call: Call, ask: Ask) -> None:
 def test_wrong_flags_are_wrong_usage(
     call: Call, ask: Ask, capsys: Capture, flags: dict[str, object], said: list[str]
 ) -> None:
-    """Exit code 2 and every mistake, before anything is opened."""
     with pytest.raises(Exit) as caught:
         ask(**flags)
     assert caught.value.code == 2
@@ -177,7 +173,6 @@ def test_wrong_flags_are_wrong_usage(
 
 
 def test_conflicting_and_invalid_flags_are_reported_together(call: Call, ask: Ask, capsys: Capture) -> None:
-    """Flags that do not go together, and values that are none, in one run."""
     with pytest.raises(Exit) as caught:
         ask(within="x", only="leaf", back=True, ca=True, ca_only="server")
     assert caught.value.code == 2
@@ -194,7 +189,6 @@ def test_conflicting_and_invalid_flags_are_reported_together(call: Call, ask: As
 
 
 def test_if_needed_prints_nothing_when_nothing_is_due(call: Call, ask: Ask, capsys: Capture) -> None:
-    """Without the flag it is said."""
     ask(if_needed=True)
     assert capsys.readouterr() == ("", "")
     ask()
@@ -202,7 +196,6 @@ def test_if_needed_prints_nothing_when_nothing_is_due(call: Call, ask: Ask, caps
 
 
 def test_if_needed_exits_1_when_a_node_was_left_out(call: Call, ask: Ask, capsys: Capture) -> None:
-    """Nothing due on those that were reached, and one was not: exit 1."""
     call.plan = Plan(
         "rotate the certificates of demo", notes=("n2 is left out",), left_out=("n2",), incomplete=True
     )
@@ -213,14 +206,12 @@ def test_if_needed_exits_1_when_a_node_was_left_out(call: Call, ask: Ask, capsys
 
 
 def test_if_needed_reports_a_renewal(call: Call, ask: Ask, capsys: Capture) -> None:
-    """A renewal is worth a mail."""
     call.plan = Plan("rotate the certificates of demo", (Stage("x", (StartEtcd("n1"),)),))
     ask(if_needed=True, yes=True)
     assert "rotate the certificates of demo: done" in capsys.readouterr().out
 
 
 def test_if_needed_prints_json_even_when_nothing_is_due(call: Call, ask: Ask, capsys: Capture) -> None:
-    """Whoever reads JSON reads one."""
     ask(if_needed=True, output="json")
     assert capsys.readouterr().out.startswith("{")
 
@@ -229,7 +220,6 @@ def test_if_needed_prints_json_even_when_nothing_is_due(call: Call, ask: Ask, ca
 def test_no_inventory_is_wrong_usage(
     call: Call, tmp_path: Path, flags: dict[str, object], capsys: Capture
 ) -> None:
-    """Named, and nothing opened."""
     with pytest.raises(Exit) as caught:
         rotate_certs(Context(), inventory=str(tmp_path / "none.yaml"), **flags)
     assert caught.value.code == 2

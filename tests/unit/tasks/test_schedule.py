@@ -34,7 +34,6 @@ def test_wrong_input_is_exit_2_and_changes_nothing(tmp_path: Path, words: tuple[
 
 
 def test_backup_task_accepts_the_flags_of_the_cron_line() -> None:
-    """By the collection's own name, with the one flag that the line has."""
     names = {name for argument in namespace["backup"].get_arguments() for name in argument.names}
     assert "i" in names
     assert "n" not in names, "a task that shows a plan would ask, and nobody is there"

@@ -92,29 +92,24 @@ def assigned(name: str, nodes: Iterator[ast.AST]) -> Iterator[ast.expr]:
 
 
 def test_the_codes_of_errors_are_unchanged() -> None:
-    """Each is an attribute of a class."""
     classes = (node for module in MODULES for node in module.body if isinstance(node, ast.ClassDef))
     found = assigned("code", (statement for each in classes for statement in each.body))
     assert set(map(ast.literal_eval, found)) == listed(ERRORS)
 
 
 def test_the_codes_of_risks_refusals_and_advice_are_unchanged() -> None:
-    """Also those of a member's error, and of a backup's problem."""
     assert {*arguments("Coded", 0), *arguments("coded", 0), *arguments("reports", 0)} == listed(SENTENCES)
 
 
 def test_the_names_of_checks_are_unchanged() -> None:
-    """They are the codes of findings."""
     assert {*arguments("Finding", 1), *arguments("says", 0)} == listed(CHECKS)
 
 
 def test_the_verdicts_on_certificates_are_unchanged() -> None:
-    """They are the codes of `certs`."""
     assert set(Validity) == listed(CERTIFICATES)
 
 
 def test_the_manual_lists_only_codes_that_exist() -> None:
-    """In the last column of its table."""
     section = (PACKAGE.parent / "docs/tasks.md").read_text("utf-8").split("\n### Codes in JSON\n")[1]
     cells = re.findall(r"\| ([^|]*) \|$", section.split("\n#")[0], re.M)
     named = set(re.findall("`(.+?)`", " ".join(cells)))
@@ -135,7 +130,6 @@ def test_the_manual_lists_only_codes_that_exist() -> None:
     ids=["healthy", "stopped", "hanging", "without its binary", "stopped without its binary", "unreachable"],
 )
 def test_status_gives_the_code_of_a_members_fault(n3, advice, error) -> None:
-    """Beside the advice, and beside the member's error."""
     others = {name: host for name, host in healthy_hosts().items() if name != "n3"}
     found = reports.status_document(
         status_of({**others, "n3": n3}) if n3 else status_of(others, n3="timed out")
@@ -144,7 +138,6 @@ def test_status_gives_the_code_of_a_members_fault(n3, advice, error) -> None:
 
 
 def test_each_host_of_an_error_keeps_its_own_code() -> None:
-    """The error's own code says only what they have in common."""
     problems = {"n1": HostKeyRefused("n1: its key has changed"), "n2": SudoFailed("n2: no sudo")}
     for error in (gather(problems, "connect"), none_reached(problems)):
         found = failures.document(error)
@@ -152,7 +145,6 @@ def test_each_host_of_an_error_keeps_its_own_code() -> None:
 
 
 def test_a_gate_that_closes_during_a_run_gives_its_code_to_the_error() -> None:
-    """The same code as `may` gives."""
     harness = ExecutorHarness(state=lambda _: observed([Voter(), Voter(), Voter(alive=False)]))
     stage = Stage("Restart n1", (), gate=permit(Intent(Act.RESTART, "n1")))
     with pytest.raises(Refused) as refused:
@@ -161,7 +153,6 @@ def test_a_gate_that_closes_during_a_run_gives_its_code_to_the_error() -> None:
 
 
 def test_a_refused_deploy_gives_the_code_of_each_hosts_fault(tmp_path) -> None:
-    """Here, one member lost its data."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], data=Data.ABSENT)})

@@ -20,7 +20,6 @@ from etcdctl_remote.values.quantities import go_duration, seconds, size
     ],
 )
 def test_sizes_have_binary_units(count: int, written: str) -> None:
-    """A size is written with the unit that keeps it below 1024."""
     assert size(count) == written
 
 
@@ -34,18 +33,15 @@ def test_sizes_have_binary_units(count: int, written: str) -> None:
     ],
 )
 def test_durations_use_the_go_format(took: float, written: str) -> None:
-    """A duration reads as etcdctl, a Go program, would print it."""
     assert go_duration(took) == written
 
 
 @given(st.integers(1, 10**15))
 def test_durations_can_be_read_back(nanoseconds: int) -> None:
-    """What is written is what `etcdctl -w json` would have given us."""
     read = milliseconds(go_duration(nanoseconds / 1e6))
     assert read is not None
     assert read == pytest.approx(nanoseconds / 1e6, rel=1e-9, abs=1e-6)
 
 
 def test_steps_are_timed_in_tenths() -> None:
-    """Short steps to a tenth, long ones to a second."""
     assert [seconds(0.04), seconds(0.84), seconds(75.2)] == ["0.0 s", "0.8 s", "75 s"]

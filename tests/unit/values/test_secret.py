@@ -43,7 +43,6 @@ def test_an_address_without_a_login_stays(text: str) -> None:
     ],
 )
 def test_a_login_is_shown_nowhere(text: str, left: str, tmp_path: Path) -> None:
-    """On no stream, in no document, in no line of the journal."""
     out, err = io.StringIO(), io.StringIO()
     for form in ("text", "json"):
         output = Output(form, stdout=out, stderr=err)  # type: ignore[arg-type]
@@ -76,7 +75,6 @@ def test_a_login_is_shown_nowhere(text: str, left: str, tmp_path: Path) -> None:
     ],
 )
 def test_inventory_error_does_not_quote_a_password(line: str, tmp_path: Path) -> None:
-    """Wherever in the inventory an address is wrong."""
     path = tmp_path / "inventory.yaml"
     path.write_text(f'cluster: demo\nversion: "3.6.18"\nnodes: {{n1: 10.0.0.11}}\n{line}\n')
     with pytest.raises(UsageError) as caught:
@@ -93,7 +91,6 @@ def test_inventory_error_does_not_quote_a_password(line: str, tmp_path: Path) ->
     ],
 )
 def test_a_login_that_others_can_read_is_a_warning(line: str, tmp_path: Path) -> None:
-    """On the way to the mirror; in the unit, which every user of a host may read."""
     path = tmp_path / "inventory.yaml"
     path.write_text(f'cluster: demo\nversion: "3.6.18"\nnodes: {{n1: 10.0.0.11}}\n{line}\n')
     (warning,) = load(path).warnings
@@ -105,12 +102,10 @@ def test_a_login_that_others_can_read_is_a_warning(line: str, tmp_path: Path) ->
     ["https:/joe:HUSH@mirror.corp/x", "/home/me/https:/joe:HUSH@mirror.corp", "proxy http:/joe:HUSH@p:3128"],
 )
 def test_password_is_redacted_in_a_url_with_a_missing_slash(text):
-    """It has lost a slash, and has a password all the same."""
     assert "HUSH" not in redacted(text)
 
 
 def test_redacting_a_megabyte_takes_under_five_seconds():
-    """A megabyte of log lines in well under five seconds."""
     text = "ssh://git@host said https://a:b\n" * 30_000
     began = time.process_time()
     assert "git@host" in redacted(text)

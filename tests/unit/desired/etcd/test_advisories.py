@@ -11,7 +11,6 @@ from etcdctl_remote.desired.inventory.model import Version
 
 @pytest.mark.parametrize("advisory", ADVISORIES, ids=lambda each: each.name)
 def test_advisory_ranges_and_fixed_versions_are_consistent(advisory: Advisory) -> None:
-    """A range is in one line and goes up; what is named as fixed is not hit, and exists."""
     for low, high in advisory.ranges:
         assert Version.parse(low).line == Version.parse(high).line
         assert Version.parse(low) <= Version.parse(high)
@@ -23,7 +22,6 @@ def test_advisory_ranges_and_fixed_versions_are_consistent(advisory: Advisory) -
 
 
 def test_newest_supported_releases_have_no_security_advisory() -> None:
-    """So the way out leads to them."""
     for line in versions.SAFE:
         hits = advisories.affecting({"n1": versions.newest(line)})
         assert not [hit for hit in hits if hit.advisory.security], line
@@ -54,7 +52,6 @@ def test_advisory_matches_exactly_the_affected_releases(name: str, affected: str
 
 
 def test_advisory_names_affected_nodes_and_the_nearest_fix() -> None:
-    """The nearest release of the same line if there is one, else of the next that has it."""
     hits = advisories.affecting({"n1": Version(3, 5, 16), "n2": Version(3, 5, 37)})
     found = {hit.advisory.name: hit for hit in hits}
     assert found["#20650"].nodes == ("n1",)

@@ -77,7 +77,6 @@ def sample(name: str) -> str:
 
 
 def test_etcd_help_lists_the_same_flags_as_the_table(version: str, etcd: Etcd) -> None:
-    """Both ways: no flag is missing in the table, none was made up."""
     release = versions.wanted(version)
     listed = set(re.findall(r"(?m)^\s+--([a-z0-9.-]+)", etcd("--help")))
     listed -= HELP_IS_STALE.get(release.line, set())
@@ -93,7 +92,6 @@ def test_etcd_accepts_every_flag_of_the_table(version: str, etcd: Etcd) -> None:
 
 
 def test_etcd_refuses_flags_of_other_releases(version: str, etcd: Etcd) -> None:
-    """Flags of other releases: removed before, or not yet there."""
     absent = set(settings.flags()) - set(settings.known(versions.wanted(version)))
     taken = {
         name for name in absent if "flag provided but not defined" not in etcd(f"--{name}={sample(name)}")
@@ -119,7 +117,6 @@ def test_etcd_accepts_the_generated_command_line(version: str, etcd: Etcd) -> No
 
 
 def test_every_generated_flag_is_a_setting_or_a_managed_flag(version: str) -> None:
-    """Everything we set on the command line is either a setting of the operator's or refused as ours."""
     cluster = parse_inventory(version=version, extra="ports: {metrics: 2381}\npaths: {wal: /wal}\n")
     line = flags(cluster, cluster.nodes[0], Membership("token", "new", LISTED))
     ours = set(line) - set(cluster.nodes[0].settings)

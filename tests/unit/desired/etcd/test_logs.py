@@ -28,20 +28,17 @@ FILE = "/var/log/etcd/etcd.log"
 def test_log_outputs_are_split_into_files_and_streams(
     value: str, files: tuple[str, ...], only_files: tuple[str, ...]
 ) -> None:
-    """However they are written; the journal has nothing only where no stream is named."""
     (node, *_) = parse_inventory(extra=f"settings: {{log-outputs: {value}}}\n").nodes
     assert logs.files(node.settings) == files
     assert logs.only_files(node.settings) == only_files
 
 
 def test_old_log_output_setting_also_gives_a_log_directory() -> None:
-    """3.4 has both."""
     (node, *_) = parse_inventory(version="3.4.45", extra=f"settings: {{log-output: {FILE}}}\n").nodes
     assert logs.directories(node.settings) == ("/var/log/etcd",)
 
 
 def test_only_the_nodes_that_log_there_get_the_directory() -> None:
-    """Made for etcd's user, once, and left as it is where it exists."""
     own = "{address: 10.0.0.1, settings: {log-outputs: [/var/log/kv/a, /var/log/kv/b]} }"
     cluster = parse_inventory(
         f'cluster: c\nversion: "3.6.14"\nuser: kv\nnodes: {{n1: {own}, n2: 10.0.0.2, n3: 10.0.0.3}}\n'
@@ -91,14 +88,12 @@ def test_only_the_nodes_that_log_there_get_the_directory() -> None:
     ],
 )
 def test_log_settings_that_would_stop_etcd_from_starting_are_refused(extra: str, said: str) -> None:
-    """Each with its place and the way out, before a host is touched."""
     with pytest.raises(UsageError) as caught:
         parse_inventory(extra=extra + "\n")
     assert said in caught.value.message
 
 
 def test_log_paths_visible_to_the_unit_are_accepted() -> None:
-    """An option of the operator's opens it."""
     opened = parse_inventory(
         extra="settings: {log-outputs: /home/ann/log/x}\nservice: {ProtectHome: false}\n"
     )

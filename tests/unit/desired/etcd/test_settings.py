@@ -74,7 +74,6 @@ def errors(wish: dict[str, object], version: str) -> list[str]:
 def test_settings_invalid_for_the_release_are_refused(
     wish: dict[str, object], version: str, said: str
 ) -> None:
-    """A refusal names the release that removed or brought the flag, and what to write."""
     assert any(said in text for text in errors(wish, version)), errors(wish, version)
 
 
@@ -96,13 +95,11 @@ def test_settings_invalid_for_the_release_are_refused(
     ],
 )
 def test_settings_valid_for_the_release_are_accepted(wish: dict[str, object], version: str) -> None:
-    """Old flags on old releases, lists, negative quotas, null, a patch newer than we know."""
     assert errors(wish, version) == []
 
 
 @pytest.mark.parametrize("flag", sorted(OWNED))
 def test_managed_flags_are_refused_with_the_alternative(flag: str) -> None:
-    """Each is a real flag, is refused in every release, and says what to write instead."""
     assert flag in settings.flags()
     assert OWNED[flag].startswith(("use ", "remove it", "list the members", "write the member"))
     for version in LINES:
@@ -111,14 +108,12 @@ def test_managed_flags_are_refused_with_the_alternative(flag: str) -> None:
 
 @pytest.mark.parametrize("version", LINES)
 def test_our_defaults_are_known_to_each_release(version: str) -> None:
-    """What we set by ourselves passes our own check, without a warning."""
     wish: dict[str, object] = dict(settings.defaults(versions.wanted(version)))
     assert settings.check(wish, versions.wanted(version)) == []
     assert relations(settings.resolve(versions.wanted(version))) == []
 
 
 def test_corruption_checks_are_spelled_for_each_release() -> None:
-    """A gate where gates exist, so that 3.6 → 3.7 changes no flag; the experimental flag before."""
     spelled = {version: settings.resolve(versions.wanted(version)) for version in LINES}
     gates = "CompactHashCheck=true,InitialCorruptCheck=true"
     assert spelled["3.6.18"]["feature-gates"] == gates
@@ -138,7 +133,6 @@ def test_an_old_spelling_replaces_our_new_one() -> None:
 
 
 def test_a_later_layer_replaces_the_other_spelling() -> None:
-    """A node that writes the new name overrides the old name of the cluster, and the reverse."""
     version = versions.wanted("3.6.14")
     got = settings.resolve(version, {"experimental-corrupt-check-time": "1m"}, {"corrupt-check-time": "2m"})
     assert (got.get("experimental-corrupt-check-time"), got["corrupt-check-time"]) == (None, "2m")
@@ -170,12 +164,10 @@ def test_a_later_layer_replaces_the_other_spelling() -> None:
     ],
 )
 def test_conflicting_settings_are_reported(merged: dict[str, str], flag: str | None) -> None:
-    """The relations that etcd itself checks at start are checked here."""
     assert [one.flag for one in relations(merged)] == ([flag] if flag else [])
 
 
 def test_values_become_what_the_command_line_takes() -> None:
-    """YAML's booleans, numbers, lists and maps are spelled as Go's flags read them."""
     values = (True, False, 7, 1.5, ["a", 1], {"B": False, "A": True}, "x")
     assert [settings.as_text(value) for value in values] == [
         "true",

@@ -26,7 +26,6 @@ def value(flag: settings.Flag) -> object:
 
 @pytest.mark.parametrize(("start", "end"), list(product(NEWEST, repeat=2)), ids=str)
 def test_every_flag_is_translated_or_refused_between_release_lines(start: Version, end: Version) -> None:
-    """It is refused, or the release gets a name that it knows, with the same value."""
     for flag in settings.flags().values():
         if flag.name in OWNED or flag.kind == "gates" or not flag.known_to(start):
             continue
@@ -44,14 +43,12 @@ def test_every_flag_is_translated_or_refused_between_release_lines(start: Versio
 
 
 def test_every_renamed_flag_is_accepted_by_the_newest_release() -> None:
-    """But for the two of 3.4 whose values mean something else than those of `log-level`."""
     renamed = [flag for flag in settings.flags().values() if flag.becomes or flag.gate]
     refused = {flag.name for flag in renamed if settings.check({flag.name: value(flag)}, NEWEST[-1])}
     assert refused == {"debug", "log-package-levels"}
 
 
 def test_null_under_an_old_name_takes_our_default_back() -> None:
-    """A feature gate gets the state that etcd has by default."""
     written = {
         "experimental-initial-corrupt-check": None,
         "experimental-txn-mode-write-with-shared-buffer": None,
@@ -62,7 +59,6 @@ def test_null_under_an_old_name_takes_our_default_back() -> None:
 
 
 def test_renamed_flags_translate_up_and_back_down() -> None:
-    """What was renamed on the way up is found again on the way down."""
     old = {"experimental-corrupt-check-time": "5m", "experimental-enable-lease-checkpoint": "true"}
     new = settings.translated(old, Version(3, 7, 5))
     assert new == {"corrupt-check-time": "5m", "feature-gates": {"LeaseCheckpoint": "true"}}
@@ -84,7 +80,6 @@ nodes:
 
 
 def test_invalid_settings_of_all_intermediate_versions_are_reported(tmp_path: Path) -> None:
-    """Each with its line, and what to do."""
     path = tmp_path / "inventory.yaml"
     path.write_text(INVENTORY, encoding="utf-8")
     reader.load(path)
@@ -96,7 +91,6 @@ def test_invalid_settings_of_all_intermediate_versions_are_reported(tmp_path: Pa
 
 
 def test_at_release_spells_settings_for_the_given_release(tmp_path: Path) -> None:
-    """Its nodes get their settings in the spelling of that release, defaults included."""
     path = tmp_path / "inventory.yaml"
     path.write_text(
         INVENTORY.replace("  enable-v2: false\n  logger: capnslog\n", "").replace("debug: true", ""), "utf-8"

@@ -38,7 +38,6 @@ def lawful(old: Version, new: Version) -> bool:
 
 @pytest.mark.parametrize("target", RELEASES, ids=str)
 def test_every_version_pair_gets_a_valid_minimal_upgrade_path(target: Version) -> None:
-    """Each hop is lawful, the last one ends at the target, and no stop is made without need."""
     for start in RELEASES:
         if start > target:
             with pytest.raises(Refused):
@@ -56,7 +55,6 @@ def test_every_version_pair_gets_a_valid_minimal_upgrade_path(target: Version) -
 
 
 def test_half_done_upgrade_is_continued_or_refused_with_a_reason() -> None:
-    """Members on two releases come together on one, or it is said why not; nobody ever goes back."""
     for low, high, target in product(SAMPLE, repeat=3):
         if not low < high:
             continue
@@ -74,7 +72,6 @@ def test_half_done_upgrade_is_continued_or_refused_with_a_reason() -> None:
 
 
 def test_each_intermediate_version_has_a_reason() -> None:
-    """Where nobody asked for a release, it is said what it is for."""
     running = {"n1": Version(3, 5, 30)}
     way = upgrade_path.intermediates(running, upgrade_path.upward(running, Version(3, 7, 5)))
     assert [str(stop) for stop in way] == ["3.5.37", "3.6.18"]
@@ -85,7 +82,6 @@ def test_each_intermediate_version_has_a_reason() -> None:
 
 
 def test_path_from_debian_releases_uses_the_newest_patch_of_each_line() -> None:
-    """From Debian's releases to the newest."""
     newest = tuple(map(versions.newest, ("3.5", "3.6", "3.7")))
     assert upgrade_path.upward({"n1": Version(3, 4, 23)}, newest[-1]) == newest
     assert upgrade_path.upward({"n1": Version(3, 5, 16)}, newest[-1]) == newest
@@ -95,13 +91,11 @@ def test_path_from_debian_releases_uses_the_newest_patch_of_each_line() -> None:
 
 @pytest.mark.parametrize("text", ["3.8.0", "3.6", "newest", "3.6.18-rc.1", ""])
 def test_unknown_target_release_is_a_usage_error(text: str) -> None:
-    """Wrong usage, with what is known."""
     with pytest.raises(UsageError, match="--to"):
         upgrade_path.asked_for(text)
 
 
 def test_patch_newer_than_the_release_table_is_accepted() -> None:
-    """It is taken, as the inventory takes it; the lines between are entered from the newest that is known."""
     new = replace(versions.newest("3.6"), patch=99)
     assert upgrade_path.asked_for("3.6.99") == new
     assert upgrade_path.upward({"n1": versions.newest("3.6")}, new) == (new,)
@@ -130,7 +124,6 @@ def test_invalid_downgrade_target_is_a_usage_error(text: str) -> None:
 def test_downgrade_goes_one_line_at_a_time_and_never_to_3_4(
     running: str, line: str, said: bool | str
 ) -> None:
-    """One line at a time, and to 3.4 not at all."""
     nodes = {f"n{i}": Version.parse(text) for i, text in enumerate(running.split())}
     if isinstance(said, bool):
         assert upgrade_path.downward(nodes, versions.newest(line)) is said

@@ -9,7 +9,6 @@ from etcdctl_remote.desired.inventory.model import Version
 
 
 def test_lines_are_ordered_as_numbers() -> None:
-    """The newest line is the last."""
     assert versions.lines() == ("3.4", "3.5", "3.6", "3.7")
     assert versions.newest() == versions.newest("3.7")
     assert (versions.after("3.4"), versions.after("3.7")) == ("3.5", None)
@@ -38,7 +37,6 @@ def test_unknown_lines_and_malformed_versions_are_refused(text: str, said: str) 
 
 
 def test_advice_warns_about_old_patches_and_end_of_life_lines() -> None:
-    """The newest patch of a living line is fine; holes, data loss and dead lines are named."""
     for line in ("3.5", "3.6", "3.7"):
         assert versions.advice(versions.newest(line)) == ()
     assert any("corrupts data" in text for text in versions.advice(Version(3, 5, 16)))

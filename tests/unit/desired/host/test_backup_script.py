@@ -54,7 +54,6 @@ def turns(
 @EVERY
 @pytest.mark.parametrize("size", [1, 2, 3, 4])
 def test_exactly_one_healthy_node_takes_each_backup(shell: Sequence[str], size: int) -> None:
-    """Whoever is well, whoever leads. Where some do not see each other, whose turn it is acts all the same."""
     nodes = [f"n{number}" for number in range(1, size + 1)]
     groups = [group for count in range(1, size + 1) for group in itertools.combinations(nodes, count)]
     asked = [
@@ -70,7 +69,6 @@ def test_exactly_one_healthy_node_takes_each_backup(shell: Sequence[str], size: 
 
 @pytest.mark.parametrize(("size", "led"), [(1, 48), (2, 24), (3, 4), (4, 3)])
 def test_backups_rotate_evenly_among_followers(size: int, led: int) -> None:
-    """They take turns while all are well; where two others are there, the leader has one only every fourth time."""
     nodes = [f"n{number}" for number in range(1, size + 1)]
     found = Counter(turns(SHELLS[0], nodes, [("n1", nodes, firing) for firing in range(480, 528)]))
     others = {name: times for name, times in found.items() if name != "n1"}
@@ -99,7 +97,6 @@ IDS = {"n1": 17166044842257055393, "n2": 6037316537599810404, "n3": 643516694191
 
 @EVERY
 def test_only_caught_up_voters_with_a_leader_count_as_healthy(shell: Sequence[str]) -> None:
-    """Who has a leader, a vote, and has applied what it knows of; what etcdctl logs between is nobody."""
     well: dict[str, object] = {"leader": IDS["n1"], "learner": "false", "index": 5000, "applied": 4990}
     odd: dict[str, dict[str, object]] = {
         "n1": {},
@@ -151,7 +148,6 @@ for firing in 0 1 2 3 4 5 6 7 8 9 10 11; do turn "$leader" "$well" $firing; done
 def test_responses_of_other_members_are_never_executed(
     shell: Sequence[str], tmp_path: Path, said: str, members: str
 ) -> None:
-    """Nothing of it is carried out, a name comes out that is one of ours, and who is well has its turn all the same."""
     script = functions(("n1", "n2", "n3")) + ROUND
     done = subprocess.run(
         [*shell, "-c", script, "sh", said, members], cwd=tmp_path, capture_output=True, text=True, check=True
@@ -184,7 +180,6 @@ def test_responses_of_other_members_are_never_executed(
 def test_invalid_number_or_version_becomes_empty(
     shell: Sequence[str], text: str, number: bool, release: str
 ) -> None:
-    """Or it would stand in a manifest, or in a sum."""
     script = functions() + 'echo "[$(number "$1")][$(release "$1")]"'
     done = subprocess.run([*shell, "-c", script, "sh", text], capture_output=True, text=True, check=True)
     assert done.stdout == f"[{text * number}][{release}]\n"
@@ -192,7 +187,6 @@ def test_invalid_number_or_version_becomes_empty(
 
 @EVERY
 def test_error_is_logged_as_one_short_line_without_control_characters(shell: Sequence[str]) -> None:
-    """The journal is read on terminals: no colours, no second line that looks like another program's."""
     said = "first\n" + '{"level":"warn"}' + "\nError: no \x1b[2J\\033[31m\r" + "x" * 9999
     script = functions() + 'fail "no snapshot: $(plain "$1")"'
     done = subprocess.run([*shell, "-c", script, "sh", said], capture_output=True, text=True, check=False)
@@ -225,7 +219,6 @@ def left(folder: Path) -> set[str]:
 def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
     tmp_path: Path, others: dict[int, int], keep: int, days: int, most: int, free: int
 ) -> None:
-    """Also where a clock went back. A stranger's file is never touched, and what is no backup yet is not either."""
     folder = tmp_path / "backups"
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
@@ -270,7 +263,6 @@ esac
 def test_every_timer_run_prunes_old_and_oversized_backups(
     shell: Sequence[str], tmp_path: Path, leader: int, said: str
 ) -> None:
-    """On the leader, too, whose turn it seldom is; and before the next one is refused for want of room."""
     folder, bin = tmp_path / "backups", tmp_path / "bin"
     folder.mkdir()
     bin.mkdir()
@@ -306,7 +298,6 @@ def test_every_timer_run_prunes_old_and_oversized_backups(
 def test_backup_of_a_killed_run_is_completed_or_removed(
     tmp_path: Path, files: list[str], whole: bool
 ) -> None:
-    """At each of the moments at which it can be killed; what others put there stays."""
     name = "demo-20261121T050000Z.db"
     for end in files:
         (tmp_path / f"{name}{end}").write_text("{}")
@@ -319,7 +310,6 @@ def test_backup_of_a_killed_run_is_completed_or_removed(
 def test_snapshot_is_valid_only_with_a_matching_trailing_checksum(
     shell: Sequence[str], tmp_path: Path
 ) -> None:
-    """A flipped byte, a cut, an empty file, and a sum that fits what is no database."""
     pages = bytes(range(256)) * 8
     good = pages + hashlib.sha256(pages).digest()
     flipped = bytes([good[0] ^ 1]) + good[1:]

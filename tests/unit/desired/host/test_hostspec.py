@@ -36,7 +36,6 @@ def file(found: HostSpec, path: str) -> FileSpec:
 
 
 def test_files_and_directories_have_the_expected_modes_and_owners() -> None:
-    """Keys and the environment for etcd's group only, data for etcd alone, no one else's to write."""
     found = spec(parse_inventory(extra="paths: {wal: /wal}\n"), member="{}")
     assert [(d.path, oct(d.mode), d.owner, d.group) for d in found.dirs] == [
         ("/opt/etcd", "0o755", "root", "root"),
@@ -58,7 +57,6 @@ def test_files_and_directories_have_the_expected_modes_and_owners() -> None:
 
 
 def test_keys_stay_secret() -> None:
-    """A private key is a secret in the spec too: never shown in a diff or a log."""
     found = spec()
     assert {f.path.rpartition("/")[2] for f in found.files if f.secret} == {
         "server.key",
@@ -69,7 +67,6 @@ def test_keys_stay_secret() -> None:
 
 
 def test_generation_name_depends_only_on_the_certificate_files() -> None:
-    """Same files, same directory; one changed byte, another one. The link is relative, swapped at once."""
     assert generation(fake_pki()) == generation(dict(reversed(list(fake_pki().items()))))
     assert generation(fake_pki()) != generation(fake_pki(peer_key=b"other"))
     assert len(generation(fake_pki())) == 16
@@ -87,7 +84,6 @@ def test_programs_are_links_into_the_release() -> None:
 
 
 def test_no_bin_directory_changes_its_mode() -> None:
-    """Others live there too; where it is missing its links make it."""
     for place in ("/usr/local/bin", "/opt/bin", "/srv/bin"):
         made = spec(parse_inventory(extra=f"paths: {{bin: {place}}}\n"))
         assert place not in {d.path for d in made.dirs}
@@ -95,7 +91,6 @@ def test_no_bin_directory_changes_its_mode() -> None:
 
 
 def test_identity_file_is_written_first_and_linked_once_the_member_exists() -> None:
-    """Who the member is lies ready before the start; the link that says it lived comes after."""
     born, lived = spec(member="{}"), spec(member="{}", state="existing")
     assert file(born, "/etc/etcd/identity").data == b"{}"
     assert "/etc/etcd/member" not in {link.path for link in born.links}
@@ -104,7 +99,6 @@ def test_identity_file_is_written_first_and_linked_once_the_member_exists() -> N
 
 
 def test_paths_and_user_are_followed_everywhere() -> None:
-    """No default path is left when all of them are changed."""
     where = "paths: {bin: /b/bin, config: /b/conf, data: /b/data, wal: /b/wal}\nuser: kv\n"
     found = spec(parse_inventory(extra=where), member="{}")
     text = "".join(f.data.decode() for f in found.files)
@@ -116,7 +110,6 @@ def test_paths_and_user_are_followed_everywhere() -> None:
 
 
 def test_same_inventory_gives_the_same_host_spec() -> None:
-    """Nothing random, no clock: the second deploy finds nothing to change."""
     assert spec() == spec()
 
 
@@ -169,12 +162,10 @@ def test_new_ca_bundle_changes_the_restart_digest(bundle: str) -> None:
     ],
 )
 def test_startup_settings_change_the_restart_digest(extra: str) -> None:
-    """Settings, unit options, paths, ports and user are in the digest."""
     assert spec(parse_inventory(extra=extra)).digest != spec().digest
 
 
 def test_new_release_or_drop_in_changes_the_restart_digest() -> None:
-    """So do another release and a change of the operator's own drop-ins."""
     cluster = parse_inventory()
     newer = replace(cluster, version=replace(cluster.version, patch=15))
     assert spec(newer).digest != spec().digest
@@ -182,7 +173,6 @@ def test_new_release_or_drop_in_changes_the_restart_digest() -> None:
 
 
 def test_ssh_settings_and_node_order_do_not_change_the_restart_digest() -> None:
-    """SSH, the release's address, lifetimes: none of etcd's business; nor is the order of nodes."""
     extra = "ssh: {user: ops, port: 2222}\nrelease: {url: 'https://mirror/etcd'}\npki: {leaf_days: 30}\n"
     assert spec(parse_inventory(extra=extra)).digest == spec().digest
     cluster = parse_inventory()
@@ -202,5 +192,4 @@ def test_another_node_changes_only_bootstrap_settings() -> None:
 
 
 def test_secrets_and_plain_bytes_hash_alike() -> None:
-    """Whether a file is marked secret does not name another generation."""
     assert generation({"a.key": Secret(b"x")}) == generation({"a.key": b"x"})

@@ -24,18 +24,15 @@ def test_computed_ids_match_a_real_bootstrap() -> None:
 
 @given(st.permutations(PEERS))
 def test_ids_do_not_depend_on_url_or_member_order(peers: list[str]) -> None:
-    """Neither the order of one member's URLs nor that of the members changes an id."""
     assert member_id(peers, "t") == member_id(PEERS, "t")
     assert cluster_id(member_id([p], "t") for p in peers) == cluster_id(member_id([p], "t") for p in PEERS)
 
 
 def test_different_token_gives_a_different_member_id() -> None:
-    """The same hosts with another token are other members of another cluster."""
     assert member_id(PEERS[:1], "a") != member_id(PEERS[:1], "b")
 
 
 def test_marker_round_trips() -> None:
-    """What is written on a host is read again."""
     marker = Identity("demo", "c8cabb6acea026b6", "adf4b328fabeeffb", "n1")
     assert Identity.decode(marker.encode()) == marker
     assert marker.encode().startswith(b'{"cluster": "demo", "cluster_id": "c8cabb6acea026b6"')
@@ -43,6 +40,5 @@ def test_marker_round_trips() -> None:
 
 @pytest.mark.parametrize("content", [b"", b"{}", b"[1]", b'{"cluster": 1}', b"\xff", b"null", b'"x"'])
 def test_damaged_marker_is_refused(content: bytes) -> None:
-    """A damaged marker is never taken for an absent one."""
     with pytest.raises(ValueError, match="not a member marker"):
         Identity.decode(content)

@@ -27,7 +27,6 @@ def member(extra):
     ],
 )
 def test_each_mode_has_its_urls_and_is_read_back_from_the_process(clients, served, advertised):
-    """An entry with its own scheme keeps it."""
     cluster, given = member(
         f"tls: {{clients: {clients}, peers: off}}\nlisten: {{client: [0.0.0.0, 'http://[::1]:4001']}}"
     )

@@ -62,7 +62,6 @@ def test_empty_service_value_does_not_clear_the_managed_lines(key: str) -> None:
 
 @pytest.mark.parametrize("case", CASES)
 def test_rendered_files_match_the_snapshots(case: str, snapshot: SnapshotAssertion) -> None:
-    """Unit, environment and wrapper of each kind of cluster, whole."""
     spec = host_spec(CASES[case], CASES[case].nodes[0], Membership("token-1", "new", fake_pki()), Platform())
     for file in spec.files[:3]:
         assert file.data.decode() == snapshot(name=file.path.rpartition("/")[2])
@@ -180,7 +179,6 @@ def test_the_client_port_binds_the_loopback_of_its_family(address: str, bound: t
     ],
 )
 def test_argument_is_escaped_for_systemd(value: str, written: str) -> None:
-    """Specifiers, variables, quotes and blanks arrive as they were typed."""
     assert render.systemd(value) == written
 
 
@@ -199,7 +197,6 @@ def _as_systemd_reads(text: str) -> str:
 
 @given(st.text(st.characters(min_codepoint=32, max_codepoint=126), max_size=40))
 def test_any_printable_argument_survives_systemd_parsing(value: str) -> None:
-    """Read by systemd's own rules, every printable argument is what it was."""
     assert _as_systemd_reads(render.systemd(value)) == value
 
 
@@ -226,7 +223,6 @@ def call(script: Path, *args: str) -> list[str]:
 
 
 def test_wrapper_sets_endpoint_and_certificates_and_passes_arguments(wrapper: Path) -> None:
-    """One just types: endpoint and certificates are there, arguments pass untouched."""
     found = call(wrapper, "put", "a key", "--", "--endpoints=x")
     assert "ETCDCTL_ENDPOINTS=https://10.0.0.11:2379" in found
     assert f"ETCDCTL_KEY={wrapper.parents[1]}/conf/pki/current/etcdctl.key" in found
@@ -254,7 +250,6 @@ def test_wrapper_omits_the_variable_of_a_flag_that_was_typed(wrapper: Path, flag
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
 def test_wrapper_without_permission_suggests_sudo_or_the_etcd_group(wrapper: Path) -> None:
-    """Whoever may not read the environment gets the way out, not a riddle."""
     for folder in wrapper.parents:
         if not folder.stat().st_mode & 0o001:
             folder.chmod(0o755)

@@ -14,14 +14,12 @@ from tests.unit.desired.inventories import parse_inventory
 def test_sandbox_options_decide_which_paths_are_visible_and_writable(
     path: str, options: dict[str, str], sees: bool, writes: bool
 ) -> None:
-    """As systemd has it."""
     lines = {key: (value,) for key, value in options.items()}
     assert (sandbox.restriction(path, lines, writes=False) is None) == sees
     assert (sandbox.restriction(path, lines, writes=True) is None) == writes
 
 
 def test_repeated_option_adds_paths_and_an_empty_value_resets() -> None:
-    """A list grows by each line; an empty one begins it anew."""
     lines = {"InaccessiblePaths": ("/srv -/mnt", "/data")}
     assert all(sandbox.restriction(f"{path}/etcd", lines, writes=True) for path in ("/srv", "/mnt", "/data"))
     lines = {"InaccessiblePaths": ("/srv -/mnt", "", "/data")}
@@ -60,7 +58,6 @@ def test_default_options_block_var_tmp_and_home_directories() -> None:
     ],
 )
 def test_inventory_that_hides_etcd_directories_gives_a_warning(extra: str, said: str) -> None:
-    """Each task warns, with the option that does it; a host may have a drop-in against it, and `check` decides there."""
     assert any(said in line for line in parse_inventory(extra=f"{extra}\n").warnings)
 
 
@@ -78,14 +75,12 @@ def test_inventory_that_hides_etcd_directories_gives_a_warning(extra: str, said:
     ],
 )
 def test_unusable_path_is_a_usage_error(extra: str, said: str) -> None:
-    """No release of ours took it."""
     with pytest.raises(UsageError) as caught:
         parse_inventory(extra=f"{extra}\n")
     assert said in caught.value.message
 
 
 def test_path_opened_by_a_service_option_is_accepted() -> None:
-    """Read-only homes are opened by the line that the data directory has anyway."""
     home = parse_inventory(extra="paths: {data: /home/kv}\nservice: {ProtectHome: read-only}\n")
     assert (home.paths.data, home.service["ProtectHome"]) == ("/home/kv", ("read-only",))
     temporary = parse_inventory(extra="paths: {data: /var/tmp/kv}\nservice: {PrivateTmp: false}\n")

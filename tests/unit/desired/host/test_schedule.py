@@ -24,13 +24,11 @@ HOUR = timedelta(hours=1)
     ],
 )
 def test_interval_becomes_a_utc_calendar_expression(every: timedelta, times: str) -> None:
-    """In UTC, whatever zone a node is in."""
     assert schedule.calendar(every) == times
 
 
 @pytest.mark.parametrize("every", [timedelta(0), HOUR / 60, 5 * HOUR, 1.5 * HOUR, 48 * HOUR])
 def test_unsupported_intervals_are_refused(every: timedelta) -> None:
-    """A timer would fire at other times than the number of the firing changes."""
     with pytest.raises(UsageError, match="--every"):
         schedule.calendar(every)
 
@@ -44,13 +42,11 @@ def test_sizes_are_read(text: str, size: int) -> None:
 
 @pytest.mark.parametrize("text", ["", "10", "0G", "-1G", "10X", "G"])
 def test_invalid_size_is_refused(text: str) -> None:
-    """Without a unit it could be anything."""
     with pytest.raises(UsageError, match="--max-size"):
         schedule.size_of(text, "--max-size")
 
 
 def test_schedule_is_read_back_from_the_installed_script() -> None:
-    """So a run without flags changes nothing, from whatever laptop."""
     plan = Schedule(("a.b", "n-1", "n_2"), 2 * HOUR, 3, 4, 5 << 30)
     script, _, _ = schedule.files(parse_inventory(), plan, "n-1")
     assert schedule.read(script.data.decode()) == plan
@@ -68,7 +64,6 @@ every=3600 keep=5 days=30 max_size=10737418240
 
 
 def test_schedule_is_read_from_the_script_of_an_older_release() -> None:
-    """So it is brought up to date as it was wanted."""
     assert schedule.read(FORMER) == Schedule(("n1", "n2", "n3"), HOUR, 5)
 
 
@@ -85,13 +80,11 @@ def test_schedule_is_read_from_the_script_of_an_older_release() -> None:
     ],
 )
 def test_tampered_script_gives_no_schedule(was: str, said: str) -> None:
-    """A node that has fallen would give it to the others."""
     assert was in FORMER
     assert schedule.read(FORMER.replace(was, said)) is None
 
 
 def test_backup_service_uses_the_etcd_sandbox_and_cannot_see_the_data() -> None:
-    """As the operator has them, and none of what a member needs to run; the member's data is not for it."""
     walled = parse_inventory(
         extra="paths: {data: /srv/data, wal: /srv/wal}\nservice: {ProtectHome: null, Nice: -5}\n"
     )

@@ -47,7 +47,6 @@ def keys(text: str) -> list[tuple[str, str]]:
 @untrusted_input.few_examples
 @given(SHOWN)
 def test_a_setting_stays_one_argument(text: str) -> None:
-    """Whatever the inventory allows there comes to etcd as it was typed, and the unit has no line more."""
     allowed = not settings.check({"log-rotation-config-json": text}, CLUSTER.version)
     nodes = tuple(
         replace(node, settings={**node.settings, "log-rotation-config-json": text}) for node in CLUSTER.nodes
@@ -65,7 +64,6 @@ def test_a_setting_stays_one_argument(text: str) -> None:
 @untrusted_input.few_examples
 @given(SHOWN)
 def test_a_list_of_members_stays_one_argument(text: str) -> None:
-    """It holds what others call themselves."""
     joining = Membership("token-1", "existing", fake_pki(), initial_cluster=f"{text}=https://10.0.0.1:2380")
     found, why = untrusted_input.result_or_refusal(lambda: unit(CLUSTER, joining), ValueError)
     if found is None:
@@ -82,7 +80,6 @@ def test_a_list_of_members_stays_one_argument(text: str) -> None:
     SHOWN.filter(str.strip),
 )
 def test_an_option_of_the_unit_stays_one_line(key: str, text: str) -> None:
-    """The operator's words go there as they are, `%` included: as long as they are one line to systemd."""
     if any(not found.warning for found in service.check({key: text})):
         return
     plain, cluster = (replace(CLUSTER, service=service.resolve({key: value})) for value in ("x", text))
@@ -115,7 +112,6 @@ PLAIN: tuple[Callable[[str], str], ...] = (
 def test_other_accepted_values_need_no_shell_or_systemd_quoting(
     check: Callable[[str], str], text: str
 ) -> None:
-    """An inventory lets nothing in there that a shell would not take for one word, or systemd for more than text."""
     found = untrusted_input.parse_or_none(check, text)
     assert found is None or (shlex.quote(found) == found and "%" not in found)
 
@@ -123,7 +119,6 @@ def test_other_accepted_values_need_no_shell_or_systemd_quoting(
 @untrusted_input.few_examples
 @given(st.text("a \"'%$", max_size=4), st.sampled_from([*untrusted_input.ENDS[:7], "\0", "\x7f", "\x1b"]))
 def test_rendering_refuses_control_characters(text: str, end: str) -> None:
-    """Should one get past all checks it is a bug, and ends there: no template gains a line."""
     odd = f"{text}{end}{text}"
     plan = schedule.Schedule(tuple(node.name for node in CLUSTER.nodes))
     for cluster in (replace(CLUSTER, name=odd), replace(CLUSTER, user=odd)):
@@ -134,7 +129,6 @@ def test_rendering_refuses_control_characters(text: str, end: str) -> None:
 
 
 def test_wrapper_and_environment_file_are_valid_shell() -> None:
-    """The wrapper and its environment, as `sh` does."""
     for text in (render.etcdctl_sh(CLUSTER), render.etcdctl_env(CLUSTER, CLUSTER.nodes[0])):
         done = subprocess.run(["sh", "-n"], input=text.encode(), capture_output=True, check=False)
         assert (done.returncode, done.stderr) == (0, b"")
@@ -146,7 +140,6 @@ def test_wrapper_and_environment_file_are_valid_shell() -> None:
     | untrusted_input.TEXT
 )
 def test_arbitrary_marker_text_is_refused_or_decodes_to_safe_values(text: str) -> None:
-    """What it names may be shown, and compared; whatever else lies there is no marker."""
     found = untrusted_input.parse_or_none(Identity.decode, text.encode("utf-8", "replace"))  # type: ignore[arg-type]
     if found:
         assert all(shlex.quote(word) == word for word in untrusted_input.texts_in(found))
@@ -157,7 +150,6 @@ def test_arbitrary_marker_text_is_refused_or_decodes_to_safe_values(text: str) -
 
 @pytest.mark.parametrize("text", untrusted_input.DEEP, ids=lambda text: text[:5])
 def test_marker_beyond_the_limits_of_the_json_parser_is_refused(text: str) -> None:
-    """That is none, and no crash."""
     with pytest.raises(ValueError, match="not a member marker"):
         Identity.decode(f'{{"cluster": {text}'.encode())
 

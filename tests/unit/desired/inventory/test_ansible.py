@@ -67,7 +67,6 @@ def converted(text: str, name: str = "hosts") -> ClusterSpec:
 
 @pytest.mark.parametrize(("text", "name"), [(KUBESPRAY_INI, "hosts.ini"), (KUBESPRAY_YAML, "inventory.yaml")])
 def test_the_etcd_group_is_converted_with_its_logins(text: str, name: str) -> None:
-    """Also if Ansible's file has the name that `init` would use."""
     nodes = converted(text, name).nodes
     assert [(node.name, node.address, node.host, node.ssh.port) for node in nodes] == [
         ("etcd1", "10.0.0.1", "203.0.113.1", None),
@@ -88,7 +87,6 @@ def test_the_etcd_group_is_converted_with_its_logins(text: str, name: str) -> No
     ],
 )
 def test_hosts_are_found_in_any_layout(text: str, nodes: dict[str, str]) -> None:
-    """Hosts that cannot form a cluster give an example command."""
     assert {node.name: node.advertised for node in converted(text).nodes} == nodes
 
 

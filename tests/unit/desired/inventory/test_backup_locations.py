@@ -24,14 +24,12 @@ from etcdctl_remote.desired.inventory.places import StoreAddress, copying, parse
     ],
 )
 def test_backup_url_is_parsed_into_its_parts(text: str, found: StoreAddress) -> None:
-    """Server or bucket, path, and what else is said of the way there."""
     assert parse(text) == found
     assert place(text) == text
 
 
 @pytest.mark.parametrize("text", ["backups", "../b", "/srv/etcd backups", "~/b", "C", "a/b:c"])
 def test_a_folder_is_left_as_it_is(text: str) -> None:
-    """Whatever is no address is a folder."""
     assert place(text) == text
 
 
@@ -58,7 +56,6 @@ def test_a_folder_is_left_as_it_is(text: str) -> None:
     ],
 )
 def test_invalid_backup_url_is_refused(text: str, said: str) -> None:
-    """With the way it would be written."""
     with pytest.raises(ValueError, match=said):
         place(text)
 
@@ -92,5 +89,4 @@ def test_secrets_are_refused_and_not_repeated(text: str) -> None:
     ],
 )
 def test_each_destination_type_has_a_manual_copy_command(address: str, command: str) -> None:
-    """By hand, with what comes with each kind of place."""
     assert copying(address, "x.age") == command

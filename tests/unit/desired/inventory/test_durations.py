@@ -27,7 +27,6 @@ from etcdctl_remote.errors import UsageError
     ],
 )
 def test_valid_durations_are_parsed(text: str, span: timedelta) -> None:
-    """Numbers with units, in whole minutes."""
     assert parse_duration(text, "--within") == span
 
 
@@ -48,7 +47,6 @@ def test_valid_durations_are_parsed(text: str, span: timedelta) -> None:
     ],
 )
 def test_invalid_duration_is_refused_with_examples(text: str) -> None:
-    """Bad usage, with the flag, what was given, and the forms that are taken."""
     with pytest.raises(UsageError, match="is not a duration") as caught:
         parse_duration(text, "--fail-within")
     assert f"--fail-within {text!r}" in caught.value.message
@@ -57,13 +55,11 @@ def test_invalid_duration_is_refused_with_examples(text: str) -> None:
 
 
 def test_overlong_duration_is_refused() -> None:
-    """It is a span, of centuries."""
     with pytest.raises(UsageError, match="--within '99999999d' is too long"):
         parse_duration("99999999d", "--within")
 
 
 @given(st.integers(0, 99_999), st.sampled_from("wdhm"))
 def test_formatted_duration_parses_to_the_same_value(number: int, unit: str) -> None:
-    """Whatever can be typed comes back as the same span."""
     span = parse_duration(f"{number}{unit}", "--within")
     assert parse_duration(duration(span), "--within") == span

@@ -105,7 +105,6 @@ def edited(path: Path, text: str, edit: Edit) -> tuple[ClusterSpec, ClusterSpec,
 def test_drop_node_removes_only_the_lines_of_that_node(
     scratch: Path, layout: tuple[str, list[str]], data: st.DataObject
 ) -> None:
-    """The others stay as they were, in their order, and every line that stays is one that was there."""
     text, names = layout
     gone = data.draw(st.sampled_from(names))
     before, after, now = edited(scratch, text, lambda path: editing.drop_node(path, gone))
@@ -127,7 +126,6 @@ def test_drop_node_removes_only_the_lines_of_that_node(
 def test_set_address_changes_exactly_one_line(
     scratch: Path, layout: tuple[str, list[str]], data: st.DataObject
 ) -> None:
-    """That one, and no other character of the file."""
     text, names = layout
     name = data.draw(st.sampled_from(names))
     before, after, now = edited(scratch, text, lambda path: editing.set_address(path, name, "10.9.9.9"))
@@ -142,7 +140,6 @@ def test_set_address_changes_exactly_one_line(
 def test_set_address_can_keep_the_old_address_as_a_name(
     scratch: Path, layout: tuple[str, list[str]], data: st.DataObject
 ) -> None:
-    """In the short form as in the long one, with names and without; and back."""
     text, names = layout
     name = data.draw(st.sampled_from(names))
     kept = data.draw(st.sampled_from([["10.0.0.1"], ["db.example", "fd00::7"]]))
@@ -176,7 +173,6 @@ def test_set_address_can_keep_the_old_address_as_a_name(
 def test_names_are_written_on_one_line_after_the_address(
     file: Callable[[str], Path], before: str, after: str
 ) -> None:
-    """In one line, behind the address."""
     path = file(f"nodes:\n  {before}")
     head = path.read_text().removesuffix(before)
     assert editing.set_address(path, "n1", "10.0.0.7", ["10.0.0.1"])
@@ -188,7 +184,6 @@ def test_names_are_written_on_one_line_after_the_address(
 def test_line_of_finds_the_line_of_a_node(
     scratch: Path, layout: tuple[str, list[str]], data: st.DataObject
 ) -> None:
-    """The one that names it first; of a file that cannot be read, the file."""
     text, names = layout
     name = data.draw(st.sampled_from(names))
     scratch.write_bytes(text.encode())
@@ -200,7 +195,6 @@ def test_line_of_finds_the_line_of_a_node(
 
 @given(layouts())
 def test_set_version_keeps_the_quotes(scratch: Path, layout: tuple[str, list[str]]) -> None:
-    """In the quotes that stand there."""
     text, _ = layout
     before, after, now = edited(scratch, text, lambda path: editing.set_version(path, Version(3, 7, 1)))
     assert (str(after.version), addresses(after)) == ("3.7.1", addresses(before))
@@ -208,7 +202,6 @@ def test_set_version_keeps_the_quotes(scratch: Path, layout: tuple[str, list[str
 
 
 def test_editing_the_example_inventory_changes_only_the_target_lines(tmp_path: Path) -> None:
-    """Of the example that shows every key nothing goes but the lines of the node."""
     path = tmp_path / "inventory.yaml"
     text = EXAMPLE.read_text()
     path.write_text(text)
@@ -228,7 +221,6 @@ def test_comments_on_lines_of_their_own_stay(file: Callable[[str], Path]) -> Non
 
 
 def test_edit_that_changes_nothing_does_not_rewrite_the_file(file: Callable[[str], Path]) -> None:
-    """What is there already, or gone already, leaves the file alone: its very inode."""
     path = file("nodes:\n  n1: 10.0.0.1\n  n2: {address: 10.0.0.2}\n")
     inode = path.stat().st_ino
     assert not editing.set_version(path, Version(3, 6, 14))
@@ -238,7 +230,6 @@ def test_edit_that_changes_nothing_does_not_rewrite_the_file(file: Callable[[str
 
 
 def test_trial_edit_writes_nothing_and_reports_uneditable_lines(file: Callable[[str], Path]) -> None:
-    """Before a member goes: an inventory that could not follow is no surprise at the end."""
     path = file("nodes:\n  n1: {address: 10.0.0.1, ssh: &s {port: 22}}\n  n2: {address: 10.0.0.2, ssh: *s}\n")
     inode = path.stat().st_ino
     assert editing.drop_node(path, "n2", trial=True)
@@ -289,7 +280,6 @@ UNCLEAR: list[tuple[str, Edit, int, str]] = [
 def test_uneditable_line_is_named_and_the_file_is_unchanged(
     file: Callable[[str], Path], nodes: str, edit: Edit, line: int, why: str
 ) -> None:
-    """The message names the line to change by hand, and the file is as it was."""
     path = file(nodes)
     text = path.read_text()
     with pytest.raises(Failed) as caught:
@@ -302,7 +292,6 @@ def test_uneditable_line_is_named_and_the_file_is_unchanged(
 
 
 def test_set_version_fails_when_the_release_lacks_a_setting(file: Callable[[str], Path]) -> None:
-    """An inventory that would not load with the new release is not written."""
     path = file("nodes:\n  n1: 10.0.0.1\n")
     path.write_text(path.read_text().replace("3.6.14", "3.5.33") + "settings: {enable-v2: true}\n")
     with pytest.raises(Failed, match="enable-v2"):
@@ -312,7 +301,6 @@ def test_set_version_fails_when_the_release_lacks_a_setting(file: Callable[[str]
 
 @pytest.mark.parametrize("trial", [True, False])
 def test_a_version_that_cannot_be_changed_safely_is_left(file: Callable[[str], Path], trial: bool) -> None:
-    """The message names the line, and the file is as it was."""
     path = file("nodes:\n  n1: 10.0.0.1\n")
     text = path.read_text().replace("3.6.14", ">-\n  3.6.14")
     path.write_text(text)
@@ -322,13 +310,11 @@ def test_a_version_that_cannot_be_changed_safely_is_left(file: Callable[[str], P
 
 
 def test_editing_an_invalid_inventory_is_a_usage_error(file: Callable[[str], Path]) -> None:
-    """What is no inventory any more is told as ever."""
     with pytest.raises(UsageError):
         editing.drop_node(file("nodes: 3\n"), "n1")
 
 
 def test_mode_owner_and_link_stay(file: Callable[[str], Path], tmp_path: Path) -> None:
-    """A symbolic link stays one; the file behind it keeps its mode and its owner."""
     path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
     path.chmod(0o640)
     owner = (1234, 1234) if os.geteuid() == 0 else (path.stat().st_uid, path.stat().st_gid)
@@ -371,7 +357,6 @@ def test_a_trial_fails_in_a_folder_that_cannot_be_written_to(
 def test_concurrent_change_to_the_file_is_not_overwritten(
     file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """What an editor saved between our reading and our writing is not lost."""
     path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
     parse = reader.parse
 
@@ -397,7 +382,6 @@ def test_concurrent_change_to_the_file_is_not_overwritten(
     ],
 )
 def test_a_file_stays_in_its_encoding(mark: bytes, encoding: str, newline: str, tmp_path: Path) -> None:
-    """Read as YAML says, and written back with its mark and its line ends; only what was meant is another."""
     path = tmp_path / "inventory.yaml"
     text = 'cluster: demo\nversion: "3.6.14" # für alle\nnodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2 # Keller\n'
     path.write_bytes(mark + text.replace("\n", newline).encode(encoding))

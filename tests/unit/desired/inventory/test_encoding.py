@@ -36,21 +36,18 @@ def backup(tmp_path: Path) -> Path:
 
 @pytest.mark.parametrize("reader", READERS)
 def test_huge_input_file_is_refused_with_its_size(backup: Path, reader: str) -> None:
-    """It is said how big it is, which no inventory, list or key would be; nobody waits for it to be read."""
     with pytest.raises((UsageError, LoginFailed)) as caught:
         READERS[reader](backup)
     assert "too large (1 GiB, the limit is" in str(caught.value)
 
 
 def test_huge_ca_file_is_reported_as_too_large(backup: Path) -> None:
-    """Together with what else is wrong."""
     found = importing.Candidate()
     importing._certificates(backup, found)
     assert "too large (1 GiB" in found.wrong[0]
 
 
 def test_endless_device_is_refused_at_the_size_limit(tmp_path: Path) -> None:
-    """A device, or a pipe: its size says nothing."""
     endless = Path("/dev/zero")
     with pytest.raises(Problem, match="the limit is 1 MiB"):
         inventory.load(endless)

@@ -16,7 +16,6 @@ EXAMPLE = Path(__file__).parents[4] / "inventory.yaml"
 
 
 def test_the_example_loads() -> None:
-    """The commented example is a valid inventory, without a warning."""
     assert reader.load(EXAMPLE).warnings == ()
 
 
@@ -34,7 +33,6 @@ def _instead() -> str:
     ],
 )
 def test_commented_alternatives_of_the_example_load(without: str) -> None:
-    """What the example shows instead of something is valid once that is taken out."""
     text = re.sub(without, "", _instead().replace("protect: age", "protect: passphrase"), flags=re.M)
     assert reader.parse(text, EXAMPLE).warnings == ()
 
@@ -59,7 +57,6 @@ def _written(tree: Any, where: str = "") -> set[str]:
 
 
 def test_the_example_shows_every_key() -> None:
-    """Every key of the schema stands in the example; `ssh` of a node shares the cluster's keys."""
     tree = yaml.safe_load(_instead())
     written = _written(tree).union(*(_written(node, "nodes.") for node in tree["nodes"].values()))
     client = tree["clients"]["pg"]
@@ -74,7 +71,6 @@ def test_the_example_shows_every_key() -> None:
 
 
 def test_init_writes_what_parse_reads() -> None:
-    """Names that look like numbers and IPv6 addresses are quoted; the rest reads as typed."""
     text = init.new_inventory(
         "demo", ["n1=10.0.0.11", "2=10.0.0.12", "on=fd00::3"], login=init.SshFlags("ops")
     )
@@ -90,13 +86,11 @@ def test_init_writes_what_parse_reads() -> None:
 
 
 def test_init_takes_a_release() -> None:
-    """The wanted release is checked as in an inventory."""
     text = init.new_inventory("demo", ["n1=10.0.0.11"], version="v3.5.33")
     assert str(reader.parse(text, Path("inventory.yaml")).version) == "3.5.33"
 
 
 def test_init_lists_every_mistake() -> None:
-    """A wrong name, address, release and repeated nodes are named at once."""
     with pytest.raises(UsageError) as caught:
         init.new_inventory("de mo", ["n1", "n2=host:22", "N3=10.0.0.1", "n3=10.0.0.1"], version="3.9.0")
     assert caught.value.message.splitlines() == [
@@ -131,7 +125,6 @@ def test_init_refuses_a_loopback_address_without_advice_for_a_running_cluster() 
 
 
 def test_the_json_schema_knows_keys_and_flags() -> None:
-    """Editors get every key with its sentence, no others, and the names of all flags."""
     found = init.json_schema()
     assert found["$schema"].endswith("draft-07/schema#")
     assert found["additionalProperties"] is False

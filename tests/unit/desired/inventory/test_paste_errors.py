@@ -32,21 +32,18 @@ def mistakes(text: str) -> list[str]:
     ],
 )
 def test_paste_error_is_reported_once_at_its_cause(old: str, new: str, expected: str) -> None:
-    """One line, where the character is; the parser complains of the next."""
     found = mistakes(GOOD.replace(old, new))
     assert len(found) == 1
     assert found[0].startswith(expected)
 
 
 def test_all_code_fences_and_merge_markers_are_reported() -> None:
-    """All of them at once: behind the first nothing else is read."""
     assert [line.split(":")[1] for line in mistakes(f"```yaml\n{GOOD}```\n")] == ["1", "8"]
     merge = GOOD.replace("nodes", "<<<<<<< HEAD\nnodes").replace("  n2", "=======\n  n2") + ">>>>>>> other\n"
     assert [line.split(":")[1] for line in mistakes(merge)] == ["3", "6", "9"]
 
 
 def test_odd_characters_do_not_hide_other_mistakes() -> None:
-    """A French comment hides no mistake, and a slip none on another line."""
     found = mistakes(GOOD.replace("10.0.0.11", "10.0.0  # n’est\u00a0: pas"))
     assert found == ["i:4:7: '10.0.0' is not an IP address; expected IPv4 or IPv6, without port or prefix"]
     both = mistakes(GOOD.replace('"3.6.14"', "“3.6.14”").replace("10.0.0.12", "10.0.0"))
@@ -64,5 +61,4 @@ def test_odd_characters_do_not_hide_other_mistakes() -> None:
     ],
 )
 def test_yaml_syntax_error_comes_with_a_hint(old: str, new: str, way: str) -> None:
-    """Its own words are for who wrote it."""
     assert way in mistakes(GOOD.replace(old, new))[0]

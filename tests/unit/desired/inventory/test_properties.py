@@ -70,21 +70,18 @@ def understood(answer: ClusterSpec | list[str]) -> bool:
 @given(st.text(max_size=300))
 @example("0.")
 def test_random_text_is_refused_with_a_location(text: str) -> None:
-    """Random text is refused with a place, never with another exception."""
     answer = verdict(text)
     assert placed(answer), answer
 
 
 @given(TREES)
 def test_random_yaml_is_accepted_or_refused_with_a_location(tree: Any) -> None:
-    """Random YAML made of our own words is refused or understood, nothing else."""
     answer = verdict(yaml.safe_dump(tree, allow_unicode=True))
     assert placed(answer) or understood(answer), answer
 
 
 @given(st.data())
 def test_damaged_example_is_accepted_or_refused_with_a_location(data: st.DataObject) -> None:
-    """The full example with any part replaced by anything is refused or understood."""
     tree = yaml.safe_load((Path(__file__).parents[4] / "inventory.yaml").read_text("utf-8"))
     place = tree
     for _ in range(data.draw(st.integers(0, 3))):
@@ -120,7 +117,6 @@ def inventories(draw: st.DrawFn) -> dict[str, Any]:
 
 @given(inventories())
 def test_valid_inventory_is_parsed_without_loss(wish: dict[str, Any]) -> None:
-    """Everything written is found again, in the model, as it was meant."""
     found = reader.parse(yaml.safe_dump(wish), PATH)
     assert found.name == wish["cluster"]
     assert {node.name for node in found.nodes} == set(wish["nodes"])
@@ -135,7 +131,6 @@ def test_valid_inventory_is_parsed_without_loss(wish: dict[str, Any]) -> None:
 
 @given(inventories(), st.randoms(use_true_random=False))
 def test_node_order_does_not_affect_the_cluster(wish: dict[str, Any], random: Any) -> None:
-    """Reordering the inventory changes neither the initial cluster nor any node."""
     one = reader.parse(yaml.safe_dump(wish, sort_keys=False), PATH)
     items = list(wish["nodes"].items())
     random.shuffle(items)

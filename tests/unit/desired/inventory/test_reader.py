@@ -26,7 +26,6 @@ def mistakes(text: str) -> list[str]:
 
 
 def test_minimal_inventory_loads_without_warnings() -> None:
-    """Name, release and addresses are enough; everything else has a default."""
     found = parse(HEAD + "ssh: {user: ops}\n" + NODES)
     assert found.version == Version(3, 6, 18)
     assert [(node.name, node.address, node.host, node.ssh.user) for node in found.nodes] == [
@@ -39,7 +38,6 @@ def test_minimal_inventory_loads_without_warnings() -> None:
 
 
 def test_ssh_of_a_node_wins_key_by_key() -> None:
-    """A node changes what it names, an empty list included, and keeps the rest."""
     found = parse(
         HEAD
         + "ssh: {user: ops, port: 22, jump: [a, b], timeout: 3}\n"
@@ -54,12 +52,10 @@ def test_ssh_of_a_node_wins_key_by_key() -> None:
     [("bastion", ("bastion",)), ("[a, ops@b:22]", ("a", "ops@b:22")), ("'a,b'", ("a", "b")), ("none", ())],
 )
 def test_jump_is_a_hop_or_a_list(written: str, hops: tuple[str, ...]) -> None:
-    """OpenSSH's own spelling is understood: one hop, several with commas, none."""
     assert parse(HEAD + f"ssh: {{jump: {written}}}\n" + NODES).nodes[0].ssh.jump == hops
 
 
 def test_local_paths_start_at_the_inventory(monkeypatch: pytest.MonkeyPatch) -> None:
-    """`~` is the operator's home; other relative paths start beside the inventory."""
     monkeypatch.setenv("HOME", "/home/me")
     found = parse(
         HEAD
@@ -73,14 +69,12 @@ def test_local_paths_start_at_the_inventory(monkeypatch: pytest.MonkeyPatch) -> 
 
 
 def test_ipv6_is_normalised() -> None:
-    """IPv6 is accepted in any spelling and written in one."""
     found = parse(HEAD + 'nodes: {n1: "FD00:0::0001"}\n')
     assert found.nodes[0].address == "fd00::1"
     assert found.peer_url(found.nodes[0]) == "https://[fd00::1]:2380"
 
 
 def test_an_interface_leaves_the_address_open() -> None:
-    """The address comes from the host later; SSH has a host to dial."""
     node = parse(HEAD + "nodes: {n1: {interface: wg0, host: n1.example}}\n").nodes[0]
     assert (node.address, node.interface, node.host) == (None, "wg0", "n1.example")
 
@@ -97,7 +91,6 @@ def test_nat_may_repeat_private_addresses() -> None:
 
 
 def test_node_settings_override_cluster_settings_and_defaults() -> None:
-    """Three layers, later ones win, feature gates one by one, null gives etcd's own default back."""
     found = parse(
         HEAD
         + "settings: {log-level: debug, snapshot-count: 5000, pre-vote: null,"
@@ -113,7 +106,6 @@ def test_node_settings_override_cluster_settings_and_defaults() -> None:
 
 
 def test_service_options_are_merged() -> None:
-    """A key replaces the default, null removes it, a list repeats it."""
     found = parse(HEAD + "service: {Nice: null, LimitNOFILE: 9, Environment: [A=1, B=2]}\n" + NODES)
     assert "Nice" not in found.service
     assert found.service["LimitNOFILE"] == ("9",)
@@ -122,7 +114,6 @@ def test_service_options_are_merged() -> None:
 
 
 def test_backup_destinations_default_to_a_folder_beside_the_inventory() -> None:
-    """One place or several; what is not said of `keep` has its default, so that a mistake keeps too much."""
     assert parse(HEAD + NODES).backup == BackupSpec(to=("/somewhere/backups",))
     found = parse(HEAD + NODES + "backup: {to: ../b, keep: {hourly: 24}, max_age: 2h}\n").backup
     assert found == BackupSpec(("/b",), keep=KeepSpec(hourly=24), max_age=timedelta(hours=2))
@@ -131,7 +122,6 @@ def test_backup_destinations_default_to_a_folder_beside_the_inventory() -> None:
 
 
 def test_empty_sections_are_accepted() -> None:
-    """`ssh:` with nothing below it is an empty section, not a mistake."""
     assert parse(HEAD + "ssh:\nsettings:\nservice:\nports:\n" + NODES).nodes[0].ssh.user is None
 
 
@@ -335,7 +325,6 @@ def test_empty_sections_are_accepted() -> None:
     ],
 )
 def test_mistake_is_reported_with_location_and_expected_value(text: str, line: str) -> None:
-    """Each mistake is one line: file, line, column, what is wrong, what was expected."""
     rest = {
         "cluster": "cluster: demo\n",
         "version": 'version: "3.6.18"\n',
@@ -347,7 +336,6 @@ def test_mistake_is_reported_with_location_and_expected_value(text: str, line: s
 
 
 def test_all_mistakes_at_once_in_the_order_of_the_file() -> None:
-    """Syntax of keys, schema, checks across nodes and etcd's flags speak in one breath."""
     found = mistakes(
         'cluster: "a b"\nversion: "3.6.18"\nshh: {}\nnodes:\n  n1: 10.0.0.1\n  n1: 10.0.0.9\n  n2: 10.0.0.1\n'
         "settings:\n  debug: true\nservice:\n  ExecReload: x\nports: {client: x}\n"
@@ -356,7 +344,6 @@ def test_all_mistakes_at_once_in_the_order_of_the_file() -> None:
 
 
 def test_missing_keys_are_named() -> None:
-    """An empty map lacks three keys, and says what each is."""
     found = mistakes("{}")
     assert found == [
         "inv.yaml:1:1: `cluster` is missing; expected the cluster's name, used in its certificates, journal and token",
@@ -381,19 +368,16 @@ def test_missing_keys_are_named() -> None:
     ],
 )
 def test_file_that_is_not_an_inventory_is_refused_with_a_location(text: str, line: str) -> None:
-    """Broken, foreign and hostile files end in one plain line."""
     assert any(found.startswith(f"inv.yaml:{line}") for found in mistakes(text))
 
 
 def test_billion_laughs_alias_expansion_is_refused() -> None:
-    """Aliases that unfold to a billion nodes are refused at once."""
     lines = ["a0: &a0 [x, x, x, x, x, x, x, x, x]"]
     lines += [f"a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 9)}]" for n in range(1, 10)]
     assert "expand to too much data" in mistakes("\n".join(lines))[0]
 
 
 def test_aliases_and_merge_keys_work() -> None:
-    """Nodes may share a block; a key of their own wins."""
     found = parse(
         HEAD
         + "nodes:\n  n1: &n1 {address: 10.0.0.1, ssh: {port: 2222}}\n"
@@ -420,7 +404,6 @@ def test_aliases_and_merge_keys_work() -> None:
     ],
 )
 def test_risky_but_valid_values_give_a_warning(text: str, warning: str) -> None:
-    """Warnings have a place too, and stop nothing."""
     rest = {"cluster": "cluster: demo\n", "version": 'version: "3.6.18"\n', "nodes": NODES}
     whole = text + "".join(value for key, value in rest.items() if not text.startswith(key))
     found = parse(whole).warnings
@@ -428,7 +411,6 @@ def test_risky_but_valid_values_give_a_warning(text: str, warning: str) -> None:
 
 
 def test_missing_unreadable_or_non_utf8_file_is_a_usage_error(tmp_path: Path) -> None:
-    """A missing or unreadable file is a usage error with the way out."""
     good = tmp_path / "inventory.yaml"
     good.write_text(HEAD + NODES, "utf-8")
     assert reader.load(good).name == "demo"

@@ -26,14 +26,12 @@ def mistakes(text: str) -> list[str]:
 
 
 def test_default_is_an_unencrypted_ca_key_and_no_external_signer() -> None:
-    """Keys lie in the clear for their owner, and nobody else signs."""
     assert pki("") == PkiSpec()
     assert (PkiSpec().ca_key, PkiSpec().external) == (CaKeySpec(), None)
     assert pki("ca_key: ").ca_key == CaKeySpec()
 
 
 def test_ca_key_and_external_signer_settings_are_parsed() -> None:
-    """Paths start at the inventory."""
     key = pki(f"ca_key: {{protect: age, recipients: [{AGE}], identity: keys/id}}").ca_key
     assert key == CaKeySpec("age", "ask", (AGE,), Path("/home/me/keys/id"))
     assert pki("ca_key: {protect: passphrase, passphrase: 'fd:3'}").ca_key.passphrase == "fd:3"
@@ -68,7 +66,6 @@ def test_ca_key_and_external_signer_settings_are_parsed() -> None:
     ],
 )  # fmt: skip
 def test_contradictions_are_named(text: str, said: list[str]) -> None:
-    """With what was expected; a passphrase that stands in the file is not repeated."""
     found = mistakes(text)
     assert "hunter2" not in "".join(found)
     assert len(found) == len(said), found

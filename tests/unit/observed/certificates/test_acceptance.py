@@ -76,7 +76,6 @@ def closes(stream: Stream) -> None:
 
 @pytest.mark.parametrize(("protocol", "answer"), [("http/1.1", b"HTTP/1.1 200 OK\r\n\r\n"), ("h2", SETTINGS)])
 def test_any_http_or_grpc_answer_counts_as_accepted(protocol: Protocol, answer: bytes) -> None:
-    """In HTTP any status, in gRPC the server's settings."""
     assert asked(says(answer), protocol).accepted is True
 
 

@@ -77,7 +77,6 @@ def report(sight: Survey) -> CertReport:
 
 @pytest.mark.parametrize("outside", [False, True])
 def test_intermediate_is_listed_for_the_laptop_each_disk_and_each_port(outside: bool) -> None:
-    """The laptop, each disk, each port that shows it; of the peers' CA, which signs itself, nothing."""
     found = between(seen(held(outside=outside)))
     assert [(row.node, row.place) for row in found] == [
         ("-", "laptop"),
@@ -92,7 +91,6 @@ def test_intermediate_is_listed_for_the_laptop_each_disk_and_each_port(outside: 
 
 
 def test_root_ca_alone_gives_no_intermediate_rows() -> None:
-    """Nor has one that a leaf carries to no purpose."""
     assert between(seen(generation())) == []
 
 
@@ -104,7 +102,6 @@ def test_root_ca_alone_gives_no_intermediate_rows() -> None:
     ],
 )
 def test_expiring_or_expired_intermediate_is_reported(outside: bool, do: str) -> None:
-    """At every place, with what to do, in time: whoever watches is called."""
     sight = seen(held(outside=outside), 990 * DAY)
     found = between(sight)
     assert {(row.verdict, row.faults[0].do) for row in found} == {(Validity.EXPIRING, do)}
@@ -116,7 +113,6 @@ def test_expiring_or_expired_intermediate_is_reported(outside: bool, do: str) ->
 
 
 def test_intermediate_is_named_as_the_first_to_expire() -> None:
-    """It is named as the first to expire, by its name."""
     result = report(seen(held(days=200)))
     assert result.first
     assert result.first.role == CLIENT_INTERMEDIATE
@@ -126,7 +122,6 @@ def test_intermediate_is_named_as_the_first_to_expire() -> None:
 
 
 def test_intermediate_appears_in_metrics_and_json() -> None:
-    """As a CA: its end by place, and whether it is as it should be."""
     result = report(seen(held()))
     text = metrics.exposition(result)
     end = int((BORN + 1000 * DAY).timestamp())
@@ -141,7 +136,6 @@ def test_intermediate_appears_in_metrics_and_json() -> None:
 
 
 def test_certificate_file_without_the_intermediate_is_reported() -> None:
-    """The leaf is the laptop's, but nobody can verify it: told for that file, and for the port that shows it."""
     sight = seen(held())
     kept = sight.held
     assert kept
@@ -161,7 +155,6 @@ def test_certificate_file_without_the_intermediate_is_reported() -> None:
 
 
 def test_unobservable_intermediate_is_not_reported_as_missing() -> None:
-    """A Python that tells the leaf only; a port that shows nothing; a host out of reach."""
     sight = healthy_certificates(held())
     wire = sight.nodes["n1"].wire
     assert wire
@@ -173,7 +166,6 @@ def test_unobservable_intermediate_is_not_reported_as_missing() -> None:
 
 
 def test_intermediates_are_checked_without_a_local_store() -> None:
-    """A machine that only watches: what lies and what is shown is judged all the same."""
     found = between(replace(seen(held()), held=None))
     assert len(found) == 3 * 2
     assert not any(row.faults for row in found)

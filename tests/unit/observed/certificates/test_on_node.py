@@ -40,7 +40,6 @@ def seen(host: CannedHost | LocalHost, folder: Path) -> NodeCertificates:
 
 
 def test_certificates_are_read_in_full_and_keys_as_digests(tmp_path: Path) -> None:
-    """Certificates with their content, keys by their digest, both with owner and mode; a clock."""
     host = node(tmp_path)
     found = seen(host, tmp_path)
     assert set(found.files) == {"server.crt", "server.key", "big.crt"}
@@ -57,7 +56,6 @@ def test_certificates_are_read_in_full_and_keys_as_digests(tmp_path: Path) -> No
 
 
 def test_no_key_leaves_the_host(tmp_path: Path) -> None:
-    """Neither as it is nor coded."""
     host = node(tmp_path)
     seen(host, tmp_path)
     answer = host.run(host.asked[0]).stdout
@@ -67,13 +65,11 @@ def test_no_key_leaves_the_host(tmp_path: Path) -> None:
 
 @runs("observe/certificates")
 def test_node_without_certificates_has_no_files_and_no_error(tmp_path: Path) -> None:
-    """Nothing is installed: no files, and no error."""
     found = seen(LocalHost("n1"), tmp_path / "none")
     assert found.files == {}
 
 
 def test_truncated_answer_is_an_error() -> None:
-    """Never taken for a node without certificates."""
     with pytest.raises(Failed, match="the output stopped after 7 bytes"):
         seen(CannedHost("n1", {"read certificates": command_result("\n@@fact")}), Path("/etc/etcd"))
 
@@ -91,7 +87,6 @@ def test_truncated_answer_is_an_error() -> None:
 def test_process_is_stale_only_if_its_digest_differs_from_the_unit(
     facts: str, running: bool, stale: bool
 ) -> None:
-    """It is stale if the unit says something else by now; not if one of the two is not known."""
     found = parse("n1", f"\n@@facts\n{facts}\n@@end\n", 0.0)
     assert (found.running, found.stale) == (running, stale)
 
@@ -106,7 +101,6 @@ def test_process_is_stale_only_if_its_digest_differs_from_the_unit(
     ],
 )
 def test_garbage_answer_gives_no_certificates_and_no_crash(said: str) -> None:
-    """Whatever a host answers, it is no traceback."""
     found = parse("n1", said, 0.0)
     assert all(file.pem is None for file in found.files.values())
     assert found.ahead is None

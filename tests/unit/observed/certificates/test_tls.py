@@ -21,7 +21,6 @@ ROLES = contexts(certificates(), ["n1", "n2"])
 
 @pytest.mark.parametrize("kind", ["client", "peer"])
 def test_the_right_certificates_shake_hands(kind: str) -> None:
-    """n2 dials n1 under n1's address, on either port; both ends take the other's certificate."""
     server = ROLES["n1"].serve[kind]
     before = server.session_stats()["accept_good"]
     connect_tls(server, ROLES["n2"].dial[kind], "10.226.82.11")
@@ -29,7 +28,6 @@ def test_the_right_certificates_shake_hands(kind: str) -> None:
 
 
 def test_probe_server_answers_a_write_with_503() -> None:
-    """It may know the node's address before the node is a member: no yes but etcd's own."""
     ours, theirs = (SshTunnel(end) for end in socket.socketpair())
     serve = (theirs, ROLES["n1"].serve["client"], 5)
     threading.Thread(target=answer, args=serve, daemon=True).start()
@@ -40,7 +38,6 @@ def test_probe_server_answers_a_write_with_503() -> None:
 
 
 def test_server_certificate_for_another_address_is_rejected() -> None:
-    """n1 answering where n2 is expected: the certificate is for somebody else."""
     with pytest.raises(ssl.SSLCertVerificationError, match="IP address mismatch"):
         connect_tls(ROLES["n1"].serve["peer"], ROLES["n2"].dial["peer"], "10.226.82.12")
 
@@ -70,7 +67,6 @@ def test_a_server_that_says_nothing_is_a_timeout() -> None:
 
 
 def test_closed_connection_fails_the_handshake() -> None:
-    """The end of the stream after the handshake is told as such."""
     ours, theirs = (SshTunnel(end) for end in socket.socketpair())
     theirs.close()
     stream = Stream(ours, ROLES["n1"].dial["client"], "10.226.82.11", 1)
@@ -80,7 +76,6 @@ def test_closed_connection_fails_the_handshake() -> None:
 
 @pytest.mark.parametrize("memory", [True, False])
 def test_no_key_files_are_left_on_disk(memory: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Not at all where files can lie in memory; else the private directory is gone afterwards."""
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "none" if memory else tmp_path))
     if not memory:
         monkeypatch.delattr("os.memfd_create", raising=False)

@@ -42,7 +42,6 @@ def test_newer_certificate_on_a_node_suggests_an_outdated_store() -> None:
 
 
 def test_all_advice_asks_for_the_newer_store_if_a_node_is_ahead() -> None:
-    """One way out for all that was found: get the newer certificates."""
     sight = with_leaf(
         healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
     )
@@ -98,7 +97,6 @@ def test_mismatched_key_in_the_store_is_reported() -> None:
 
 
 def test_world_readable_key_is_reported() -> None:
-    """The certificate serves on, and is to be replaced."""
     key = replace(healthy_certificates().nodes["n1"].files["peer.key"], mode=0o644)
     row = judged_rows(with_files(healthy_certificates(), "n1", {"peer.key": key}))["n1", "peer", "disk"]
     assert fault_text(row).startswith("open key: peer.key has mode 0644")
@@ -113,7 +111,6 @@ def test_world_readable_key_is_reported() -> None:
     ],
 )
 def test_deleted_file_is_reported_as_missing(name: str, where: tuple[str, str, str]) -> None:
-    """Only it is missing; the process serves on."""
     sight = with_files(healthy_certificates(), "n1", {name: None})
     assert bad_verdicts(sight) == {where: "missing"}
     assert (
@@ -127,14 +124,12 @@ def test_deleted_file_is_reported_as_missing(name: str, where: tuple[str, str, s
 )
 @pytest.mark.parametrize(("name", "role"), [("server.crt", "server"), ("ca.crt", "client CA")])
 def test_file_that_is_no_certificate_is_reported_as_unreadable(content: bytes, name: str, role: str) -> None:
-    """Said of this file alone."""
     assert bad_verdicts(with_files(healthy_certificates(), "n1", {name: pki_file(content)})) == {
         ("n1", role, "disk"): "unreadable"
     }
 
 
 def test_extra_or_missing_ca_in_a_bundle_is_reported() -> None:
-    """A CA too many, and one too few: the states of a CA rotation that did not end."""
     held = generation()
     foreign = pki_file(held.ca_bundle + OTHER_CA.certificate)
     more = [r for r in judge(with_files(healthy_certificates(), "n2", {"ca.crt": foreign})) if r.faults]
@@ -148,7 +143,6 @@ def test_extra_or_missing_ca_in_a_bundle_is_reported() -> None:
 
 
 def test_leaf_in_a_ca_bundle_is_reported_as_wrong_usages() -> None:
-    """It may sign nothing."""
     leaf = pki_file(generation().ca_bundle + issue_leaf(Kind.SERVER).certificate_pem)
     found = [r for r in judge(with_files(healthy_certificates(), "n2", {"ca.crt": leaf})) if r.faults]
     assert [str(r.verdict) for r in found] == ["wrong usages"]

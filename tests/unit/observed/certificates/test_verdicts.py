@@ -34,7 +34,6 @@ from tests.unit.observed.certificates.certificate_states import (
 
 
 def test_healthy_cluster_has_no_faults() -> None:
-    """Two CAs in four places each; nine leaves on laptop and disk, six of them on the wire; nothing to say."""
     found = judge(healthy_certificates())
     assert [row for row in found if row.faults] == []
     assert len([row for row in found if row.authority]) == 2 * (1 + 3)
@@ -61,7 +60,6 @@ def test_healthy_cluster_has_no_faults() -> None:
 def test_leaf_is_ok_expiring_or_expired_by_its_remaining_days(
     days: int, within: int | None, verdict: str
 ) -> None:
-    """A third of its life, or what was asked for; the day itself is over."""
     sight = replace(
         healthy_certificates(now=BORN + days * DAY), within=None if within is None else within * DAY
     )
@@ -73,7 +71,6 @@ def test_leaf_is_ok_expiring_or_expired_by_its_remaining_days(
 
 
 def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
-    """Not years before, a third of ten years; then leaves that end with it need the new CA, too."""
     assert not any(row.faults for row in judge(healthy_certificates(now=BORN + 200 * DAY)))
     late = BORN + 3300 * DAY
     young = with_leaf(
@@ -92,7 +89,6 @@ def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
 
 
 def test_lagging_node_clock_makes_certificates_not_yet_valid_there() -> None:
-    """By its clock nothing has begun: all it verifies is refused. Only the clock is to be set."""
     found = judged_rows(with_node(healthy_certificates(), "n2", ahead=-DAY))
     for role, place in (("server", "disk"), ("peer", "wire:2380"), ("client CA", "disk")):
         assert str(found["n2", role, place].verdict) == "not yet valid"
@@ -104,7 +100,6 @@ def test_lagging_node_clock_makes_certificates_not_yet_valid_there() -> None:
 
 
 def test_node_clock_far_ahead_makes_certificates_expired_there() -> None:
-    """Expired there, and only there."""
     found = judged_rows(with_node(healthy_certificates(), "n2", ahead=366 * DAY))
     assert "expired by the clock of n2" in fault_text(found["n2", "server", "wire:2379"])
     assert found["n2", "server", "wire:2379"].faults[0].do == "correct the clock of n2"
@@ -112,13 +107,11 @@ def test_node_clock_far_ahead_makes_certificates_expired_there() -> None:
 
 
 def test_small_or_unknown_clock_skew_is_ignored() -> None:
-    """A round trip is no lag; a clock that was not told is not judged."""
     assert bad_verdicts(with_node(healthy_certificates(), "n1", ahead=timedelta(seconds=-200))) == {}
     assert bad_verdicts(with_node(healthy_certificates(), "n1", ahead=None)) == {}
 
 
 def test_certificate_dated_in_the_future_is_not_yet_valid() -> None:
-    """No clock of a node is to blame."""
     sight = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 2 * DAY))
     row = judged_rows(sight)["n1", "server", "disk"]
     assert str(row.verdict) == "not yet valid"
@@ -129,7 +122,6 @@ def test_certificate_dated_in_the_future_is_not_yet_valid() -> None:
 
 
 def test_missing_names_are_reported_and_extra_names_ignored() -> None:
-    """What lacks one is named with it; names beyond that are no harm."""
     sight = with_leaf(
         healthy_certificates(), Kind.PEER, issue_leaf(Kind.PEER, dns=("n1", "more"), addresses=())
     )
@@ -160,7 +152,6 @@ def test_peer_certificate_without_client_usage_is_reported() -> None:
 
 
 def test_untrusted_issuer_is_reported() -> None:
-    """By the bundle here, and by the node's own."""
     sight = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
     row = judged_rows(sight)["n1", "server", "wire:2379"]
     assert row.verdict is Validity.WRONG_ISSUER
@@ -168,7 +159,6 @@ def test_untrusted_issuer_is_reported() -> None:
 
 
 def test_leaf_of_the_previous_ca_gets_advice_to_rotate() -> None:
-    """Trusted while both are in the bundle; its leaves are to be replaced before it is dropped."""
     held = generation()
     new = replace(held.authorities, client=OTHER_CA)
     both = held.ca_bundle + OTHER_CA.certificate
@@ -203,7 +193,6 @@ def test_an_intermediate_in_the_file_leads_to_the_ca() -> None:
 
 
 def test_unreachable_hosts_certificates_are_reported_as_not_seen() -> None:
-    """The laptop's own are judged; all else says why it was not seen."""
     sight = healthy_certificates()
     nodes = {name: seen for name, seen in sight.nodes.items() if name != "n3"}
     found = judged_rows(replace(sight, nodes=nodes, unreachable={"n3": "no route to host"}))
@@ -214,7 +203,6 @@ def test_unreachable_hosts_certificates_are_reported_as_not_seen() -> None:
 
 
 def test_stopped_members_disk_is_checked_and_its_ports_are_not_seen() -> None:
-    """Its disk is judged, its ports are closed."""
     closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
     found = judged_rows(with_node(healthy_certificates(), "n1", running=False, wire=closed))
     assert fault_text(found["n1", "peer", "wire:2380"]) == (
@@ -224,7 +212,6 @@ def test_stopped_members_disk_is_checked_and_its_ports_are_not_seen() -> None:
 
 
 def test_host_without_etcd_gets_advice_to_deploy() -> None:
-    """A new node, say: what to do is deploy."""
     closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
     found = judged_rows(with_node(healthy_certificates(), "n1", files={}, running=False, wire=closed))
     for role, place in (("server", "disk"), ("client CA", "disk"), ("peer", "wire:2380")):
@@ -235,7 +222,6 @@ def test_host_without_etcd_gets_advice_to_deploy() -> None:
     ("error", "closed"), [("tlsv1 alert unknown ca", False), ("it closed the connection", True)]
 )
 def test_client_certificate_refused_by_a_member_is_reported(error: str, closed: bool) -> None:
-    """It is told of the one that was shown, not of the port's; without its list etcd sends no alert."""
     wire = healthy_certificates().nodes["n1"].wire
     assert wire
     refusing = replace(wire.client, accepted=False, error=error, closed=closed)
@@ -245,7 +231,6 @@ def test_client_certificate_refused_by_a_member_is_reported(error: str, closed: 
 
 
 def test_without_a_local_store_issuers_are_checked_against_the_node() -> None:
-    """Nothing is compared with it, and nothing is missing there; issuers are held against the disk's bundle."""
     sight = replace(healthy_certificates(), held=None)
     assert bad_verdicts(sight) == {}
     assert "laptop" not in {place for _, _, place in judged_rows(sight)}
@@ -254,7 +239,6 @@ def test_without_a_local_store_issuers_are_checked_against_the_node() -> None:
 
 
 def test_leaf_that_was_never_issued_is_reported_as_missing() -> None:
-    """A node that is new in the inventory."""
     held = generation()
     fewer = {slot: leaf for slot, leaf in held.leaves.items() if slot != ("n2", Kind.PEER)}
     row = judged_rows(replace(healthy_certificates(), held=replace(held, leaves=fewer)))[
@@ -267,7 +251,6 @@ def test_leaf_that_was_never_issued_is_reported_as_missing() -> None:
 
 
 def test_faults_are_sorted_by_severity() -> None:
-    """Expired, of another CA and without its names: all are told, the worst is the verdict."""
     pair = issue_leaf(Kind.SERVER, ca=OTHER_CA, at=BORN, dns=("x",), addresses=(), days=10)
     row = judged_rows(replace(with_leaf(healthy_certificates(), Kind.SERVER, pair), now=BORN + 20 * DAY))[
         "n1", "server", "disk"
@@ -282,7 +265,6 @@ def test_faults_are_sorted_by_severity() -> None:
 
 
 def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
-    """Judged by its dates; of a CA that was replaced it is shown until it ends, and calls nobody."""
     good = issue_leaf(Kind.CLIENT, days=30)
     strange = issue_leaf(Kind.CLIENT, ca=OTHER_CA)
     named = [
@@ -302,13 +284,11 @@ def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
 
 
 def test_advice_repeats_the_requested_expiry_window() -> None:
-    """Not due yet: the cure has the same span."""
     (fault,) = judged_rows(replace(healthy_certificates(), within=400 * DAY))["n1", "server", "disk"].faults
     assert (fault.verdict, fault.do) == (Validity.EXPIRING, "`rotate-certs --within 400d`")
 
 
 def test_report_gives_the_first_expiry_and_the_failing_rows() -> None:
-    """A CA before the leaves that end with it; mild verdicts fail only by their date."""
     sight = healthy_certificates(now=BORN + 300 * DAY)
     report = CertReport("demo", sight.now, judge(sight))
     assert report.first

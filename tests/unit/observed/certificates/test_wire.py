@@ -67,7 +67,6 @@ VERSIONS = pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_3, ssl.TLSVe
 
 @VERSIONS
 def test_served_certificate_and_response_are_returned(version: ssl.TLSVersion) -> None:
-    """The certificate and the answer."""
     served, text = dialled(server(version=version), http_response("hello"))
     assert (served.accepted, served.error, text) == (True, "", "hello")
     assert served.fingerprint == OURS.leaf("n1", Kind.SERVER).fingerprint
@@ -86,14 +85,12 @@ def test_a_compressed_answer_is_unpacked_up_to_the_limit() -> None:
 
 
 def test_a_damaged_compressed_answer_is_an_error() -> None:
-    """Reported like any other bad answer, not raised."""
     served, text = dialled(server(), compressed(b"this is not gzip"))
     assert (served.accepted, text) == (False, "")
 
 
 @VERSIONS
 def test_served_chain_after_the_leaf_is_returned(version: ssl.TLSVersion) -> None:
-    """The chain as it came, without the leaf; of any CA."""
     own, behind = OURS.credential("n1", Kind.SERVER), OTHERS.authorities.client.certificate
     slot = ("n1", Kind.SERVER)
     longer = Credential(own.certificate_pem + behind, own.key_pem)
@@ -114,14 +111,12 @@ def test_refused_client_certificate_is_reported(version: ssl.TLSVersion) -> None
 
 
 def test_the_peer_port_refuses_the_client_certificate() -> None:
-    """Another CA."""
     own = OURS.credential("n2", Kind.PEER)
     assert dialled(server(port="peer"), http_response("x"), own)[0].accepted
     assert dialled(server(port="peer"), http_response("x"))[0].refused
 
 
 def test_an_expired_server_certificate_is_seen() -> None:
-    """It is taken as it comes, and judged by whoever asked."""
     old = issued(days_ago=100)
     context = server(old)
     context.verify_mode = ssl.CERT_NONE
@@ -133,7 +128,6 @@ def test_an_expired_server_certificate_is_seen() -> None:
 
 
 def test_a_certificate_of_ours_that_has_expired_is_refused() -> None:
-    """That is what makes an expired leaf show."""
     old = issued(days_ago=100)
     served, _ = dialled(server(old), http_response("x"), old.client("n2"))
     assert served.refused
@@ -141,7 +135,6 @@ def test_a_certificate_of_ours_that_has_expired_is_refused() -> None:
 
 
 def test_connection_reset_before_the_alert_counts_as_a_refusal() -> None:
-    """The connection was reset before the alert came through: the certificate was seen, no answer was."""
     with tls_server(server(), http_response("x"), abrupt=True) as port:
         served, _ = shown(LoopbackHost(), "127.0.0.1", port, OTHERS.client("n2"), "/version")  # type: ignore[arg-type]
     assert served.refused
@@ -149,7 +142,6 @@ def test_connection_reset_before_the_alert_counts_as_a_refusal() -> None:
 
 
 def test_closed_port_is_not_a_refusal_of_the_certificate() -> None:
-    """Nothing was seen, and that is no refusal of our certificate."""
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
     served, text = shown(LoopbackHost(), "127.0.0.1", port, OURS.client("n2"), "/version")  # type: ignore[arg-type]
@@ -172,14 +164,12 @@ def test_dropped_packets_name_the_firewall():
 
 
 def test_close_without_a_response_is_not_accepted() -> None:
-    """The handshake was made and nothing said: not accepted."""
     served, _ = dialled(server(), b"")
     assert (served.accepted, served.error) == (False, "it closed the connection")
     assert served.certificate
 
 
 def test_close_before_the_handshake_is_an_error_not_a_refusal() -> None:
-    """Something listens that closes at once."""
     served, _ = dialled(None, b"")
     assert not served.accepted
     assert served.error
@@ -188,7 +178,6 @@ def test_close_before_the_handshake_is_an_error_not_a_refusal() -> None:
 
 @pytest.mark.parametrize("answer", [b"SSH-2.0-OpenSSH_9.2\r\n", b"HTTP/1.1 400 Bad Request\r\n\r\n"])
 def test_port_without_tls_gives_an_error_and_no_certificate(answer: bytes) -> None:
-    """Another program listens there."""
     served, _ = dialled(None, answer)
     assert not served.accepted
     assert not served.certificate
@@ -196,7 +185,6 @@ def test_port_without_tls_gives_an_error_and_no_certificate(answer: bytes) -> No
 
 
 def test_non_http_response_gives_an_error_and_the_certificate() -> None:
-    """The certificate was seen, and no more."""
     served, text = dialled(server(), b"220 mail ready\r\n")
     assert (served.error, text) == ("it responds, but not with HTTP", "")
     assert served.certificate
@@ -204,8 +192,6 @@ def test_non_http_response_gives_an_error_and_the_certificate() -> None:
 
 @pytest.mark.parametrize("secure", [True, False])
 def test_silent_port_times_out(secure: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It costs seconds, not for ever; before and after the handshake."""
-
     def certificate(seconds: float) -> bool:
         monkeypatch.setattr(wire, "DIAL_SECONDS", seconds)
         served, _ = dialled(server() if secure else None, None)
@@ -228,7 +214,6 @@ def test_long_answers_are_read_whole(chunked: bool) -> None:
 
 
 def test_member_is_probed_on_both_ports() -> None:
-    """From its own host, at the address it binds, each port with the certificate it wants."""
     with (
         tls_server(server(), http_response(METRICS, chunked=True)) as client,
         tls_server(server(port="peer"), http_response("{}")) as peer,
@@ -243,7 +228,6 @@ def test_member_is_probed_on_both_ports() -> None:
 
 
 def test_a_member_that_is_down_raises_nothing() -> None:
-    """What could not be seen says why, port by port."""
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
     seen = look(cluster(), OURS, LoopbackHost(ports={2379: port, 2380: port}))  # type: ignore[arg-type]
@@ -264,7 +248,6 @@ def test_a_member_that_is_down_raises_nothing() -> None:
     ],
 )
 def test_links_are_read_from_the_metrics(text: str, links: set[int] | None) -> None:
-    """A member alone has none; a page that is not etcd's does not tell."""
     assert active_peers(text) == links
 
 

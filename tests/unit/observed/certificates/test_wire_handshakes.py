@@ -78,7 +78,6 @@ def mismatched() -> Generation:
 
 
 def test_both_ports_show_their_certificate_and_accept_the_nodes() -> None:
-    """Both ports show their own certificate, and answer."""
     wire = look(CLUSTER, generation(), host(Serving("n1")))
     assert (fingerprint(wire.client), fingerprint(wire.peer)) == (shown(Kind.SERVER), shown(Kind.PEER))
     assert wire.client.accepted
@@ -95,7 +94,6 @@ def test_server_certificates_are_seen_without_a_client_certificate() -> None:
 
 
 def test_mismatched_client_key_does_not_hide_the_server_certificate() -> None:
-    """It is not shown, for no handshake would begin; the other port is not concerned."""
     wire = look(CLUSTER, mismatched(), host(Serving("n1")))
     assert fingerprint(wire.client) == shown(Kind.SERVER)
     assert (wire.client.accepted, wire.peer.accepted) == (False, True)
@@ -110,6 +108,5 @@ def test_tls_1_2_shows_no_certificate_without_a_client_certificate() -> None:
 
 
 def test_closed_port_gives_an_error_instead_of_an_exception() -> None:
-    """The reason, and no exception."""
     wire = look(CLUSTER, generation(), host(Closed("n1")))
     assert wire.client == wire.peer == Served(error="Connection refused")

@@ -15,7 +15,6 @@ PUT_BACK = "/usr/local/bin/etcd, /usr/local/bin/etcdctl and 1 more are missing"
 
 
 def test_without_its_programs_a_member_must_not_be_restarted() -> None:
-    """It serves on, only we cannot ask it; `deploy` puts them back."""
     now = ClusterState({**healthy_hosts(), "n3": replace(HANGING_HOST, missing=GONE)})
     message = describe_unhealthy(cluster_spec(), now, "n3")
     assert message == (
@@ -30,7 +29,6 @@ def test_without_its_programs_a_member_must_not_be_restarted() -> None:
 
 
 def test_stopped_member_without_its_binary_gets_advice_to_deploy() -> None:
-    """`start` could not start it."""
     now = ClusterState({**healthy_hosts(), "n3": stopped_host("n3", missing=GONE[:1])})
     assert status(cluster_spec(), now, {}).advice == (
         "n3 is down and cannot start: /usr/local/bin/etcd is missing; run `deploy` to put back what is missing",

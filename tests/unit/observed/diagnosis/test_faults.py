@@ -12,13 +12,11 @@ from tests.simulation.membership import MemberEntry, membership_world
 
 
 def test_a_healthy_cluster_has_no_fault(tmp_path) -> None:
-    """Nothing is said of members that are as they should be."""
     want = desired_cluster(tmp_path)
     assert diagnose(want.cluster, membership_world(want).observe()) == ()
 
 
 def test_status_and_members_advise_the_same(tmp_path) -> None:
-    """A member without its data is not told to start, by either."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.stop("n3")
@@ -42,7 +40,6 @@ def test_stray_member_with_a_nodes_name_is_advised_for_removal_by_id(tmp_path) -
 
 
 def test_a_new_node_out_of_reach_is_not_to_be_replaced(tmp_path) -> None:
-    """It has no member that could be."""
     now = replace(membership_world(desired_cluster(tmp_path)).observe(), unreachable={"n4": "no route"})
     (found,) = diagnose(desired_cluster(tmp_path, 4).cluster, now)
     assert (found.fault, found.advice) == (Fault.DOWN, "the state of n4 is unknown: no route")

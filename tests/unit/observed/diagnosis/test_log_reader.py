@@ -35,7 +35,6 @@ def explain_lines(*lines: str) -> tuple[str, str]:
 
 @pytest.mark.parametrize(("lines", "means", "fix"), [pytest.param(*case[1:], id=case[0]) for case in ETCD])
 def test_known_etcd_errors_are_explained_with_a_fix(lines: Sequence[str], means: str, fix: str) -> None:
-    """The cause in words, the decisive line below it, and the fix with its values filled in."""
     why, helps = explain_lines(*lines)
     assert means in why.splitlines()[0]
     assert len(why.splitlines()) > 1
@@ -45,7 +44,6 @@ def test_known_etcd_errors_are_explained_with_a_fix(lines: Sequence[str], means:
 
 @pytest.mark.parametrize(("lines", "means", "fix"), [pytest.param(*case[1:], id=case[0]) for case in SYSTEMD])
 def test_known_systemd_errors_are_explained_with_a_fix(lines: Sequence[str], means: str, fix: str) -> None:
-    """A start that never came to etcd is told from systemd's own lines."""
     why, helps = explain_lines(*(entry(line, systemd=True) for line in lines))
     assert means in why.splitlines()[0]
     assert fix in helps
@@ -61,7 +59,6 @@ def test_oom_kill_advice_covers_memory_max_and_host_memory() -> None:
 
 
 def test_every_cause_has_a_case() -> None:
-    """Each pattern of the table is the answer to something, or a reader could not trust it."""
     journals = [lines for _, lines, *_ in ETCD] + [[entry(t) for t in texts] for _, texts, *_ in SYSTEMD]
     lines = [line for journal in journals for text in journal if (line := parse(text))]
     unused = [
@@ -74,7 +71,6 @@ def test_every_cause_has_a_case() -> None:
 
 
 def test_errors_of_older_starts_are_ignored() -> None:
-    """What a start before the last two said is history."""
     old = entry("flag provided but not defined: -old", "a")
     between, last = entry("hello", "b"), entry("hello again", "c")
     assert explain_node("n1", [old, between, last]) == ("", "")
@@ -92,7 +88,6 @@ def test_start_without_output_yet_is_explained_by_the_previous_start() -> None:
 
 
 def test_lines_without_an_invocation_id_are_used_too() -> None:
-    """Its lines lack the id of the start they belong to; systemd's around them have it."""
     message, fix = explain_node(
         "n1",
         [
@@ -107,7 +102,6 @@ def test_lines_without_an_invocation_id_are_used_too() -> None:
 
 
 def test_messages_of_a_clean_stop_are_not_taken_for_a_cause() -> None:
-    """What a member says while it is stopped is no reason for what its next start does."""
     stopped = [
         zap(
             "warn",
@@ -122,7 +116,6 @@ def test_messages_of_a_clean_stop_are_not_taken_for_a_cause() -> None:
 
 
 def test_an_unknown_failure_shows_the_gravest_lines() -> None:
-    """No cause known: etcd's own errors, without those of an ordinary end."""
     why, fix = explain_lines(
         zap("info", "everything fine"),
         zap("fatal", "discovery failed", "the moon is in the wrong house"),
@@ -139,7 +132,6 @@ def test_an_unknown_failure_shows_the_gravest_lines() -> None:
 
 
 def test_lines_that_are_no_entries_are_left_out() -> None:
-    """journalctl's remarks, broken JSON, and messages that are not UTF-8."""
     assert parse("-- No entries --") is None
     assert [parse(odd) for odd in ("[]", "7", '{"MESSAGE": 7}', '{"MESSAGE": [999]}')] == [None] * 4
     assert parse("{}") is None
@@ -153,7 +145,6 @@ def test_lines_that_are_no_entries_are_left_out() -> None:
 
 
 def test_the_error_names_each_node_with_cause_and_fix() -> None:
-    """One error for the stage: every node that does not serve, and what helps, each thing once."""
     taken = zap("fatal", "discovery failed", "listen tcp 10.0.0.1:2380: bind: address already in use")
     now = ClusterState(
         {
@@ -177,7 +168,6 @@ def test_the_error_names_each_node_with_cause_and_fix() -> None:
 
 
 def test_a_deadline_is_a_timeout() -> None:
-    """Nothing failed, it only takes too long: said as such, with the way to the journals."""
     problem = explain(cluster_spec(), ClusterState({"n1": HostState("n1")}), "n1: etcd does not respond yet")
     assert isinstance(problem, TimedOut)
     assert problem.hint.startswith("fix the error in etcd's log (`logs` shows")
@@ -209,7 +199,6 @@ def test_a_command_in_the_log_does_not_look_like_advice():
 
 @runs("observe/complaints")
 def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
-    """One command that only reads, bounded in lines and time."""
     stack = [
         "main.main()",
         "\t/go/src/main.go:31 +0x28",

@@ -63,12 +63,10 @@ def marked(now: ClusterState, **ids: int | None) -> ClusterState:
     ],
 )
 def test_inventorys_cluster_is_identified_only_when_certain(now: ClusterState, own: int | None) -> None:
-    """A guess is none: whoever is told to stop and to move data aside must be the wrong one for certain."""
     assert inventory_cluster_id(now, 3) == own
 
 
 def test_status_advises_replacing_the_member_of_the_other_cluster() -> None:
-    """Only who is in it has something to do, and is told to the end."""
     now = replace(apart("n3"), own=OWN)
     assert set(advise_other_clusters(now)) == {"n3"}
     advice = status(cluster_spec(), now, {}).advice[1]
@@ -77,7 +75,6 @@ def test_status_advises_replacing_the_member_of_the_other_cluster() -> None:
 
 
 def test_stopped_member_of_another_cluster_is_recognised_by_its_wal() -> None:
-    """Its log says whose it is: `start` would make two of them again."""
     now = apart()
     host = stopped_host("n3", written_by=(OTHER, 3))
     now = ClusterState({**now.hosts, "n3": host})

@@ -20,7 +20,6 @@ WAY = "`replace-node --name n3 --with n4`"
 
 @pytest.mark.parametrize("names", [("n1", "n2", "n3", "n4"), ("n1", "n2", "n4")])
 def test_status_advises_replacing_a_lost_member_with_the_new_node(names: tuple[str, ...]) -> None:
-    """Whether the inventory still has the old one, or not any more."""
     lost = {"n3": "timed out"} if "n3" in names else {}
     advice = status_of(hosts_without("n3", n4=BLANK_HOST), want=inventory_of(*names), **lost).advice
     (line,) = (line for line in advice if "`" in line)
@@ -42,7 +41,6 @@ def test_status_advises_replacing_a_lost_member_with_the_new_node(names: tuple[s
 def test_no_replacement_is_advised_without_a_lost_member_and_a_new_node(
     names: tuple[str, ...], hosts: dict[str, HostState], lost: str
 ) -> None:
-    """Then all is said as ever."""
     assert (
         vacancies(inventory_of(*names), ClusterState(hosts, dict.fromkeys(lost.split(), "timed out"))) == ()
     )

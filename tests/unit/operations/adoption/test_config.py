@@ -85,7 +85,6 @@ def test_a_config_file_that_is_no_plain_map_is_refused(text):
 
 @given(PRINTABLE)
 def test_a_value_arrives_unchanged_however_it_is_given(value):
-    """No quote, dollar or backslash in it means anything."""
     ways = (
         from_process([f"--cors={value}"], []),
         from_process(["-cors", value], []),

@@ -63,7 +63,6 @@ def take(cluster: ClusterSpec, *stores: Folder, name: str = "latest") -> Fetched
 def test_latest_is_refused_if_an_unverified_backup_is_the_newest(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    """However good its manifest says it is: who restores says which, as it may be a colleague's, and the newest there is."""
     known = ours(stores[0], manifest(), signer)
     older = put_backup(stores[0], manifest(NOW - HOUR))
     found = take(cluster, *stores)
@@ -91,7 +90,6 @@ def test_latest_is_refused_if_an_unverified_backup_is_the_newest(
 def test_latest_takes_the_newest_backup_if_backups_were_never_signed(
     cluster: ClusterSpec, stores: tuple[Folder, Folder]
 ) -> None:
-    """As with all that was made before backups were signed: the newest is taken, and that is said."""
     put_backup(stores[0], manifest(NOW - HOUR))
     newest = put_backup(stores[1], manifest())
     found = take(cluster, *stores)
@@ -101,7 +99,6 @@ def test_latest_takes_the_newest_backup_if_backups_were_never_signed(
 def test_latest_is_refused_when_all_signed_backups_are_gone(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    """Whoever may delete there has left what he made: the operator has to say that he wants it."""
     put_backup(stores[0], manifest(NOW - HOUR))
     newest = put_backup(stores[1], manifest())
     with pytest.raises(
@@ -115,7 +112,6 @@ def test_latest_is_refused_when_all_signed_backups_are_gone(
 def test_latest_takes_an_older_unsigned_backup_if_the_signed_one_failed(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    """After an update, where the first that is signed could not be restored: the newest that could is taken, as before."""
     old = put_backup(stores[0], manifest(NOW - HOUR))
     failed = ours(stores[0], manifest(drilled=False), signer)
     found = take(cluster, *stores)
@@ -126,7 +122,6 @@ def test_latest_takes_an_older_unsigned_backup_if_the_signed_one_failed(
 def test_forged_date_does_not_make_an_old_backup_the_latest(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    """By a manifest in another store that gives it today's date."""
     old = ours(stores[0], manifest(NOW - 99 * HOUR), signer)
     newest = ours(stores[0], manifest(), signer)
     put_backup(stores[1], replace(old, taken_at=NOW + HOUR, signature=""))
@@ -136,7 +131,6 @@ def test_forged_date_does_not_make_an_old_backup_the_latest(
 def test_signed_copy_is_preferred_to_an_unsigned_copy_of_the_same_name(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    """Ours is taken, or none: where it is damaged, the other does not step in for it."""
     known = ours(stores[1], manifest(), signer)
     put_backup(stores[0], manifest())
     for name in ("latest", known.name):
@@ -164,7 +158,6 @@ class TwoFaced(Folder):
 def test_backup_that_changes_while_being_read_is_refused(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    """What was chosen because it is ours has to be so when it is fetched."""
     ours(stores[0], manifest(), signer)
     store = TwoFaced(stores[0].path)
     with pytest.raises(Refused, match="changed while it was being read; nothing was changed"):
@@ -175,7 +168,6 @@ def test_backup_that_changes_while_being_read_is_refused(
 def test_long_list_of_skipped_backups_is_shortened(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    """Do not fill a screen before the question."""
     ours(stores[0], manifest(), signer)
     forged = [
         put_backup(stores[0], manifest(NOW + hours * HOUR, drilled=False)) for hours in range(1, SHOWN + 4)
@@ -200,7 +192,6 @@ def test_changed_certificate_archive_is_reported_as_damaged(
 def test_copy_larger_than_its_manifest_says_is_skipped(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    """The fetch ends at the size in its manifest, whatever room there is; another store has it as it was."""
     known = ours(stores[0], manifest(), signer)
     ours(stores[1], manifest(), signer)
     with (stores[0].path / known.name).open("r+b") as file:
@@ -213,7 +204,6 @@ def test_copy_larger_than_its_manifest_says_is_skipped(
 def test_latest_is_refused_if_no_backup_passed_a_test_restore(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    """One of ours that failed is none."""
     ours(stores[0], manifest(drilled=False), signer)
     with pytest.raises(Refused, match="found no backup of demo that has passed a test restore"):
         take(cluster, *stores)
@@ -223,7 +213,6 @@ def test_latest_is_refused_if_no_backup_passed_a_test_restore(
 def test_unsigned_backup_dated_in_the_future_is_not_taken_as_latest(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder], drilled: bool
 ) -> None:
-    """It is never taken as the latest: the operator has to choose, whether or not one of ours could be restored."""
     known = ours(stores[0], manifest(drilled=drilled), signer)
     ahead = put_backup(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
     with pytest.raises(Refused, match=ahead.name) as caught:
@@ -235,7 +224,6 @@ def test_unsigned_backup_dated_in_the_future_is_not_taken_as_latest(
 def test_future_dated_backup_is_latest_only_if_the_journal_records_it(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    """All but an old one seem to be of the future: the last is taken where the journal has them, and else it asks."""
     now = datetime.now(UTC).replace(microsecond=0)
     made = [ours(stores[0], manifest(now + at * HOUR), signer) for at in (-9000, 1, 2)]
     with pytest.raises(Refused, match=f"{made[-1].name} may not be the newest backup: it is dated") as caught:

@@ -82,21 +82,18 @@ def compare(copy: Copy, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Comp
 
 
 def test_drill_passes_when_the_restored_data_matches_the_member(compare: Compare) -> None:
-    """Nothing is left to say."""
     restored, drill = compare(MINE)
     assert (drill.ok, drill.said, restored.content) == (True, "", MINE)
 
 
 @pytest.mark.parametrize("other", [replace(MINE, keys=4), replace(MINE, hash=8)])
 def test_drill_fails_when_the_restored_data_differs_from_the_member(compare: Compare, other: Content) -> None:
-    """Both sides are told."""
     _, drill = compare(other)
     assert not drill.ok
     assert f"n1 has {other.keys} keys at revision 100, HashKV {other.hash:08x}" in drill.said
 
 
 def test_drill_compacts_the_copy_when_the_cluster_compacts_meanwhile(compare: Compare, copy: Copy) -> None:
-    """The copy is compacted likewise, to compare; what the snapshot holds stays what any later restore will find."""
     restored, drill = compare(hashed(50), hashed(50))
     assert (drill.ok, drill.said) == (True, "")
     assert copy.compacted == [0, 50]
@@ -104,7 +101,6 @@ def test_drill_compacts_the_copy_when_the_cluster_compacts_meanwhile(compare: Co
 
 
 def test_drill_compares_only_keys_when_the_cluster_keeps_compacting(compare: Compare) -> None:
-    """Faster than it can be restored: the keys are compared, and that the hash was not is said."""
     _, drill = compare(hashed(50), hashed(60))
     assert drill.ok
     assert "HashKV was not compared: n1 compacts" in drill.said

@@ -43,7 +43,6 @@ def latest(own: Path, *stores: Folder) -> FetchedBackup:
 
 
 def test_latest_is_the_newest_that_could_be_restored(stores: tuple[Folder, Folder], own: Path) -> None:
-    """In whichever store; not one of a cluster whose name begins the same, nor one whose file is gone."""
     one, two = stores
     put_backup(one, manifest(NOW - 3 * HOUR))
     wanted = put_backup(two, manifest(NOW - 2 * HOUR))
@@ -58,7 +57,6 @@ def test_latest_is_the_newest_that_could_be_restored(stores: tuple[Folder, Folde
 def test_latest_reports_skipped_backups_and_stores_that_may_be_newer(
     stores: tuple[Folder, Folder], own: Path
 ) -> None:
-    """A store that does not answer, what nobody has tried, or has no manifest: whoever restores loses what came since."""
     one, two = stores
     put_backup(one, manifest(NOW - HOUR))
     (one.path / manifest(NOW).name).touch()
@@ -90,7 +88,6 @@ def test_latest_is_refused_when_a_backup_is_dated_in_the_future(
 def test_refusal_of_latest_lists_untested_backups_and_failed_stores(
     stores: tuple[Folder, Folder], own: Path
 ) -> None:
-    """Which may be as a store does not answer: that is said."""
     one, two = stores
     put_backup(one, manifest(drilled=None))
     two.path.touch()
@@ -101,7 +98,6 @@ def test_refusal_of_latest_lists_untested_backups_and_failed_stores(
 
 
 def test_missing_backup_folder_is_refused_with_a_hint_to_mount_it(tmp_path: Path, own: Path) -> None:
-    """Where that is the only one, no list and no other backup helps."""
     gone = Folder(tmp_path / "disk" / "backups")
     with pytest.raises(Refused) as caught:
         latest(own, gone)
@@ -112,7 +108,6 @@ def test_missing_backup_folder_is_refused_with_a_hint_to_mount_it(tmp_path: Path
 def test_backup_is_fetched_by_name_unless_missing_or_of_another_cluster(
     stores: tuple[Folder, Folder], own: Path
 ) -> None:
-    """From the first store that has it, drilled or not; a manifest that speaks of another backup is refused."""
     one, two = stores
     known = put_backup(two, manifest(drilled=None))
     assert Fetcher(cluster_spec(), stores, own).take(known.name).manifest == known
@@ -127,7 +122,6 @@ def test_backup_is_fetched_by_name_unless_missing_or_of_another_cluster(
 
 
 def test_foreign_backup_is_fetched_without_its_certificates(stores: tuple[Folder, Folder], own: Path) -> None:
-    """The certificates beside it are the other cluster's, and stay there."""
     there = stores[0]
     other = manifest(cluster="other")
     other = put_backup(there, replace(other, pki=pki_of(other.name)))
@@ -140,7 +134,6 @@ def test_foreign_backup_is_fetched_without_its_certificates(stores: tuple[Folder
 def test_damaged_copy_is_skipped_for_an_intact_copy_in_another_store(
     stores: tuple[Folder, Folder], own: Path, by_name: bool
 ) -> None:
-    """Another store has a sound one: it is taken, and the damage is told. Nothing is left of the first."""
     known = manifest()
     for folder in stores:
         put_backup(folder, known)
@@ -156,7 +149,6 @@ def test_damaged_copy_is_skipped_for_an_intact_copy_in_another_store(
 
 
 def test_copy_that_passed_a_test_restore_is_preferred(stores: tuple[Folder, Folder], own: Path) -> None:
-    """A copy that nobody could restore is the last resort."""
     one, two = stores
     put_backup(one, manifest(drilled=False))
     known = put_backup(two, manifest())
@@ -173,7 +165,6 @@ def test_copy_that_passed_a_test_restore_is_preferred(stores: tuple[Folder, Fold
 def test_fetch_is_refused_with_each_stores_reason_if_no_copy_is_usable(
     stores: tuple[Folder, Folder], own: Path
 ) -> None:
-    """What each store said is told, also of one that does not answer."""
     one, two = stores
     known = put_backup(one, manifest())
     put_backup(two, manifest())
@@ -195,7 +186,6 @@ def test_fetch_is_refused_with_each_stores_reason_if_no_copy_is_usable(
 def test_damaged_certificate_archive_is_skipped_for_another_stores_copy(
     stores: tuple[Folder, Folder], own: Path, tmp_path: Path
 ) -> None:
-    """They may be all that is left of a CA: another store has sound ones. So with an encrypted snapshot."""
     identity = pyrage.x25519.Identity.generate()
     (tmp_path / "identity").write_text(str(identity))
     to = [str(identity.to_public())]
@@ -227,7 +217,6 @@ def test_damaged_certificate_archive_is_skipped_for_another_stores_copy(
 def test_newest_certificate_archive_is_found_in_any_store(
     stores: tuple[Folder, Folder], own: Path, tmp_path: Path
 ) -> None:
-    """Where none lie beside the backup: in any store; one that does not answer is passed over."""
     one, two = stores
     (tmp_path / "file").touch()
     known, older = put_backup(one, manifest()), (manifest(NOW - hours * HOUR).name for hours in (9, 5, 7))
@@ -242,7 +231,6 @@ def test_newest_certificate_archive_is_found_in_any_store(
 def test_wrong_age_identity_is_a_usage_error_not_damage(
     stores: tuple[Folder, Folder], own: Path, tmp_path: Path
 ) -> None:
-    """However many stores have the backup: it is what is wrong that is told."""
     mine, other = (pyrage.x25519.Identity.generate() for _ in range(2))
     (tmp_path / "identity").write_text(str(other))
     known = put_backup(stores[0], manifest())
@@ -260,7 +248,6 @@ def test_wrong_age_identity_is_a_usage_error_not_damage(
 def test_damaged_encrypted_backup_is_distinguished_from_a_wrong_identity(
     stores: tuple[Folder, Folder], own: Path, tmp_path: Path
 ) -> None:
-    """Two things: the sum of what is stored tells one from the other, also where no identity is at hand."""
     one, _ = stores
     mine, theirs = (pyrage.x25519.Identity.generate() for _ in range(2))
     for name, identity in (("mine", mine), ("theirs", theirs)):
@@ -292,7 +279,6 @@ def test_damaged_encrypted_backup_is_distinguished_from_a_wrong_identity(
 def test_backup_argument_resolves_to_a_local_file_or_a_configured_store(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A path names a file; a name is one in the inventory's stores, unless such a file lies here."""
     monkeypatch.chdir(tmp_path)
     spec = replace(cluster_spec(), backup=BackupSpec(to=(str(tmp_path / "backups"),)))
     (tmp_path / "here.db").touch()

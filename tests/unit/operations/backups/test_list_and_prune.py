@@ -56,7 +56,6 @@ def names(folder: Folder) -> set[str]:
 
 
 def test_failing_store_is_reported_and_other_stores_are_still_listed(full: Folder, tmp_path: Path) -> None:
-    """It is told with its reason, and nothing is well."""
     (tmp_path / "file").touch()
     broken = Folder(tmp_path / "file")
     report = look_at(broken, full)
@@ -67,7 +66,6 @@ def test_failing_store_is_reported_and_other_stores_are_still_listed(full: Folde
 
 @pytest.mark.parametrize(("hours", "late"), [(24, False), (25, True)])
 def test_only_drilled_backups_count_for_the_age_check(tmp_path: Path, hours: int, late: bool) -> None:
-    """One that nobody restored does not count, however young."""
     folder = Folder(tmp_path / "backups")
     store(folder, manifest(NOW - hours * HOUR))
     store(folder, manifest(NOW, drilled=None))
@@ -92,7 +90,6 @@ def test_future_dated_backup_does_not_count_for_the_age_check(tmp_path: Path) ->
 
 
 def test_prune_keeps_the_newest_by_date_and_the_newest_by_revision(tmp_path: Path) -> None:
-    """The date says how old the newest is, and `backup.prune` keeps both."""
     folder, dated, higher = Folder(tmp_path / "backups"), manifest(NOW), manifest(NOW - HOUR)
     assert higher.content
     store(folder, dated)
@@ -115,7 +112,6 @@ def test_metrics_give_the_newest_backup_time_per_store_or_zero(full: Folder, tmp
 
 
 def test_prune_deletes_old_backups_with_their_manifests_oldest_first(full: Folder) -> None:
-    """With its manifest, the oldest first, and told step by step; a second run finds nothing."""
     events: list[Event] = []
     done = pruned(full, events=events)
     gone = [manifest(NOW - hours * HOUR).name for hours in (4, 3, 1)]
@@ -127,7 +123,6 @@ def test_prune_deletes_old_backups_with_their_manifests_oldest_first(full: Folde
 
 
 def test_prune_deletes_nothing_without_confirmation(full: Folder) -> None:
-    """Whoever says no keeps everything; where nothing goes, nobody is asked."""
     before = names(full)
     with pytest.raises(Declined):
         prune(look_at(full), [full], lambda: False, lambda event: None)
@@ -143,7 +138,6 @@ class Locked(Folder):
 
 
 def test_prune_continues_in_other_stores_when_a_delete_fails(full: Folder, tmp_path: Path) -> None:
-    """It is told, also in the journal."""
     locked = Locked(tmp_path / "locked")
     for hours in range(3):
         store(locked, manifest(NOW - hours * HOUR))
@@ -181,7 +175,6 @@ class Dying(Folder):
 
 @pytest.mark.parametrize("removed", [0, 1, 2])
 def test_interrupted_prune_leaves_no_certificate_archive_after_a_rerun(full: Folder, removed: int) -> None:
-    """They lay beside a backup that goes, as a newer one has them: wherever the run is killed, the next one deletes both."""
     old = manifest(NOW - 9 * HOUR)
     for each in (old, manifest(NOW + HOUR)):
         store(full, replace(each, pki=pki_of(each.name)))
@@ -193,7 +186,6 @@ def test_interrupted_prune_leaves_no_certificate_archive_after_a_rerun(full: Fol
 
 
 def test_prune_ignores_a_manifest_that_points_outside_the_store(full: Folder, tmp_path: Path) -> None:
-    """Whoever may write to a store says nothing about what lies elsewhere: it is no backup, and nothing of it goes."""
     (tmp_path / "inventory.yaml").touch()
     store(full, replace(manifest(NOW - 9 * HOUR), pki="../inventory.yaml"))
     pruned(full)
@@ -222,7 +214,6 @@ STRANGERS = st.sampled_from(
 def test_prune_never_deletes_unrelated_files(
     tmp_path_factory: pytest.TempPathFactory, strangers: set[str], ages: Sequence[int], last: int
 ) -> None:
-    """Whatever lies there: other clusters' backups, and what is named like ours and has no manifest."""
     with in_memory(tmp_path_factory.mktemp("store")) as place:
         folder = Folder(place / "backups")
         folder.path.mkdir()
@@ -240,7 +231,6 @@ def test_prune_never_deletes_unrelated_files(
 
 
 def test_unsigned_backups_stop_counting_once_a_signing_key_exists(tmp_path: Path) -> None:
-    """Before there is a key nobody can tell, and all count as ever; then a place with nothing of ours is not well."""
     folder, spec = Folder(tmp_path / "backups"), replace(retention_spec(), source=tmp_path / "inventory.yaml")
     for hours in range(5):
         store(folder, manifest(NOW - hours * HOUR))

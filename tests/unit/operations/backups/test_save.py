@@ -64,7 +64,6 @@ def running(now: ClusterState, version: str) -> ClusterState:
 
 
 def test_snapshot_is_taken_from_an_up_to_date_follower_by_default(tmp_path: Path) -> None:
-    """The furthest of them; the leader where nobody else is left; who is named, if it serves."""
     now = applied(deployed_world(desired_cluster(tmp_path)).observe(), n1=9000, n2=8999, n3=9000)
     assert now.leader == "n1"
     assert choose_member(now) == "n3"
@@ -76,7 +75,6 @@ def test_snapshot_is_taken_from_an_up_to_date_follower_by_default(tmp_path: Path
 
 
 def test_member_reporting_an_implausible_raft_index_is_not_chosen(tmp_path: Path) -> None:
-    """It is not taken for the only one that has kept up, and another is asked."""
     now = applied(deployed_world(desired_cluster(tmp_path)).observe(), n1=9000, n2=8990, n3=9000)
     end = now.hosts["n3"].endpoint
     assert end
@@ -100,7 +98,6 @@ GRANT = "user grant-role etcdctl-{} root`"
 
 
 def test_snapshot_denied_by_auth_names_the_missing_root_role(tmp_path: Path) -> None:
-    """Some releases deny the status already, others only the snapshot: either way the role that is missing is named."""
     now = deployed_world(desired_cluster(tmp_path)).observe()
     denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
     result = command_result(stderr=f'{{"level":"warn","error":"{denial}"}}\nError: {denial}\n', exit=1)
@@ -173,7 +170,6 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
 def test_manifest_records_the_upstream_version_of_a_vendor_build(
     save: Back, tmp_path: Path, runs: str, kept: str
 ) -> None:
-    """It is restored with the release that it was made of; with the inventory's where a member names none."""
     found = save(Folder(tmp_path / "folder"), version=runs)
     assert (found.manifest.version, found.problems) == (kept, ())
 
@@ -182,7 +178,6 @@ def test_manifest_records_the_upstream_version_of_a_vendor_build(
 def test_clock_skew_is_reported_and_no_backup_is_dated_in_the_future(
     save: Back, tmp_path: Path, hours: int, dated: int
 ) -> None:
-    """Ahead of the hosts, this computer takes their time: none is dated in the future. Behind them, it keeps its own."""
     messages = list[str]()
     found = save(Folder(tmp_path / "folder"), messages=messages, clocks=timedelta(hours=hours)).manifest
     wished = datetime.now(UTC) + timedelta(hours=dated)
@@ -191,7 +186,6 @@ def test_clock_skew_is_reported_and_no_backup_is_dated_in_the_future(
 
 
 def test_failing_store_does_not_prevent_saving_to_other_stores(save: Back, tmp_path: Path) -> None:
-    """Both are told, and what to do; what was stored is whole."""
     broken, folder = Broken(tmp_path / "broken"), Folder(tmp_path / "folder")
     found = save(broken, folder)
     assert found.stored == (folder.url,)
@@ -205,7 +199,6 @@ def test_failing_store_does_not_prevent_saving_to_other_stores(save: Back, tmp_p
 def test_newly_created_backup_folder_is_reported(
     save: Back, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Something may not be mounted, and another disk fills up: that is said."""
     old, new, own = Folder(tmp_path / "old"), Folder(tmp_path / "nas"), Folder(tmp_path / "old/backups")
     old.path.mkdir()
     monkeypatch.chdir(old.path)
@@ -216,7 +209,6 @@ def test_newly_created_backup_folder_is_reported(
 
 
 def test_backup_origin_is_verified_by_signature_or_by_journal(save: Back, tmp_path: Path) -> None:
-    """It is signed, and the journal has its sum: either is enough, for the certificates beside it, too."""
     folder, store = Folder(tmp_path / "folder"), PkiStore.beside(cluster_spec())
     store.save(store.prepare(cluster_spec(), datetime.now(UTC)))
     found = save(folder, pki=b"keys").manifest
@@ -233,7 +225,6 @@ def test_backup_origin_is_verified_by_signature_or_by_journal(save: Back, tmp_pa
 
 
 def test_backup_is_stored_unsigned_when_there_are_no_certificates(save: Back, tmp_path: Path) -> None:
-    """Where there are no certificates, say: it is told, and on this computer the journal speaks for it."""
     folder, messages = Folder(tmp_path / "folder"), list[str]()
     found = save(folder, messages=messages)
     assert found.problems == ()
@@ -280,7 +271,6 @@ def test_backup_counts_only_if_a_majority_holds_its_data(
 
 
 def test_with_pki_without_recipients_is_a_usage_error() -> None:
-    """Nobody named for whom: exit 2."""
     with pytest.raises(UsageError, match="--with-pki"):
         sealed_pki(cluster_spec())
 
@@ -303,7 +293,6 @@ def test_identity_that_cannot_decrypt_the_backups_is_refused(tmp_path: Path) -> 
 
 
 def test_passphrase_protected_identity_is_refused(tmp_path: Path) -> None:
-    """It is the right one, and nobody can use it so: that is said, as `restore` would."""
     key = tmp_path / "id_ed25519"
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "secret", "-f", key], check=True)
     spec = BackupSpec(encrypt=(key.with_suffix(".pub").read_text("utf-8"),), identity=key)

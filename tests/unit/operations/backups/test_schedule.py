@@ -82,7 +82,6 @@ def had(want: DesiredState, world: ClusterWorld) -> set[Schedule | None]:
 
 @pytest.mark.parametrize("size", [1, 3])
 def test_schedule_is_installed_once_without_restarting_members(tmp_path: Path, size: int) -> None:
-    """The second plan is empty, and so is a deploy's: what is there is no stranger's."""
     want = desired_cluster(tmp_path, size)
     world = deployed_world(want)
     starts = {name: machine.starts for name, machine in world.machines.items()}
@@ -94,7 +93,6 @@ def test_schedule_is_installed_once_without_restarting_members(tmp_path: Path, s
 
 
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
-    """From what is seen alone."""
     want = desired_cluster(tmp_path)
     for cut in range(planned(want, deployed_world(want)).changes):
         world = deployed_world(want)
@@ -107,7 +105,6 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
 
 
 def test_options_that_are_not_given_keep_their_values(tmp_path: Path) -> None:
-    """A run without flags, after another laptop's, changes nothing; one flag changes one thing."""
     want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR, 5))
     assert not planned(want, world)
@@ -116,7 +113,6 @@ def test_options_that_are_not_given_keep_their_values(tmp_path: Path) -> None:
 
 
 def test_node_with_an_outdated_schedule_gets_the_majoritys_schedule(tmp_path: Path) -> None:
-    """What most nodes have is what was asked for last, whoever comes first by name."""
     want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR))
     old = schedule.files(want.cluster, Schedule(("n1", "n2", "n3"), 6 * HOUR), "n1")
@@ -128,7 +124,6 @@ def test_node_with_an_outdated_schedule_gets_the_majoritys_schedule(tmp_path: Pa
 
 
 def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
-    """With the schedule that it had, by one step a host, and no member notices."""
     want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR, 5))
     for name in world.machines:
@@ -168,7 +163,6 @@ def test_no_schedule_is_written_for_a_user_or_programs_that_are_not_deployed(tmp
 
 
 def test_unreachable_node_keeps_its_turn_only_if_already_scheduled(tmp_path: Path) -> None:
-    """One that never had a schedule would let its turns pass; either is said."""
     want = desired_cluster(tmp_path)
 
     def without_n3(world: ClusterWorld) -> Plan:
@@ -188,7 +182,6 @@ def test_unreachable_node_keeps_its_turn_only_if_already_scheduled(tmp_path: Pat
 
 
 def test_a_node_without_a_member_is_left_out(tmp_path: Path) -> None:
-    """And a cluster without any is none to back up."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.machines["n3"] = blank_world(want).machines["n3"]
@@ -199,7 +192,6 @@ def test_a_node_without_a_member_is_left_out(tmp_path: Path) -> None:
 
 
 def test_a_timer_that_was_switched_off_is_started(tmp_path: Path) -> None:
-    """Its files are as they should be all the same."""
     want = desired_cluster(tmp_path)
     found = seen(want, scheduled(want))
     kept = {**found.kept, "n2": replace(found.kept["n2"], waits=False)}
@@ -208,7 +200,6 @@ def test_a_timer_that_was_switched_off_is_started(tmp_path: Path) -> None:
 
 
 def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
-    """Then a run has the nodes take one; a single turn that failed is made up for by the next."""
     want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR))
     kept = seen(want, world).kept
@@ -222,7 +213,6 @@ def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
 
 
 def test_removal_deletes_all_schedule_files(tmp_path: Path) -> None:
-    """What was there before is there after; the second plan is empty."""
     want = desired_cluster(tmp_path)
     before = {name: set(machine.paths) for name, machine in deployed_world(want).machines.items()}
     world = scheduled(want)
@@ -233,7 +223,6 @@ def test_removal_deletes_all_schedule_files(tmp_path: Path) -> None:
 
 
 def test_destroy_removes_the_backup_timer_first(tmp_path: Path) -> None:
-    """Nobody begins a backup of a member that is being taken away."""
     want = desired_cluster(tmp_path)
     world = scheduled(want)
     now = world.observe(destroy.installed(want.cluster))
@@ -269,7 +258,6 @@ def test_conflicting_or_invalid_flags_are_refused() -> None:
 
 
 def test_cron_line_uses_absolute_quoted_paths(tmp_path: Path) -> None:
-    """Whole paths, quoted for the shell, and `%` for cron; often enough that one may fail."""
     cluster = replace(desired_cluster(tmp_path).cluster, source=Path("/home/ann's/100%/inventory.yaml"))
     assert cron(cluster, Path("/opt/x y/etcdctl-remote")) == (
         "48 */12 * * * { '/opt/x y/etcdctl-remote' backup -i '/home/ann'\"'\"'s/100\\%/inventory.yaml' && "
@@ -289,7 +277,6 @@ def test_cron_line_uses_absolute_quoted_paths(tmp_path: Path) -> None:
 def test_cron_line_saves_certificates_only_if_backups_are_encrypted(
     tmp_path: Path, protect: Literal["none", "passphrase"]
 ) -> None:
-    """Only for whom backups are encrypted; sealed keys of CAs go along sealed."""
     cluster = desired_cluster(tmp_path).cluster
     spec = replace(cluster.backup, encrypt=(str(pyrage.x25519.Identity.generate().to_public()),))
     cluster = replace(cluster, backup=spec, pki=PkiSpec(ca_key=CaKeySpec(protect)))

@@ -51,7 +51,6 @@ def laptop(tmp_path: Path) -> Path:
 
 
 def test_unsigned_backups_are_fetched_and_marked_as_unverified(laptop: Path) -> None:
-    """By `latest` and by name; their journal names no backup and holds no sum, so it speaks for none."""
     cluster = reader.load(laptop / "inventory.yaml")
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, datetime.now(UTC)))
@@ -74,8 +73,6 @@ def former(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def test_former_release_shares_certificates_but_rejects_signed_backups(laptop: Path, former: Path) -> None:
-    """His certificates are ours, and ours his, with the key in them; of a signed backup he is told to use our release."""
-
     def his(*words: str) -> Done:
         return run(*words, folder=laptop, program=PROGRAM, env={"PYTHONPATH": str(former)})
 

@@ -69,7 +69,6 @@ def drill(folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Dr
 
 
 def test_successful_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: Drill) -> None:
-    """Also of one that nobody had tried."""
     known = stored(folder, content=None, drills=())
     assert known.content
     assert drill(known.content).problem == ""
@@ -78,7 +77,6 @@ def test_successful_test_restore_is_recorded_in_the_manifest(folder: Folder, dri
 
 
 def test_failed_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: Drill) -> None:
-    """etcd does not take it; it holds something else; bytes have changed: `latest` passes it over from then on."""
     known = stored(folder)
     assert known.content
     for ends, said in (
@@ -101,7 +99,6 @@ def test_failed_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: 
 def test_failure_unrelated_to_the_backup_is_reported_but_not_recorded(
     folder: Folder, drill: Drill, why: Problem
 ) -> None:
-    """Nobody knows more of the backup than before: it stays the one that a disaster takes."""
     known = stored(folder)
     assert drill(why).problem == why.message
     assert look(folder, "demo").manifests == (known,)
@@ -110,7 +107,6 @@ def test_failure_unrelated_to_the_backup_is_reported_but_not_recorded(
 def test_failing_store_is_reported_and_other_stores_are_still_verified(
     folder: Folder, drill: Drill, tmp_path: Path
 ) -> None:
-    """It is told, and all is not well; where it is the only one, that is the error."""
     known = stored(folder)
     assert known.content
     drill(known.content)
@@ -132,7 +128,6 @@ def test_verify_skips_a_backup_dated_in_the_future(folder: Folder, drill: Drill)
 
 
 def test_verify_without_a_matching_backup_is_a_usage_error(folder: Folder, tmp_path: Path) -> None:
-    """A name that nobody has, or another cluster's backups only."""
     store(folder, manifest(NOW, cluster="demo-eu"))
     for name in ("", manifest(cluster="demo-eu").name):
         with pytest.raises(UsageError, match="no backup location has"):
@@ -148,7 +143,6 @@ def recorded_drill(folder: Folder) -> tuple[bool, str]:
 def test_verify_does_not_sign_unsigned_or_foreign_backups(
     folder: Folder, drill: Drill, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """One that was not signed stays so, one that another has signed keeps what he has said; ours is signed anew."""
     laptop = tmp_path_factory.mktemp("laptop")
     monkeypatch.chdir(laptop)
     known = stored(folder)
@@ -185,7 +179,6 @@ class TwoFaced(Folder):
 def test_result_is_not_recorded_if_the_manifest_changes_during_verify(
     folder: Folder, drill: Drill, tmp_path: Path
 ) -> None:
-    """What came out is of another backup than the one that somebody spoke for."""
     known = stored(folder)
     assert known.content
     drill(known.content)

@@ -55,7 +55,6 @@ def damaged(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Folder, Man
 def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
     damaged: tuple[Folder, Manifest], tmp_path: Path
 ) -> None:
-    """`backup.list`, `backup.prune`, `backup.verify` and `restore --from latest`."""
     folder, bad = damaged
     report = listed(retention_spec(KEEP_ONE), [folder], NOW)
     (place,) = report.places
@@ -96,7 +95,6 @@ def test_latest_follows_the_journal_when_dates_and_revisions_disagree(tmp_path: 
 
 
 def test_refusal_of_a_damaged_manifest_shows_how_to_restore_the_file(tmp_path: Path) -> None:
-    """Which may be whole: followed word for word, it is taken without the manifest."""
     folder, own = Folder(tmp_path / "backups"), tmp_path / "own"
     own.mkdir()
     found = put_backup(folder, manifest(NOW))

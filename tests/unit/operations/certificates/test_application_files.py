@@ -50,7 +50,6 @@ def given_to(folder: Path, owner: int, group: int, mode: int) -> None:
 def test_reissued_key_keeps_the_owner_and_mode_of_the_old_key(
     spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, owner: int, mode: int
 ) -> None:
-    """By `certs.issue` and `certs.export`; at no moment can more read it, nor fewer."""
     out = tmp_path / "out"
     issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW)
     given_to(out, owner, POSTGRES, mode)
@@ -73,7 +72,6 @@ def test_reissued_key_keeps_the_owner_and_mode_of_the_old_key(
 
 
 def test_first_issue_says_which_user_must_be_able_to_read_the_key(spec: ClusterSpec, tmp_path: Path) -> None:
-    """And where to copy it; not of the operator's own, nor of one that root reads."""
     for asked, user in (
         (IssueOptions(kind="patroni"), "the user postgres"),
         (IssueOptions("billing"), "the application's user"),
@@ -88,7 +86,6 @@ def test_first_issue_says_which_user_must_be_able_to_read_the_key(spec: ClusterS
 
 @as_root
 def test_inaccessible_output_folder_is_refused(spec: ClusterSpec, tmp_path: Path) -> None:
-    """It is refused as any other that cannot be written to."""
     (tmp_path / "theirs").mkdir(0o700)
     found = Bundle(tmp_path / "theirs" / "out", {"ca.crt": frozenset()}, frozenset())
     os.setresuid(POSTGRES, POSTGRES, 0)
@@ -102,7 +99,6 @@ def test_inaccessible_output_folder_is_refused(spec: ClusterSpec, tmp_path: Path
 def test_non_root_user_cannot_overwrite_another_users_files(
     spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Who cannot give a new key to its reader does not take the old one away; before anything is signed."""
     out = tmp_path / "out"
     issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW)
     before = {path: path.read_bytes() for path in out.iterdir()}
@@ -115,7 +111,6 @@ def test_non_root_user_cannot_overwrite_another_users_files(
 
 @as_root
 def test_root_refuses_to_follow_another_users_symlink(spec: ClusterSpec, tmp_path: Path) -> None:
-    """Not to another folder, and no pipe in the place of a file keeps it waiting."""
     theirs, elsewhere = tmp_path / "theirs", tmp_path / "elsewhere"
     theirs.mkdir()
     elsewhere.mkdir()
@@ -134,7 +129,6 @@ def test_root_refuses_to_follow_another_users_symlink(spec: ClusterSpec, tmp_pat
 
 
 def test_changed_ca_file_prints_a_note_to_restart_applications(spec: ClusterSpec, tmp_path: Path) -> None:
-    """Where the file is written anew with others in it."""
     out = str(tmp_path / "out")
     export(spec, IssueOptions(out=out), NOW)
     assert export(spec, IssueOptions(out=out), NOW).notes == ()

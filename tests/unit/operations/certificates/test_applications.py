@@ -52,7 +52,6 @@ def obey(deployment: Deployment, *commands: str) -> None:
 def test_ca_replacement_waits_twice_for_applications_to_be_updated(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    """Before the leaves change, and before the old CA is dropped; without what it names it goes no step further."""
     deployment, out = make_deployment(), tmp_path / "sql"
     issuing(deployment, out, kind="patroni", days=30)
     before = deployment.held.credentials
@@ -77,7 +76,6 @@ def test_ca_replacement_waits_twice_for_applications_to_be_updated(
 def test_pause_message_names_the_next_command_for_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    """Not the replacement, where that would only stop at once."""
     deployment, out = make_deployment(), tmp_path / "sql"
     issuing(deployment, out, kind="patroni", days=30)
     deployment.replace_ca(pause="before-leaves")
@@ -90,7 +88,6 @@ def test_pause_message_names_the_next_command_for_applications(
 def test_plan_ends_at_the_state_that_waits_for_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    """It ends with the state that comes first, and nothing of the others is promised."""
     deployment = make_deployment()
     issuing(deployment, tmp_path / "sql", kind="patroni")
     todo = deployment.replace_ca(dry_run=True)
@@ -107,7 +104,6 @@ def test_plan_ends_at_the_state_that_waits_for_applications(
 def test_confirm_continues_without_waiting_for_applications(
     make_deployment: DeploymentFactory, tmp_path: Path, begun: bool
 ) -> None:
-    """From the beginning, and where it waits; the plan says who is left behind. Another name is none."""
     deployment = make_deployment()
     issuing(deployment, tmp_path / "sql", kind="patroni")
     if begun:
@@ -123,7 +119,6 @@ def test_confirm_continues_without_waiting_for_applications(
 def test_no_wait_for_a_peer_ca_or_expired_or_revoked_certificates(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    """A new CA for peers concerns no application; what has expired, or was revoked, concerns nobody."""
     deployment, now = make_deployment(), datetime.now(UTC)
     issuing(deployment, tmp_path / "sql", kind="patroni", days=1)
     deployment.replace_ca(which=frozenset(("peer",)))
@@ -138,7 +133,6 @@ def test_no_wait_for_a_peer_ca_or_expired_or_revoked_certificates(
 def test_each_output_folder_counts_as_a_separate_application(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    """Three servers under one name are three; where a folder is gone, the newest took its place."""
     deployment = make_deployment()
     folders = [tmp_path / name for name in ("one", "two", "gone")]
     for folder in (folders[2], *folders[:2]):
@@ -156,7 +150,6 @@ def test_each_output_folder_counts_as_a_separate_application(
 def test_new_output_folder_replaces_a_folder_owned_by_another_user(
     make_deployment: DeploymentFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Newer files go to another one, which counts from then on: whoever owns the first copies them from there."""
     deployment, out = make_deployment(), tmp_path / "new"
     monkeypatch.setattr(
         ExistingFile, "can_be_kept", property(lambda was: was.owner == os.geteuid())
@@ -190,7 +183,6 @@ def test_refusal_lists_every_output_folder_owned_by_another_user(
 def test_old_register_without_folders_learns_them_from_an_export(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    """As older releases wrote it: the operator knows the folder, and from then on the store does."""
     deployment, out = make_deployment(), tmp_path / "billing"
     issuing(deployment, name="billing")
     assert waits(deployment) == ["certs.export --name billing --out FOLDER"]
@@ -214,7 +206,6 @@ def test_server_only_certificate_gets_the_new_cas_through_issue(
 def test_certificate_issued_from_a_csr_needs_a_csr_again(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    """The CAs can be given out at once; the key is its owner's."""
     deployment, out = make_deployment(), tmp_path / "app"
     request = tmp_path / "app.csr"
     words = (
@@ -235,7 +226,6 @@ def test_certificate_issued_from_a_csr_needs_a_csr_again(
 def test_confirming_a_single_members_restart_does_not_skip_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    """Who gives it because there is no member to spare has not agreed to part with applications."""
     deployment, out = make_deployment(1), tmp_path / "sql"
     issuing(deployment, out, kind="patroni")
     with pytest.raises(UsageError, match="nobody to ask") as caught:

@@ -78,7 +78,6 @@ def saved(cluster: ClusterSpec, store: Store, identity: Path, name: str = "backu
 def test_backup_and_restore_reproduce_the_store_byte_for_byte(
     cluster: ClusterSpec, store: Store, identity: Path
 ) -> None:
-    """Byte for byte; the same again is nothing to do; what stands there is moved aside."""
     out = saved(cluster, store, identity)
     assert out.stat().st_mode & 0o777 == 0o600
     before = tree(store.root)
@@ -114,7 +113,6 @@ def test_backup_can_be_opened_with_plain_age_and_tar(
 
 
 def test_backup_can_be_encrypted_with_a_passphrase(cluster: ClusterSpec, store: Store) -> None:
-    """Where there are no recipients."""
     out = cluster.source.parent / "by-passphrase.age"
     backup(cluster, store, out, (), Passphrase("ask", lambda what: Secret(b"correct horse")))
     before = tree(store.root)
@@ -135,7 +133,6 @@ def crafted(path: Path, identity: Path, entries: dict[str, bytes | str]) -> Path
 def test_restore_of_an_invalid_file_changes_nothing(
     cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
 ) -> None:
-    """Cut short, changed, somebody else's, no backup at all, or one of a damaged store."""
     out = saved(cluster, store, identity)
     held = tree(store.root)
     other = tmp_path / "other.txt"
@@ -172,7 +169,6 @@ def test_restore_of_an_invalid_file_changes_nothing(
 
 
 def test_another_clusters_backup_is_refused(cluster: ClusterSpec, store: Store, identity: Path) -> None:
-    """By its name, and by the nodes it is of."""
     out = saved(cluster, store, identity)
     renamed = replace(cluster, name="other")
     with pytest.raises(UsageError, match="is a backup of 'demo', but the inventory is for 'other'"):
@@ -187,7 +183,6 @@ def test_another_clusters_backup_is_refused(cluster: ClusterSpec, store: Store, 
 def test_a_restore_killed_anywhere_is_finished_by_the_next(
     cluster: ClusterSpec, store: Store, identity: Path
 ) -> None:
-    """At each moment both states are there, whole; nothing is deleted."""
     out = saved(cluster, store, identity)
     wanted = tree(store.root)
     for change in itertools.count():
@@ -212,7 +207,6 @@ def test_a_restore_killed_anywhere_is_finished_by_the_next(
 def test_non_age_file_is_refused_before_asking_for_a_passphrase(
     cluster: ClusterSpec, store: Store, tmp_path: Path
 ) -> None:
-    """Said before anything that would open it is asked for."""
     (tmp_path / "notes.txt").write_text("hello")
     keys = Keyring(CaKeySpec("passphrase"), lambda _: pytest.fail("it asked"))
     with pytest.raises(UsageError, match=r"notes\.txt is not an age-encrypted file"):
@@ -222,7 +216,6 @@ def test_non_age_file_is_refused_before_asking_for_a_passphrase(
 def test_a_backup_that_cannot_be_written_leaves_nothing(
     cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
 ) -> None:
-    """A folder that is not there is bad input; a disk that is full leaves no part of it."""
     to, phrase = [str(pyrage.x25519.Identity.from_str(identity.read_text()).to_public())], Passphrase("ask")
     with pytest.raises(UsageError, match="none is not a folder; nothing was written"):
         backup(cluster, store, tmp_path / "none" / "x.age", to, phrase)
@@ -240,7 +233,6 @@ def test_a_backup_that_cannot_be_written_leaves_nothing(
 def test_restoring_an_old_copy_keeps_the_backup_signing_key(
     cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
 ) -> None:
-    """The key that signs them stays, wherever the restore is killed; one that has a key brings its own."""
     old = saved(cluster, store, identity)
     signer = store.signer()
     new = saved(cluster, store, identity, "new.age")
@@ -262,7 +254,6 @@ def test_restoring_an_old_copy_keeps_the_backup_signing_key(
 def test_restore_refuses_a_file_over_the_size_limit(
     cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
 ) -> None:
-    """It is no backup of certificates, and is not read to find that out."""
     with (tmp_path / "endless.age").open("wb") as file:
         file.truncate(1 << 40)
     with pytest.raises(UsageError, match=r"the limit is 256 MiB.*nothing was changed"):

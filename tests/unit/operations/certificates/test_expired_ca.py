@@ -29,7 +29,6 @@ def kinds(todo: object) -> list[str]:
 def test_expired_ca_is_replaced_and_all_members_restart_together(
     make_deployment: DeploymentFactory, task: str, pki: str
 ) -> None:
-    """It says what is different from usual, and wants the cluster's name."""
     deployment = expired(make_deployment, pki)
     before, old = deployment.starts(), deployment.held
     todo = getattr(deployment, task)(confirm="demo")
@@ -48,7 +47,6 @@ def test_expired_ca_is_replaced_and_all_members_restart_together(
 
 
 def test_replacing_an_expired_ca_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
-    """What interrupts wants the cluster's name; nothing is saved without it, or with another."""
     deployment = expired(make_deployment)
     before = deployment.held.seen
     for confirm in ("", "prod"):
@@ -58,7 +56,6 @@ def test_replacing_an_expired_ca_requires_the_cluster_name(make_deployment: Depl
 
 
 def test_dry_run_shows_a_plan_and_changes_nothing(make_deployment: DeploymentFactory) -> None:
-    """And changes nothing."""
     deployment = expired(make_deployment)
     before = deployment.held.seen
     assert deployment.rotate(dry_run=True)
@@ -67,7 +64,6 @@ def test_dry_run_shows_a_plan_and_changes_nothing(make_deployment: DeploymentFac
 
 
 def test_members_that_are_down_are_started(make_deployment: DeploymentFactory) -> None:
-    """The whole cluster fell over it."""
     deployment = expired(make_deployment)
     deployment.world.stop_all()
     todo = deployment.rotate(confirm="demo")
@@ -76,7 +72,6 @@ def test_members_that_are_down_are_started(make_deployment: DeploymentFactory) -
 
 
 def test_replacement_killed_at_any_step_can_be_finished(make_deployment: DeploymentFactory) -> None:
-    """With the CA that was made already; where two serve again, the third restarts alone."""
     total = expired(make_deployment).rotate(dry_run=True).changes
     for cut in range(total):
         deployment = expired(make_deployment)
@@ -96,7 +91,6 @@ def test_replacement_killed_at_any_step_can_be_finished(make_deployment: Deploym
 
 
 def test_unreachable_host_is_skipped_and_updated_by_a_later_run(make_deployment: DeploymentFactory) -> None:
-    """Two of three are brought back; the third when it is there again."""
     deployment = expired(make_deployment)
     deployment.lose("n3")
     todo = deployment.rotate(confirm="demo")
@@ -109,7 +103,6 @@ def test_unreachable_host_is_skipped_and_updated_by_a_later_run(make_deployment:
 
 
 def test_leaves_that_expired_need_no_restart(make_deployment: DeploymentFactory) -> None:
-    """The CA lives: nothing is interrupted, and no name is asked for."""
     deployment = make_deployment(born=days_ago(120), pki="leaf_days: 90, ca_days: 1000")
     before = deployment.starts()
     deployment.rotate(Due())

@@ -41,7 +41,6 @@ def lost(deployment: Deployment, *nodes: str) -> None:
 def test_store_is_rebuilt_from_hosts_without_the_ca_keys(
     make_deployment: DeploymentFactory, pki: str
 ) -> None:
-    """A deploy has nothing to do; what would have to be signed says how there comes to be a CA that can."""
     deployment = make_deployment(pki=pki)
     before = deployment.held
     lost(deployment)
@@ -57,7 +56,6 @@ def test_store_is_rebuilt_from_hosts_without_the_ca_keys(
 def test_cas_with_lost_keys_are_replaced_without_an_outage(
     make_deployment: DeploymentFactory, pki: str
 ) -> None:
-    """In the usual three states; from then on this computer signs again."""
     deployment = make_deployment(pki=pki)
     lost(deployment)
     assert deployment.replace_ca(pause="before-drop", confirm="demo")
@@ -68,7 +66,6 @@ def test_cas_with_lost_keys_are_replaced_without_an_outage(
 
 
 def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(make_deployment: DeploymentFactory) -> None:
-    """The other one stays trusted, and stays without its key."""
     deployment = make_deployment()
     lost(deployment)
     deployment.replace_ca(which=frozenset(("peer",)))
@@ -98,7 +95,6 @@ def test_store_lost_during_a_ca_replacement_is_rebuilt_and_replaceable(
 def test_ca_replacement_refuses_to_lock_out_unknown_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    """No state that cuts one off comes by itself, however often it is typed; each stop names what they need."""
     deployment, out, now = make_deployment(), tmp_path / "sql", datetime.now(UTC)
     issue(deployment.cluster, IssueOptions(kind="patroni", out=str(out)), now)
     lost(deployment)
@@ -147,7 +143,6 @@ def holding(deployment: Deployment) -> dict[str, dict[str, bytes]]:
 
 
 def test_ca_trusted_by_only_one_host_is_reported_and_not_imported(make_deployment: DeploymentFactory) -> None:
-    """It is not made everybody's, even if that host shows a certificate of it; who has it is told."""
     deployment = make_deployment()
     files, held = holding(deployment), deployment.held
     strange = Authority.create("strange", "ecdsa-p256", 30, datetime.now(UTC))
@@ -184,7 +179,6 @@ class Telling:
 def test_host_without_certificates_is_skipped_and_reported(
     make_deployment: DeploymentFactory, fault: str
 ) -> None:
-    """The others' come back, and it is named; new CAs need its own, and say how it goes on without."""
     deployment = make_deployment()
     files: dict[str, Files | None] = dict(holding(deployment))
     if fault == "no folder":
@@ -211,7 +205,6 @@ def test_host_without_certificates_is_skipped_and_reported(
 
 
 def test_added_names_must_wait_until_the_lost_ca_is_replaced(make_deployment: DeploymentFactory) -> None:
-    """Whoever has added some is told that they come after the new CAs, and not sent back to where he is."""
     deployment = make_deployment()
     lost(deployment)
     before = deployment.cluster
@@ -227,7 +220,6 @@ def test_added_names_must_wait_until_the_lost_ca_is_replaced(make_deployment: De
 
 
 def test_revocation_lists_are_recovered_from_hosts(make_deployment: DeploymentFactory) -> None:
-    """The list is on the nodes, and whoever has none is refused by everybody."""
     deployment = make_deployment()
     leaf = deployment.held.leaves[next(iter(deployment.held.leaves))]
     store, now = Store.beside(deployment.cluster), datetime.now(UTC)
@@ -247,7 +239,6 @@ def test_revocation_lists_are_recovered_from_hosts(make_deployment: DeploymentFa
 def test_journal_shows_a_cluster_as_deployed_until_destroy_succeeds(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """Steps on hosts do, until a destroy has ended well: then a new CA is what comes next."""
     deployment = make_deployment()
     assert not deployed(deployment.cluster)
     for task, exit, tells in (

@@ -60,7 +60,6 @@ def modes(folder: Path) -> dict[str, str]:
 
 
 def test_a_client_is_signed_by_the_ca_for_clients_and_registered(spec: ClusterSpec) -> None:
-    """The register has all of it, private to its owner; nothing else of the store changes."""
     before = contents(root(spec))
     handed = issue(spec, IssueOptions("app"), NOW)
     held = Store.beside(spec).load()
@@ -91,7 +90,6 @@ def test_a_client_is_signed_by_the_ca_for_clients_and_registered(spec: ClusterSp
 def test_each_kind_gets_its_files_and_a_configuration_snippet(
     spec: ClusterSpec, tmp_path: Path, kind: str, subject: str, stem: str
 ) -> None:
-    """Names, files, and a snippet that is YAML and names the files; an address is in none of them."""
     handed = issue(spec, IssueOptions(kind=kind, out=str(tmp_path / "out")), NOW)
     assert handed.certificate.leaf.subject == subject
     assert [name.split(":")[0] for name in handed.certificate.leaf.names] == ["urn"]
@@ -128,7 +126,6 @@ def test_patroni_gets_a_login_only_if_auth_is_known_to_be_on(spec: ClusterSpec, 
 
 
 def test_prometheus_snippet_uses_the_metrics_port(spec: ClusterSpec) -> None:
-    """Where the cluster has one; and an address that only a host knows is left to be filled in."""
     one, two, three = spec.nodes
     nodes = (replace(one, advertise="fd00::1"), replace(two, address=None, interface="eth1"), three)
     wanted = replace(spec, nodes=nodes, ports=replace(spec.ports, metrics=2381))
@@ -146,7 +143,6 @@ def test_prometheus_snippet_uses_the_metrics_port(spec: ClusterSpec) -> None:
 def test_json_gateway_clients_get_a_certificate_without_a_common_name(
     spec: ClusterSpec, tmp_path: Path, kind: str
 ) -> None:
-    """The register, a copy of the newest and the list know it by the name it was issued under."""
     handed = issue(spec, IssueOptions("db", kind, out=str(tmp_path / "out")), NOW)
     certificate = handed.certificate.leaf.certificate
     assert len(certificate.subject.rdns) == 0
@@ -174,7 +170,6 @@ def test_export_advises_reissuing_an_old_patroni_certificate(spec: ClusterSpec, 
 
 
 def test_issue_warns_while_the_signing_ca_is_being_replaced(spec: ClusterSpec) -> None:
-    """As long as both are trusted and the old one signs; not where only the CA for peers is replaced."""
     store = Store.beside(spec)
 
     def notes_now() -> list[str]:
@@ -190,7 +185,6 @@ def test_issue_warns_while_the_signing_ca_is_being_replaced(spec: ClusterSpec) -
 
 
 def test_root_name_gets_a_warning_and_validity_is_capped_by_the_ca(spec: ClusterSpec) -> None:
-    """Nothing outlives its CA."""
     handed = issue(spec, IssueOptions("root", days=99_999_999_999), NOW)
     held = Store.beside(spec).load()
     assert held is not None
@@ -220,7 +214,6 @@ def test_root_name_gets_a_warning_and_validity_is_capped_by_the_ca(spec: Cluster
     ],
 )
 def test_bad_input_changes_nothing(spec: ClusterSpec, asked: IssueOptions, said: str) -> None:
-    """Everything that is wrong is said at once."""
     before = contents(root(spec))
     with pytest.raises(UsageError, match=said):
         issue(spec, asked, NOW)
@@ -228,7 +221,6 @@ def test_bad_input_changes_nothing(spec: ClusterSpec, asked: IssueOptions, said:
 
 
 def test_a_bad_request_or_folder_changes_nothing(spec: ClusterSpec, tmp_path: Path) -> None:
-    """What cannot be read, or written to."""
     (tmp_path / "file").write_text("x")
     before = contents(tmp_path)
     with pytest.raises(UsageError, match="--csr"):
@@ -241,7 +233,6 @@ def test_a_bad_request_or_folder_changes_nothing(spec: ClusterSpec, tmp_path: Pa
 
 
 def test_reissue_command_repeats_kind_usage_names_and_csr(spec: ClusterSpec, tmp_path: Path) -> None:
-    """Kind, usages, names, and that there was a request."""
     asked = IssueOptions("a", "patroni", "server,client", "b.example.net,10.0.0.9")
     assert issue(spec, asked, NOW).certificate.reissue_command() == (
         "certs.issue --name a --kind patroni --usage server,client --names 10.0.0.9,b.example.net"
@@ -251,7 +242,6 @@ def test_reissue_command_repeats_kind_usage_names_and_csr(spec: ClusterSpec, tmp
 
 
 def test_issue_is_refused_without_a_ca(tmp_path: Path) -> None:
-    """A CA that nobody trusts would be worse than none."""
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     with pytest.raises(Refused, match="the certificates of demo are not in certs/demo") as caught:
         issue(spec, IssueOptions("app"), NOW)
@@ -262,7 +252,6 @@ def test_issue_is_refused_without_a_ca(tmp_path: Path) -> None:
 
 
 def test_issue_overwrites_only_files_that_it_issued_earlier(spec: ClusterSpec, tmp_path: Path) -> None:
-    """Anything else is refused, before the register is touched; a link is never followed."""
     out = tmp_path / "out"
     issue(spec, IssueOptions("app", out=str(out)), NOW)
     first = (out / "app.key").read_bytes()
@@ -285,7 +274,6 @@ def test_issue_overwrites_only_files_that_it_issued_earlier(spec: ClusterSpec, t
 
 
 def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_path: Path) -> None:
-    """The register has none, and what is printed says whose it is."""
     handed = issue(spec, IssueOptions("app", out=str(tmp_path / "out"), csr=csr(tmp_path)), NOW)
     assert modes(tmp_path / "out") == {"app.crt": "644", "ca.crt": "644"}
     assert issued(root(spec))[0].credential is None
@@ -305,7 +293,6 @@ def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_
 
 
 def test_a_damaged_register_is_named(spec: ClusterSpec) -> None:
-    """Each file of an entry belongs to the others, and a key is its owner's alone."""
     issue(spec, IssueOptions("app"), NOW)
     issue(spec, IssueOptions("other"), NOW)
     one, other = root(spec) / "issued" / "0001", root(spec) / "issued" / "0002"
@@ -324,8 +311,6 @@ def test_a_damaged_register_is_named(spec: ClusterSpec) -> None:
 def test_a_failure_of_the_disk_leaves_no_half_files(
     spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The certificate is in the store then, and the message says so."""
-
     def full(name: str, place: str, **at: int) -> None:
         raise OSError(28, "No space left on device", name)
 
@@ -341,7 +326,6 @@ def test_a_failure_of_the_disk_leaves_no_half_files(
 def test_export_of_an_application_prints_no_kubeadm_section(
     spec: ClusterSpec, tmp_path: Path, kind: str
 ) -> None:
-    """With the operator's and kube-apiserver's; another application has no use for it."""
     issue(spec, IssueOptions("app", kind), NOW)
     text, document = applications.exported(
         spec, export(spec, IssueOptions(out=str(tmp_path / "app"), name="app"), NOW)
@@ -352,7 +336,6 @@ def test_export_of_an_application_prints_no_kubeadm_section(
 
 
 def test_reissue_command_repeats_the_requested_days(spec: ClusterSpec) -> None:
-    """The register knows the days that were asked for; of one that was entered before it did, none are named."""
     issue(spec, IssueOptions("short", "patroni", days=7), NOW)
     issue(spec, IssueOptions("usual", usage="client,server", names="a.example"), NOW)
     short, usual = issued(root(spec))
@@ -366,7 +349,6 @@ def test_reissue_command_repeats_the_requested_days(spec: ClusterSpec) -> None:
 
 
 def test_export_issues_an_operator_once(spec: ClusterSpec, tmp_path: Path) -> None:
-    """And prints a line for a shell, and a section for kubeadm."""
     out = tmp_path / "a b"
     text, document = applications.exported(spec, export(spec, IssueOptions(out=str(out)), NOW))
     again = export(spec, IssueOptions(out=str(tmp_path / "c")), NOW)
@@ -385,7 +367,6 @@ def test_export_issues_an_operator_once(spec: ClusterSpec, tmp_path: Path) -> No
 
 
 def test_export_never_writes_a_revoked_or_expired_certificate(spec: ClusterSpec, tmp_path: Path) -> None:
-    """Revoked or ended: an application's is refused, the operator's is issued anew."""
     for name in ("app", "operator"):
         one = issue(spec, IssueOptions(name), NOW).certificate
         store = Store.beside(spec)
@@ -406,7 +387,6 @@ def test_export_never_writes_a_revoked_or_expired_certificate(spec: ClusterSpec,
 
 
 def test_csr_over_the_size_limit_is_refused(spec: ClusterSpec, tmp_path: Path) -> None:
-    """It is another file; nothing is issued."""
     (tmp_path / "big.csr").write_bytes(b"0" * 70_000)
     with pytest.raises(UsageError, match="the limit is 64 KiB"):
         issue(spec, IssueOptions("app", csr=str(tmp_path / "big.csr")), NOW)

@@ -62,7 +62,6 @@ def verdicts(report: CertReport, node: str) -> set[tuple[str, Validity]]:
 
 
 def test_list_before_the_first_deploy_shows_missing_certificates(folder: Path) -> None:
-    """Before the first deploy: rows, no traceback, and a note that there is nothing to compare with."""
     report = certs(opened(folder))
     assert not report.deployed
     assert {row.verdict for row in report.rows} == {Validity.MISSING, Validity.NOT_SEEN}
@@ -72,7 +71,6 @@ def test_list_before_the_first_deploy_shows_missing_certificates(folder: Path) -
 
 
 def test_unreachable_hosts_are_listed_with_their_reasons(folder: Path) -> None:
-    """One that was never reached, and two that do not answer: each with its reason; the laptop's are judged."""
     stored(folder)
     for answer in (LoginFailed("n1: sudo asks for a password"), TimedOut("n1: read certificates: 30 s")):
         report = certs(opened(folder, answer, GONE))
@@ -85,7 +83,6 @@ def test_unreachable_hosts_are_listed_with_their_reasons(folder: Path) -> None:
 
 
 def test_node_certificates_are_listed_even_if_the_store_is_damaged(folder: Path) -> None:
-    """It is told, with the way out; nothing is compared."""
     stored(folder)
     (folder / "certs/demo/generations/0001/generation.json").write_text("{")
     report = certs(opened(folder))
@@ -96,7 +93,6 @@ def test_node_certificates_are_listed_even_if_the_store_is_damaged(folder: Path)
 
 
 def test_unencrypted_ca_key_is_reported_if_the_inventory_wants_encryption(folder: Path) -> None:
-    """It is told what the inventory says, and what brings the key to it."""
     stored(folder)
     here = opened(folder)
     wanted = replace(here.cluster.pki, ca_key=CaKeySpec("passphrase"))
@@ -106,7 +102,6 @@ def test_unencrypted_ca_key_is_reported_if_the_inventory_wants_encryption(folder
 
 
 def test_ca_replacement_in_progress_is_reported_with_its_state(folder: Path) -> None:
-    """How far it has come, and how to go on; the CA to come is trusted, the old one signs."""
     stored(folder)
     store, now = Store(folder / "certs" / "demo"), datetime.now(UTC)
     store.save(trust_both(store.prepare(CLUSTER, now), CLUSTER, now))
@@ -122,13 +117,11 @@ def test_ca_replacement_in_progress_is_reported_with_its_state(folder: Path) -> 
 
 
 def test_internal_error_is_not_swallowed(folder: Path) -> None:
-    """What is no Problem ends the task."""
     with pytest.raises(Problem, match="ZeroDivisionError"):
         certs(opened(folder, ZeroDivisionError("x")))
 
 
 def test_list_runs_only_read_only_commands(folder: Path) -> None:
-    """So it works on a connection that refuses everything else."""
     stored(folder)
     found = opened(folder)
     issue(found.cluster, IssueOptions("billing"), datetime.now(UTC))
@@ -140,7 +133,6 @@ def test_list_runs_only_read_only_commands(folder: Path) -> None:
 
 
 def test_application_certificates_are_listed(folder: Path) -> None:
-    """The newest of each name, and what is revoked, marked so; a damaged register hides nothing else, and is told."""
     stored(folder)
     found = opened(folder)
     store = Store.beside(found.cluster)

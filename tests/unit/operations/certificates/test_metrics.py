@@ -37,7 +37,6 @@ def samples(text: str) -> dict[tuple[str, str], int]:
 
 
 def test_every_metric_has_help_and_type() -> None:
-    """Once each, ahead of its samples; the file ends with a newline."""
     text = metrics.exposition(report())
     names = {name for name, _ in samples(text)}
     assert names == {f"etcdctl_remote_{name}" for name in metrics._HELP}
@@ -50,7 +49,6 @@ def test_every_metric_has_help_and_type() -> None:
 
 
 def test_expiry_dates_are_exported_as_unix_timestamps() -> None:
-    """Seconds of the epoch, with who and where."""
     found = samples(metrics.exposition(report()))
     ends = {
         labels: value
@@ -67,7 +65,6 @@ def test_expiry_dates_are_exported_as_unix_timestamps() -> None:
 
 
 def test_missing_certificate_sets_the_ok_metric_to_zero() -> None:
-    """Also where there is no certificate; its date is then not told. Old age alone is told by the date."""
     lost = with_files(healthy_certificates(), "n1", {"server.crt": None})
     found = samples(metrics.exposition(report(replace(lost, now=BORN + timedelta(days=300)))))
     bad = [
@@ -86,14 +83,12 @@ def test_two_cas_with_the_same_labels_give_one_sample() -> None:
 
 
 def test_labels_are_escaped() -> None:
-    """Backslashes, quotes and newlines, as the format wants it."""
     text = metrics.exposition(CertReport('a"b\\c\nd', BORN, ()))
     assert 'cluster="a\\"b\\\\c\\nd"' in text
     assert samples(text)
 
 
 def test_metrics_file_is_replaced_atomically(tmp_path: Path) -> None:
-    """Readable for the collector, nothing left beside it."""
     file = tmp_path / "etcd.prom"
     file.write_text("old")
     prometheus.writable(file)
@@ -104,7 +99,6 @@ def test_metrics_file_is_replaced_atomically(tmp_path: Path) -> None:
 
 
 def test_unwritable_metrics_file_is_a_usage_error(tmp_path: Path) -> None:
-    """Wrong usage, with the reason; nothing is left behind."""
     with pytest.raises(UsageError, match="it is a directory"):
         prometheus.writable(tmp_path)
     with pytest.raises(UsageError, match="there is no directory"):

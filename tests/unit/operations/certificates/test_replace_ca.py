@@ -38,7 +38,6 @@ def steps_of(number: int, todo: object) -> list[str]:
 def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
     make_deployment: DeploymentFactory, size: int, pki: str
 ) -> None:
-    """Everybody trusts the new CA only, shows leaves of it, and nobody was ever refused."""
     deployment = make_deployment(size, pki=pki)
     before, old = deployment.starts(), deployment.held
     if size == 1:
@@ -62,7 +61,6 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
 
 
 def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: DeploymentFactory) -> None:
-    """A dry run shows all three states, in the order and with the steps that follow; nothing changes."""
     deployment = make_deployment()
     before = deployment.held.seen
     todo = deployment.replace_ca(dry_run=True)
@@ -79,14 +77,12 @@ def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: Deployme
 
 
 def test_the_plan_names_each_new_leaf(make_deployment: DeploymentFactory) -> None:
-    """Each has one line with its reason, as in a deploy."""
     todo = make_deployment().replace_ca(dry_run=True)
     leaves = [note.partition(" (")[0] for note in todo.notes if "issuer changed" in note]
     assert leaves == [f"{kind.value} certificate for {node}" for node in ("n1", "n2", "n3") for kind in Kind]
 
 
 def test_plan_warns_clients_with_the_old_cas_expiry_date(make_deployment: DeploymentFactory) -> None:
-    """What they have to trust before the leaves change, and from when on they are refused."""
     deployment = make_deployment()
     day = f"{deployment.held.authorities.client.not_after:%Y-%m-%d}"
     notes = "\n".join(deployment.replace_ca(dry_run=True).notes)
@@ -97,7 +93,6 @@ def test_plan_warns_clients_with_the_old_cas_expiry_date(make_deployment: Deploy
 
 
 def test_applications_with_certificates_of_the_old_ca_are_named(make_deployment: DeploymentFactory) -> None:
-    """With their last day, for whoever has to issue them anew; replacing the peer CA concerns none of them."""
     deployment = make_deployment()
     issue(deployment.cluster, IssueOptions("billing", "", "client", "", 30), datetime.now(UTC))
     notes = "\n".join(deployment.replace_ca(dry_run=True).notes)
@@ -109,7 +104,6 @@ def test_applications_with_certificates_of_the_old_ca_are_named(make_deployment:
 def test_replacing_one_ca_keeps_the_other_ca_and_its_leaves(
     make_deployment: DeploymentFactory, which: str
 ) -> None:
-    """The other CA stays, and so do its leaves."""
     deployment = make_deployment()
     old, before = deployment.held, deployment.starts()
     deployment.replace_ca(which=frozenset((which,)))
@@ -127,7 +121,6 @@ def test_replacing_one_ca_keeps_the_other_ca_and_its_leaves(
 def test_replacing_only_the_client_ca_is_refused_if_the_ca_is_shared(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """Clients and peers share it."""
     deployment = make_deployment(pki="peer_ca: same")
     before = deployment.held.seen
     with pytest.raises(UsageError, match="share one CA"):
@@ -136,7 +129,6 @@ def test_replacing_only_the_client_ca_is_refused_if_the_ca_is_shared(
 
 
 def test_leaf_renewal_is_refused_while_members_run_with_old_cas(make_deployment: DeploymentFactory) -> None:
-    """Cut off in the last state: some trust both, some the new only; whose task it is is said."""
     deployment = make_deployment()
     todo = deployment.replace_ca(dry_run=True)
     first = next(n for n, stage in enumerate(todo.stages) if stage.title.startswith("State 3 of 3"))
@@ -157,7 +149,6 @@ def test_leaf_renewal_is_refused_while_members_run_with_old_cas(make_deployment:
 def test_status_reports_an_unfinished_ca_replacement(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A run was cut off, a deploy brought the state to its end, and all serve: nobody else remembers."""
     monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
     deployment = make_deployment()
     monkeypatch.setattr(Session, "observe", lambda self, *asked: deployment.world.observe())
@@ -194,7 +185,6 @@ def test_replacement_is_refused_if_a_host_is_unreachable(make_deployment: Deploy
 
 
 def test_replacement_is_refused_if_a_host_lacks_the_etcd_release(make_deployment: DeploymentFactory) -> None:
-    """Nothing is installed on the way."""
     deployment = make_deployment()
     deployment.world.machines["n2"].releases.clear()
     before = deployment.held.seen
@@ -205,7 +195,6 @@ def test_replacement_is_refused_if_a_host_lacks_the_etcd_release(make_deployment
 
 
 def test_no_quorum_is_refused(make_deployment: DeploymentFactory) -> None:
-    """Nothing could be proven, and a rolling restart keeps nothing alive."""
     deployment = make_deployment()
     for name in ("n1", "n2"):
         deployment.world.stop(name)
@@ -216,7 +205,6 @@ def test_no_quorum_is_refused(make_deployment: DeploymentFactory) -> None:
 
 
 def test_replacement_succeeds_while_the_leader_keeps_changing(make_deployment: DeploymentFactory) -> None:
-    """Each state looks anew at who leads."""
     deployment = make_deployment()
     deployment.world.leader = "n1"
     apply = deployment.world.apply
@@ -247,7 +235,6 @@ def test_a_member_that_is_down_is_started_on_the_way(make_deployment: Deployment
 def test_second_run_after_a_finished_replacement_creates_another_ca(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """A finished one is finished: asked for again, the next CA is made."""
     deployment = make_deployment()
     deployment.replace_ca()
     first = deployment.held.authorities
@@ -280,7 +267,6 @@ def test_outdated_store_is_refused_and_no_member_restarts(make_deployment: Deplo
 def test_plan_lists_the_certificates_an_external_ca_must_sign(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    """From CAs of our own to somebody else's, through a folder: who signs what is in the plan, once, and by name."""
     deployment = make_deployment(pki="peer_ca: same")
     ca = openssl.root(tmp_path, "theirs")
     away = ExternalSpec(ca.certificate, None, tmp_path / "requests", (), ())
@@ -311,8 +297,6 @@ def test_plan_lists_the_certificates_an_external_ca_must_sign(
 def test_replacement_is_refused_if_peers_could_not_reconnect(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Who could not make its links anew is told before the first CA is made."""
-
     def cut_off(cluster, generation, fleet, nodes, peers, *, leaves):
         assert (set(nodes), leaves) == ({"n1", "n2", "n3"}, False)
         raise Refused("would not be able to reconnect to each other after a restart")

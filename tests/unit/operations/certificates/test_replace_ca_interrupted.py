@@ -21,7 +21,6 @@ from tests.simulation.deployment import DeploymentFactory, ca_state, restarts_si
 def test_killed_at_every_step_the_next_run_finishes(
     make_deployment: DeploymentFactory, pki: str, tasks: CaRequest, every: int
 ) -> None:
-    """It finishes the replacement that was begun and begins no other; nothing is lost, nobody refused."""
     total = make_deployment(pki=pki).replace_ca(dry_run=True, which=tasks.which).changes
     for cut in range(0, total, every):
         deployment = make_deployment(pki=pki)
@@ -44,7 +43,6 @@ def test_killed_at_every_step_the_next_run_finishes(
 
 
 def test_replacement_finishes_although_killed_repeatedly(make_deployment: DeploymentFactory) -> None:
-    """Every run is cut off after a step of its own: it gets there all the same."""
     deployment = make_deployment()
     for _ in range(40):
         deployment.world.budget = 2  # to hand leadership over and to restart: neither alone is progress
@@ -64,7 +62,6 @@ def test_replacement_finishes_although_killed_repeatedly(make_deployment: Deploy
 def test_deploy_after_a_kill_completes_the_current_state_only(
     make_deployment: DeploymentFactory, cut: int
 ) -> None:
-    """It neither advances nor goes back; the replacement is finished by its own task."""
     deployment = make_deployment()
     deployment.world.budget = cut
     try:
@@ -92,7 +89,6 @@ def test_deploy_after_a_kill_completes_the_current_state_only(
 def test_rollback_goes_back_one_state_from_each_state(
     make_deployment: DeploymentFactory, pause: str, back: State | None
 ) -> None:
-    """One state back, rolling where bundles change; and then to the end."""
     deployment = make_deployment()
     deployment.replace_ca(pause=pause)
     before = deployment.starts()
@@ -120,7 +116,6 @@ def test_rollback_goes_back_one_state_from_each_state(
 def test_rollback_killed_at_any_step_is_finished_by_deploy(
     make_deployment: DeploymentFactory, pause: str
 ) -> None:
-    """A deploy finishes what going back began, and so does the replacement's own task."""
     for cut in (0, 1, 3, 4, 7, 10):
         deployment = make_deployment()
         deployment.replace_ca(pause=pause)
@@ -143,7 +138,6 @@ def test_rollback_killed_at_any_step_is_finished_by_deploy(
 @pytest.mark.parametrize("cut", [1, 4, 10, 13, 16, 20, 23])
 @pytest.mark.long
 def test_interrupted_replacement_can_be_rolled_back(make_deployment: DeploymentFactory, cut: int) -> None:
-    """In any state, half done: what was begun is undone by a state, and finished later."""
     deployment = make_deployment()
     deployment.world.budget = cut
     with pytest.raises(Crash):

@@ -18,7 +18,6 @@ from tests.simulation.deployment import FORCED, DeploymentFactory, ca_state, par
 def test_a_pause_is_kept_and_a_later_run_finishes(
     make_deployment: DeploymentFactory, pause: str, stopped: State
 ) -> None:
-    """Whatever else runs meanwhile: the state stays until it is asked for the next one."""
     deployment = make_deployment()
     before = deployment.starts()
     deployment.replace_ca(pause=pause)
@@ -41,7 +40,6 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
 
 
 def test_pause_at_a_point_already_passed_is_a_usage_error(make_deployment: DeploymentFactory) -> None:
-    """The leaves have changed already: nobody could wait for that any more."""
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
     held = deployment.held.seen
@@ -55,7 +53,6 @@ def test_pause_at_a_point_already_passed_is_a_usage_error(make_deployment: Deplo
 def test_old_client_certificate_is_accepted_until_the_old_ca_is_dropped(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """That is what a pause is for."""
     deployment = make_deployment()
     old = deployment.held.client("n1").certificate_pem.decode()
     for pause, accepted in (("before-leaves", True), ("before-drop", True), ("", False)):
@@ -67,7 +64,6 @@ def test_old_client_certificate_is_accepted_until_the_old_ca_is_dropped(
 def test_names_added_during_a_pause_are_issued_and_kept(
     make_deployment: DeploymentFactory, pause: str
 ) -> None:
-    """The leaves concerned are issued by whoever signs in that state."""
     deployment = make_deployment()
     deployment.replace_ca(pause=pause)
     nodes = [replace(n, names=("x.example",)) if n.name == "n2" else n for n in deployment.cluster.nodes]
@@ -84,7 +80,6 @@ def test_names_added_during_a_pause_are_issued_and_kept(
 
 
 def test_leaves_are_renewed_during_a_pause(make_deployment: DeploymentFactory) -> None:
-    """It may last for weeks; settings that were edited meanwhile come first, and the refusal says so."""
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
     before = deployment.shows()
@@ -127,7 +122,6 @@ def test_leaves_that_a_running_member_would_not_take_are_not_installed(
 
 
 def test_replacing_the_other_ca_during_a_replacement_is_refused(make_deployment: DeploymentFactory) -> None:
-    """Asked for the other CA in the middle of a replacement: refused, and what is under way is named."""
     deployment = make_deployment()
     deployment.replace_ca(which=frozenset(("client",)), pause="before-leaves")
     before = deployment.held.seen

@@ -72,7 +72,6 @@ def prove(want: DesiredState, wanted: RevokeOptions) -> None:
 def test_check_fails_if_any_member_gives_the_wrong_answer(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: tuple[str, bool, str], answer: Acceptance, said: str
 ) -> None:
-    """It is named, with what it did; silence is no refusal."""
     want = desired_with_store(tmp_path)
     issue_client(want)
     proving(want, monkeypatch, {key: (answer,)})
@@ -85,7 +84,6 @@ def test_check_fails_if_any_member_gives_the_wrong_answer(
 def test_check_presents_the_revoked_certificate_if_its_key_is_stored(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """To every member, in both protocols; who is busy is asked again."""
     want = desired_with_store(tmp_path)
     one = issue_client(want)
     busy = (Acceptance(None, "it did not respond in time"), Acceptance(False, "closed"))
@@ -97,7 +95,6 @@ def test_check_presents_the_revoked_certificate_if_its_key_is_stored(
 def test_check_presents_a_certificate_of_the_same_serial_without_the_key(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The same serial, signed by the CA of each port; nothing of it is kept."""
     want = desired_with_store(tmp_path)
     shown = proving(want, monkeypatch, {})
     before = set(tmp_path.rglob("*"))
@@ -113,7 +110,6 @@ def test_check_presents_a_certificate_of_the_same_serial_without_the_key(
 
 
 def test_check_fails_as_unverified_without_any_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The list is there, and that is said; success is not."""
     want, _ = without_ca_key(desired_with_store(tmp_path))
     proving(want, monkeypatch, {})
     with pytest.raises(Failed, match="is not verified that members refuse"):

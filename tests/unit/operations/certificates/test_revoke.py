@@ -68,7 +68,6 @@ def restarts(todo: Plan) -> list[str]:
 
 
 def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Path) -> None:
-    """It converges, plans nothing then, and never costs the quorum."""
     want = desired_with_store(tmp_path)
     world = deployed(want)
     issue_client(want), issue_client(want, "other")
@@ -99,7 +98,6 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
 
 
 def test_killed_after_each_step_the_rest_is_planned(tmp_path: Path) -> None:
-    """The store has it from the first moment: running again goes on."""
     want = desired_with_store(tmp_path)
     start = deployed(want)
     issue_client(want)
@@ -115,7 +113,6 @@ def test_killed_after_each_step_the_rest_is_planned(tmp_path: Path) -> None:
 
 
 def test_first_peer_revocation_list_restarts_every_member(tmp_path: Path) -> None:
-    """It restarts every member like the first of clients; it is not the first revocation."""
     want = desired_with_store(tmp_path)
     world = deployed(want)
     issue_client(want)
@@ -143,7 +140,6 @@ def test_revocation_is_planned_for_every_etcd_release(tmp_path: Path, release: s
 
 
 def test_revoke_is_refused_without_a_quorum_or_a_running_cluster(tmp_path: Path) -> None:
-    """As a deploy refuses; and a cluster that does not run yet proves nothing."""
     want = desired_with_store(tmp_path)
     world = deployed(want)
     issue_client(want)
@@ -156,7 +152,6 @@ def test_revoke_is_refused_without_a_quorum_or_a_running_cluster(tmp_path: Path)
 
 
 def test_revoke_includes_pending_deploy_changes_and_says_so(tmp_path: Path) -> None:
-    """Unless the certificate may be one that a node still uses: then the nodes come first."""
     want = desired_with_store(tmp_path)
     world = deployed(want)
     one = issue_client(want)
@@ -172,7 +167,6 @@ def test_revoke_includes_pending_deploy_changes_and_says_so(tmp_path: Path) -> N
 
 
 def test_a_certificate_that_a_node_uses_is_refused(tmp_path: Path) -> None:
-    """It would be cut off; once it is replaced, it may be revoked on the port where it counts."""
     want = desired_with_store(tmp_path)
     leaf = stored_generation(want).leaf("n2", Kind.PEER)
     with pytest.raises(Refused, match="the peer certificate that n2 uses") as caught:
@@ -191,7 +185,6 @@ def test_a_certificate_that_a_node_uses_is_refused(tmp_path: Path) -> None:
 
 
 def test_a_former_leaf_that_is_damaged_is_an_unknown_serial(tmp_path: Path) -> None:
-    """It can still be revoked, on both ports, with the cluster's name."""
     want = desired_with_store(tmp_path)
     serial, store = stored_generation(want).leaf("n2", Kind.PEER).serial, Store.beside(want.cluster)
     store.save(store.prepare(want.cluster, NOW, Due(force=True)))
@@ -244,7 +237,6 @@ def test_serials_are_accepted_in_openssl_and_browser_formats(tmp_path: Path) -> 
 
 
 def test_revoke_by_name_covers_all_unexpired_certificates(tmp_path: Path) -> None:
-    """An expired one needs no list; if nothing else is left, that is said."""
     want = desired_with_store(tmp_path)
     short = issue(want.cluster, IssueOptions("app", days=1), NOW).certificate.leaf.serial
     later = NOW + timedelta(days=2)
@@ -272,7 +264,6 @@ def owners(ca: Authority, *serials: str) -> bytes:
 
 
 def test_without_the_ca_key_a_supplied_revocation_list_is_used(tmp_path: Path) -> None:
-    """It has to hold what is revoked here, and may hold more; without it the way is named."""
     want = desired_with_store(tmp_path)
     serial = issue_client(want).leaf.serial
     want, ca = without_ca_key(want)

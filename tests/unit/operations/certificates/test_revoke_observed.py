@@ -35,7 +35,6 @@ def planned(deployment: Deployment, serial: str = UNHEARD) -> Plan:
 
 
 def test_unknown_serial_is_revoked_if_no_other_changes_are_pending(tmp_path: Path) -> None:
-    """Straight after a deploy the hosts are as the inventory says, and nothing else is said."""
     found = new_deployment(tmp_path)
     todo = planned(found)
     assert set(todo.hosts) == {"n1", "n2", "n3"}
@@ -45,7 +44,6 @@ def test_unknown_serial_is_revoked_if_no_other_changes_are_pending(tmp_path: Pat
 
 
 def test_unknown_serial_is_refused_while_nodes_differ_from_the_store(tmp_path: Path) -> None:
-    """They may use what is to be revoked."""
     found = new_deployment(tmp_path)
     change_pki_file(found.world, "n2", "ca.crt", sha256="0" * 64)
     with pytest.raises(Refused, match="may still use the certificate"):
@@ -92,7 +90,6 @@ def deployed(deployment: Deployment) -> Plan:
 def test_installing_an_older_revocation_list_is_refused(
     tmp_path: Path, task: Callable[[Deployment], Any]
 ) -> None:
-    """What would be accepted again is named, on each node, and nothing was done."""
     found = new_deployment(tmp_path)
     behind(found)
     found.world.done.clear()
@@ -105,7 +102,6 @@ def test_installing_an_older_revocation_list_is_refused(
 
 
 def test_revocation_list_copied_from_a_node_can_be_imported(tmp_path: Path) -> None:
-    """As the refusal says: it was signed by our CA, and holds what was forgotten."""
     found = new_deployment(tmp_path)
     newer = behind(found)
     agreed = unattended_consent(found.shown, dry_run=True)
@@ -117,7 +113,6 @@ def test_revocation_list_copied_from_a_node_can_be_imported(tmp_path: Path) -> N
 def test_imported_list_is_saved_even_if_the_nodes_already_have_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, serial: str
 ) -> None:
-    """They have it already: it is saved all the same, and proven where it refuses; then `plan` is content."""
     found = new_deployment(tmp_path)
     newer = behind(found)
     ports = refuse_clients(monkeypatch, found)
@@ -135,7 +130,6 @@ def test_imported_list_is_saved_even_if_the_nodes_already_have_it(
 def test_revocation_that_nodes_already_enforce_is_saved_in_the_store(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """An application's, that the older store knows: a new list is signed, and nobody is asked for a name."""
     found = new_deployment(tmp_path)
     serial = issue(found.cluster, IssueOptions("app"), datetime.now(UTC)).certificate.leaf.serial
     ship(found, "abc")
@@ -167,7 +161,6 @@ def test_revoke_with_an_outdated_store_advises_importing_a_nodes_list(tmp_path: 
 def test_store_missing_both_revocation_lists_must_import_both(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """One alone would leave the other unknown, and be refused for it."""
     found = new_deployment(tmp_path)
     kept = found.store.root.with_name("kept")
     shutil.copytree(found.store.root, kept, symlinks=True)
@@ -232,7 +225,6 @@ def test_deploy_replaces_an_unreadable_revocation_list(tmp_path: Path) -> None:
 
 
 def test_expired_certificates_may_be_dropped_from_the_revocation_list() -> None:
-    """It is known still; what only the other port refuses is not."""
     now = datetime(2026, 11, 21, tzinfo=UTC)
     ca = Authority.create("demo", "ecdsa-p256", 900, now)
     short = Revoked("abc", "app", now, now + timedelta(days=1), ("client",))

@@ -26,7 +26,6 @@ from tests.simulation.deployment import (
 
 
 def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFactory) -> None:
-    """One stage a node, the leader last; each reason is said; the second run does nothing."""
     deployment = make_deployment()
     deployment.world.leader = "n2"
     before, shown = deployment.starts(), deployment.shows()
@@ -43,7 +42,6 @@ def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFact
 
 
 def test_nothing_due_is_nothing_to_do(make_deployment: DeploymentFactory) -> None:
-    """Nothing is asked, and nothing is saved."""
     deployment = make_deployment()
     before = deployment.held.seen
     assert not deployment.rotate()
@@ -52,7 +50,6 @@ def test_nothing_due_is_nothing_to_do(make_deployment: DeploymentFactory) -> Non
 
 
 def test_leaves_are_due_in_the_last_third_of_their_validity(make_deployment: DeploymentFactory) -> None:
-    """By default; and a window that is given counts instead of it."""
     deployment = make_deployment(born=days_ago(250))
     assert not deployment.rotate(Due(timedelta(days=30)), dry_run=True)
     todo = deployment.rotate()
@@ -72,7 +69,6 @@ def test_leaves_are_due_in_the_last_third_of_their_validity(make_deployment: Dep
 def test_only_the_selected_kinds_and_nodes_are_renewed(
     make_deployment: DeploymentFactory, due: Due, renewed: set[tuple[str, str]]
 ) -> None:
-    """Kinds, nodes, a window: the others keep what they have, on the laptop and on their disks."""
     deployment = make_deployment()
     before = dict(deployment.held.leaves)
     todo = deployment.rotate(due)
@@ -85,7 +81,6 @@ def test_only_the_selected_kinds_and_nodes_are_renewed(
 
 
 def test_an_unknown_node_is_wrong_usage(make_deployment: DeploymentFactory) -> None:
-    """All that are unknown, and which there are; nothing is saved."""
     deployment = make_deployment()
     before = deployment.held.seen
     with pytest.raises(UsageError, match="--node n7, n9") as caught:
@@ -95,7 +90,6 @@ def test_an_unknown_node_is_wrong_usage(make_deployment: DeploymentFactory) -> N
 
 
 def test_a_dry_run_changes_nothing(make_deployment: DeploymentFactory) -> None:
-    """Neither the store nor a host, and nobody is asked."""
     deployment = make_deployment()
     before, shown = deployment.held.seen, deployment.shows()
     assert deployment.rotate(FORCED, dry_run=True).changes == 3
@@ -104,7 +98,6 @@ def test_a_dry_run_changes_nothing(make_deployment: DeploymentFactory) -> None:
 
 @pytest.mark.parametrize("size", [1, 3, 5])
 def test_killed_after_any_step_the_next_run_finishes(make_deployment: DeploymentFactory, size: int) -> None:
-    """With what was issued already: no leaf is made a second time, nobody restarts."""
     for cut in range(size):
         deployment = make_deployment(size)
         before = deployment.starts()
@@ -127,7 +120,6 @@ def test_killed_after_any_step_the_next_run_finishes(make_deployment: Deployment
 def test_names_that_changed_in_the_inventory_reissue_the_leaves_concerned(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """A deploy does the same: no restart, one member at a time."""
     for task in ("rotate", "deploy"):
         deployment = make_deployment()
         before = deployment.starts()
@@ -155,7 +147,6 @@ def test_names_that_changed_in_the_inventory_reissue_the_leaves_concerned(
 def test_damaged_certificate_file_on_a_host_is_rewritten(
     make_deployment: DeploymentFactory, change: dict[str, object] | None, said: str
 ) -> None:
-    """What is wrong with it is said; the certificate itself stays the same."""
     deployment = make_deployment()
     before = deployment.held.leaves
     if change:
@@ -172,7 +163,6 @@ def test_damaged_certificate_file_on_a_host_is_rewritten(
 def test_host_certificates_that_differ_from_the_store_are_replaced(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """Somebody put others there: that is said, and undone."""
     deployment = make_deployment()
     former = deployment.held.node_files("n2")
     deployment.rotate(FORCED)
@@ -192,7 +182,6 @@ def test_host_certificates_that_differ_from_the_store_are_replaced(
 
 
 def test_a_member_that_was_stopped_is_not_started(make_deployment: DeploymentFactory) -> None:
-    """It gets its certificates at once, and the others theirs one by one."""
     deployment = make_deployment()
     deployment.world.stop("n3")
     deployment.world.forget()
@@ -207,7 +196,6 @@ def test_a_member_that_was_stopped_is_not_started(make_deployment: DeploymentFac
 
 
 def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> None:
-    """The run has not done all: it is said; when the host is back, the next run finishes."""
     deployment = make_deployment()
     deployment.lose("n2")
     todo = deployment.rotate(FORCED)
@@ -222,7 +210,6 @@ def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> 
 
 
 def test_rotate_exits_3_if_no_host_is_reachable(make_deployment: DeploymentFactory) -> None:
-    """Exit code 3, and nothing saved."""
     deployment = make_deployment()
     before = deployment.held.seen
     for name in deployment.world.machines:
@@ -234,7 +221,6 @@ def test_rotate_exits_3_if_no_host_is_reachable(make_deployment: DeploymentFacto
 
 
 def test_rotate_is_refused_if_a_host_is_not_a_member(make_deployment: DeploymentFactory) -> None:
-    """Neither keys nor certificates go to a host that no deploy made a member."""
     deployment = make_deployment()
     deployment.world.machines["n2"] = Machine("n2", deployment.world.machines["n2"].peer)
     before = deployment.held.seen
@@ -247,7 +233,6 @@ def test_rotate_is_refused_if_a_host_is_not_a_member(make_deployment: Deployment
 
 
 def test_rotate_is_refused_without_a_local_certificate_store(make_deployment: DeploymentFactory) -> None:
-    """Another laptop: which folder is missing is said, and none is made."""
     deployment = make_deployment()
     deployment.cluster = replace(
         deployment.cluster, source=deployment.cluster.source.parent / "elsewhere" / "inventory.yaml"
@@ -267,7 +252,6 @@ def test_members_of_another_store_are_not_touched(make_deployment: DeploymentFac
 
 
 def test_rotation_stops_when_a_member_goes_down_after_planning(make_deployment: DeploymentFactory) -> None:
-    """A member that falls while others are switched: no further one is touched."""
     deployment = make_deployment()
     session = deployment.session()
     todo = deployment.rotate(FORCED, dry_run=True)
@@ -283,7 +267,6 @@ def test_rotation_stops_when_a_member_goes_down_after_planning(make_deployment: 
 def test_members_that_trust_other_cas_than_the_store_are_left_alone(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """A store from elsewhere, with CAs that nobody has loaded: its leaves are given to nobody."""
     deployment = make_deployment()
     both = rotation.trust_both(deployment.held, deployment.cluster, days_ago(0))
     deployment.store.save(renewed(rotation.advanced(both), deployment.cluster, days_ago(0)))
@@ -306,7 +289,6 @@ def test_rotate_is_refused_while_another_member_is_unhealthy(make_deployment: De
 
 
 def test_a_ca_in_its_last_third_is_named(make_deployment: DeploymentFactory) -> None:
-    """And a replacement that waits to be finished."""
     deployment = make_deployment(born=days_ago(300), pki="leaf_days: 400, ca_days: 400")
     todo = deployment.rotate(FORCED)
     assert sum("replace it with `rotate-certs --ca`" in note for note in todo.notes) == 2

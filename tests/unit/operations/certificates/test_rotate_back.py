@@ -15,7 +15,6 @@ from tests.simulation.deployment import FORCED, DeploymentFactory, days_ago
 
 
 def test_rollback_restores_the_previous_leaves_without_a_restart(make_deployment: DeploymentFactory) -> None:
-    """Without a restart; and there and back again."""
     deployment = make_deployment()
     first, starts = deployment.shows(), deployment.starts()
     deployment.rotate(FORCED)
@@ -32,7 +31,6 @@ def test_rollback_restores_the_previous_leaves_without_a_restart(make_deployment
 
 
 def test_rollback_is_refused_without_earlier_certificates(make_deployment: DeploymentFactory) -> None:
-    """A first generation has none before it."""
     deployment = make_deployment()
     with pytest.raises(Refused, match="has no earlier certificates"):
         deployment.rotate(back=True)
@@ -65,7 +63,6 @@ def test_expired_leaves_are_replaced_under_members_that_still_run(make_deploymen
 
 
 def test_members_that_crashed_on_expired_leaves_are_started(make_deployment: DeploymentFactory) -> None:
-    """Those whose process is gone, and nobody else."""
     deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
     deployment.world.cut_links()
     for name in ("n1", "n2", "n3"):

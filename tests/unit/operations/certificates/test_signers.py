@@ -136,7 +136,6 @@ def accepted(spec: ClusterSpec, out: Path, name: str, folder: Path) -> tuple[str
 
 
 def test_a_sealed_key_is_opened_once(sealed: ClusterSpec, tmp_path: Path) -> None:
-    """For a key made here, for a request, and for the operator that an export issues at need."""
     now = datetime.now(UTC)
     keys, person = asking(sealed)
     issue(sealed, IssueOptions("app", out=str(tmp_path / "app")), now, keys=keys)
@@ -151,7 +150,6 @@ def test_a_sealed_key_is_opened_once(sealed: ClusterSpec, tmp_path: Path) -> Non
 
 
 def test_a_wrong_passphrase_changes_nothing(sealed: ClusterSpec, tmp_path: Path) -> None:
-    """Told as what it is; so is that there is nobody to ask."""
     issue(sealed, IssueOptions("app"), datetime.now(UTC), keys=asking(sealed)[0])
     before = contents(tmp_path)
     for keys, said in (
@@ -168,7 +166,6 @@ def test_a_wrong_passphrase_changes_nothing(sealed: ClusterSpec, tmp_path: Path)
 def test_conflicting_files_are_refused_before_asking_for_the_passphrase(
     sealed: ClusterSpec, tmp_path: Path
 ) -> None:
-    """What can be seen without a signature is."""
     (tmp_path / "app.key").write_text("mine")
     keys, person = asking(sealed)
     with pytest.raises(Refused, match=r"app\.key: already exists and was not issued here"):
@@ -184,7 +181,6 @@ def revoking(spec: ClusterSpec, keys: Keyring | None, *, planned: bool = False) 
 
 
 def test_revoking_opens_the_key_once_and_a_plan_never(sealed: ClusterSpec) -> None:
-    """Two ports, two lists, one question."""
     one = issue(sealed, IssueOptions("app"), datetime.now(UTC), keys=asking(sealed)[0]).certificate
     planned = revoking(sealed, None, planned=True)
     keys, person = asking(sealed)
@@ -202,7 +198,6 @@ def test_revoking_opens_the_key_once_and_a_plan_never(sealed: ClusterSpec) -> No
 def test_certificate_files_include_the_intermediate_ca(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """In the files, and in what is given for a request; whom to trust is the root alone."""
     spec = replace(plain, pki=PkiSpec(peer_ca="same"))
     certs_init(spec, Store.beside(spec), Imports(f"{ca.chain},{ca.key}"), dry_run=False)
     stored(spec)
@@ -223,7 +218,6 @@ def test_certificate_files_include_the_intermediate_ca(
 def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path, *, outside: bool
 ) -> None:
-    """By the chain that it carries: `certs` finds nothing wrong with an application's certificate."""
     if outside:
         spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
     else:
@@ -243,7 +237,6 @@ def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
 def test_external_command_signs_an_application_certificate(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """It is told what for; the chain stands behind the leaf, and an export takes it again."""
     spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
     handed = issue(spec, IssueOptions("app", days=20, out=str(tmp_path / "app")), datetime.now(UTC))
     output = (tmp_path / "log").read_text().splitlines()[-1]
@@ -259,7 +252,6 @@ def test_external_command_signs_an_application_certificate(
 
 
 def test_a_command_that_fails_leaves_nothing(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
-    """Neither in the register nor in the folder; files in the way are seen before it is run."""
     spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
     before = contents(root(spec))
     log = (tmp_path / "log").read_text()
@@ -278,7 +270,6 @@ def test_a_command_that_fails_leaves_nothing(plain: ClusterSpec, ca: openssl.Mad
 def test_issue_waits_for_an_external_ca_to_sign_through_a_folder(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """A request and what to do with it; once answered it goes on. The second one is another."""
     spec = waiting(elsewhere(plain, ca), ca)
     folder = tmp_path / "requests"
     serials = []
@@ -319,7 +310,6 @@ def test_externally_signed_certificate_is_imported_only_once(
 def test_external_ca_cannot_sign_a_supplied_csr_or_a_revocation_list(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """Somebody's request, a list of what is revoked."""
     spec = waiting(elsewhere(plain, ca), ca)
     with pytest.raises(Refused):
         issuing(spec)
@@ -340,7 +330,6 @@ def test_external_ca_cannot_sign_a_supplied_csr_or_a_revocation_list(
 def test_revoke_with_an_external_ca_and_no_list_is_refused_early(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """By the inventory's file alone."""
     (script,) = openssl.command(ca, tmp_path)
     text = f"""
 cluster: demo
@@ -359,7 +348,6 @@ pki: {{peer_ca: same, external: {{trust: {ca.certificate.with_name("root.crt")},
 def test_only_the_issuing_cas_revocation_list_is_accepted(
     plain: ClusterSpec, ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """An intermediate's, which only leaves carry; not that of somebody of the same name under another root."""
     spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
     one = issuing(spec, out=str(tmp_path / "app")).certificate
     now, kept = datetime.now(UTC), held(spec)
@@ -378,7 +366,6 @@ def test_only_the_issuing_cas_revocation_list_is_accepted(
 
 
 def test_applications_of_old_cas_are_named(plain: ClusterSpec) -> None:
-    """The newest of each name that is neither expired nor revoked."""
     now, spec = datetime.now(UTC), stored(plain)
     assert holders(root(spec), held(spec), now) == ()
     issue(spec, IssueOptions("old", days=50), now)

@@ -57,7 +57,6 @@ def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
 
 
 def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
-    """It is shown, with who will sign; only a yes needs the identity, and without it nothing changes."""
     before, seen = sealed.shows(), list[Plan]()
     with pytest.raises(Declined):
         rotate(sealed.session(), Consent(seen.append, Asked(answer=False)), FORCED)
@@ -70,13 +69,11 @@ def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
 
 
 def test_a_dry_run_opens_no_key(sealed: Deployment) -> None:
-    """Neither of leaves, nor of CAs."""
     assert SAID in sealed.rotate(FORCED, dry_run=True).notes
     assert sealed.replace_ca(dry_run=True)
 
 
 def test_a_plan_that_was_agreed_to_is_signed_and_carried_out(sealed: Deployment, tmp_path: Path) -> None:
-    """With the key at hand everything is as without a seal."""
     (tmp_path / "kept.txt").rename(tmp_path / "away.txt")
     before = sealed.shows()
     sealed.rotate(FORCED)
@@ -88,7 +85,6 @@ def test_a_plan_that_was_agreed_to_is_signed_and_carried_out(sealed: Deployment,
 def test_a_list_is_signed_by_the_sealed_key_once_agreed_to(
     sealed: Deployment, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The plan needs no key; what the nodes get is signed by the CA, not by its placeholder."""
     skip_host_checks(monkeypatch)
     refuse_clients(monkeypatch, sealed)
     wanted = RevokeOptions(serial="abc")

@@ -57,7 +57,6 @@ def destroyed(opened: Any, consent: Consent) -> Plan:
 def test_store_of_a_cluster_on_other_nodes_is_refused_and_unchanged(
     spec: ClusterSpec, task: Callable[..., Plan]
 ) -> None:
-    """Neither is anything of theirs touched, nor does our token go when theirs is destroyed."""
     other, before = elsewhere(spec), held(spec).token
     hosts = [CannedHost(node.name, BLANK) for node in other.nodes]
     with pytest.raises(Refused, match="belongs to a cluster on n1"):
@@ -67,7 +66,6 @@ def test_store_of_a_cluster_on_other_nodes_is_refused_and_unchanged(
 
 
 def test_hosts_with_our_token_are_accepted_at_new_addresses(spec: ClusterSpec) -> None:
-    """Their addresses changed under them: they can still be stopped, and destroyed."""
     other = elsewhere(spec)
     config = UnitConfig(
         "/var/lib/etcd", "", "/etc/etcd", "etcdctl", "https://10.0.0.1:2379", held(spec).token
@@ -97,7 +95,6 @@ def test_destroy_on_blank_hosts_removes_the_clusters_record(spec: ClusterSpec) -
 
 
 def test_only_a_cluster_that_serves_is_remembered(tmp_path: Path) -> None:
-    """By its own answer: not while it is being installed, nor while nobody answers for it."""
     want = desired_cluster(tmp_path)
     spec = replace(want.cluster, source=tmp_path / "inventory.yaml")
     store = Store.beside(spec)

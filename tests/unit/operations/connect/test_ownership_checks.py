@@ -47,7 +47,6 @@ FOREIGN = command_result(f"{INSTALLED}\n@@end\n")
 def test_hosts_of_another_installation_are_refused(
     answer: Answer, says: str, way: str, partial: bool
 ) -> None:
-    """Every task is, one that only looks, too."""
     opened = fake_session(
         CannedHost("n1", {"observe": answer}), CannedHost("n2", {"observe": TimedOut("n2: late")})
     )
@@ -60,7 +59,6 @@ def test_hosts_of_another_installation_are_refused(
 
 @pytest.mark.parametrize("other", [member("demo"), BLANK])
 def test_foreign_host_is_skipped_by_partial_tasks_and_refused_by_others(other: Answer) -> None:
-    """A task that goes on without lost hosts goes on without it, and says why; any other names it."""
     mine, theirs = CannedHost("n1", {"observe": other}), CannedHost("n2", {"observe": FOREIGN})
     opened = refuse_others(fake_session(mine, theirs), looking("status"))
     assert set(opened.fleet.hosts) == {"n1"}
@@ -71,7 +69,6 @@ def test_foreign_host_is_skipped_by_partial_tasks_and_refused_by_others(other: A
 
 
 def test_silent_blank_or_unreadable_hosts_are_not_refused_as_foreign() -> None:
-    """No certificates here, a host that does not answer, a mark that cannot be read, a blank one."""
     torn = command_result("@@marker\n{}\n@@end\n")
     unhealthy = TimedOut("n2: late")
     hosts = [
@@ -83,7 +80,6 @@ def test_silent_blank_or_unreadable_hosts_are_not_refused_as_foreign() -> None:
 
 
 def test_other_etcd_with_different_unit_paths_and_ports_is_tolerated() -> None:
-    """Its unit, places and ports are others: both may run there."""
     beside = command_result(f"{INSTALLED}port=4001\nport=4002\n\n@@end\n")
     opened = fake_session(CannedHost("n1", {"observe": beside}))
     assert refuse_others(opened, Duties("deploy")) is opened

@@ -29,7 +29,6 @@ def hint_for(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = 
 
 
 def test_hint_for_a_lost_host_names_replace_node_or_remove_node(monkeypatch: pytest.MonkeyPatch) -> None:
-    """By the host that was named for it; else off the list. Where nothing can be signed nobody new comes."""
     four, three = inventory_of("n1", "n2", "n3", "n4"), inventory_of("n1", "n2", "n3")
     instead = "see that the host is up; if n3 is lost permanently, run `replace-node --name n3 --with n4`"
     off = "see that the host is up; if n3 is lost permanently, run `remove-node --name n3`"
@@ -40,7 +39,6 @@ def test_hint_for_a_lost_host_names_replace_node_or_remove_node(monkeypatch: pyt
 
 
 def test_no_removal_hint_for_a_new_cluster_or_a_host_key_error() -> None:
-    """A host that answers, or a cluster that is none yet."""
     fresh = {name: HostState(name) for name in ("n1", "n2")}
     assert hint_for(inventory_of("n1", "n2", "n3"), fresh) == "see that the host is up"
     key = HostKeyRefused("n3: unknown key", "`ssh-keyscan`")

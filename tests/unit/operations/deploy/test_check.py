@@ -14,7 +14,6 @@ from etcdctl_remote.remote.fleet import Fleet
 
 
 def test_risky_inventory_settings_are_warnings_not_failures(tmp_path: Path) -> None:
-    """A release that loses data, and whatever else a deploy's plan notes; it is a warning, and no failure."""
     text = "cluster: demo\nversion: 3.5.0\nnodes: {n1: 10.0.0.1}\n"
     cluster = reader.parse(text, tmp_path / "i.yaml")
     lost = {"n1": Unreachable("n1: no route to host")}

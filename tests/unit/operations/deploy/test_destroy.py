@@ -44,7 +44,6 @@ def gone(machine: Machine) -> bool:
 
 @pytest.mark.parametrize("size", [1, 3])
 def test_takes_everything_away_and_keeps_the_data(tmp_path: Path, size: int) -> None:
-    """Stopped, removed, the data aside on every host; the second plan is empty."""
     want = desired_cluster(tmp_path, size)
     world = deployed_world(want)
     todo = planned(want, world)
@@ -57,7 +56,6 @@ def test_takes_everything_away_and_keeps_the_data(tmp_path: Path, size: int) -> 
 
 
 def test_data_is_deleted_only_with_delete_data(tmp_path: Path) -> None:
-    """The note shouts."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     todo = planned(want, world, delete_data=True)
@@ -67,7 +65,6 @@ def test_data_is_deleted_only_with_delete_data(tmp_path: Path) -> None:
 
 
 def test_the_log_stays_and_the_plan_says_so(tmp_path: Path) -> None:
-    """Its file is named; where etcd logs to the journal there is nothing to say."""
     assert len(planned(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path))).notes) == 1
     want = desired_cluster(tmp_path, settings="log-outputs: /var/log/etcd/etcd.log")
     world = deployed_world(want)
@@ -78,7 +75,6 @@ def test_the_log_stays_and_the_plan_says_so(tmp_path: Path) -> None:
 
 
 def test_stops_everywhere_before_anything_is_taken(tmp_path: Path) -> None:
-    """A stage of their own, the leader after the others; the world refuses to take data from under a running member."""
     todo = planned(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path)))
     stopping, taking = todo.stages
     others = ("https://10.0.0.2:2380", "https://10.0.0.3:2380")
@@ -87,7 +83,6 @@ def test_stops_everywhere_before_anything_is_taken(tmp_path: Path) -> None:
 
 
 def test_marker_identity_file_and_unit_are_removed_last(tmp_path: Path) -> None:
-    """Data first, the unit with the cluster's token at the very end."""
     todo = planned(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path)))
     mine = [step for step in todo.stages[-1].steps if step.host == "n2"]
     assert isinstance(mine[0], MoveAside)
@@ -98,7 +93,6 @@ def test_marker_identity_file_and_unit_are_removed_last(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("lost", ["nothing", "marker", "identity"])
 def test_data_is_moved_aside_with_the_identity_of_its_member(tmp_path: Path, lost: str) -> None:
-    """Either of the two says it: the marker, which may come from the member's log, or the identity file."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe(installed(want.cluster))
     whole = now.hosts["n2"]
@@ -115,7 +109,6 @@ def test_data_is_moved_aside_with_the_identity_of_its_member(tmp_path: Path, los
 def test_interrupted_after_every_step_the_rest_is_planned(
     tmp_path: Path, delete_data: bool, torn: int
 ) -> None:
-    """Killed at any step, in the middle of a removal too, the next run takes the rest away."""
     want = desired_cluster(tmp_path)
     total = planned(want, deployed_world(want), delete_data=delete_data).changes
     for cut in range(total):
@@ -132,7 +125,6 @@ def test_interrupted_after_every_step_the_rest_is_planned(
 
 
 def test_data_survives_every_interruption(tmp_path: Path) -> None:
-    """Without consent to delete, what was acknowledged is on every host's disk at any moment."""
     want = desired_cluster(tmp_path)
     for cut in range(planned(want, deployed_world(want)).changes):
         world = deployed_world(want)
@@ -159,7 +151,6 @@ def test_takes_down_a_deploy_that_was_cut_off(tmp_path: Path) -> None:
 
 
 def test_deploys_again_afterwards(tmp_path: Path) -> None:
-    """What is left does not stand in the way of a new cluster on the same hosts."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     run(planned(want, world), world)
@@ -173,7 +164,6 @@ def test_deploys_again_afterwards(tmp_path: Path) -> None:
 
 
 def test_another_clusters_hosts_are_refused(tmp_path: Path) -> None:
-    """All of them are named, and nothing is planned."""
     with pytest.raises(Refused) as caught:
         planned(desired_cluster(tmp_path), foreign_world(tmp_path))
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
@@ -181,7 +171,6 @@ def test_another_clusters_hosts_are_refused(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("running", [True, False])
 def test_destroy_is_refused_if_one_host_has_a_foreign_etcd(tmp_path: Path, running: bool) -> None:
-    """An etcd somebody set up by hand, running or not, is not ours to stop."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.machines["n2"] = Machine("n2", world.machines["n2"].peer, log=["theirs"], running=running)
@@ -191,7 +180,6 @@ def test_destroy_is_refused_if_one_host_has_a_foreign_etcd(tmp_path: Path, runni
 
 
 def test_host_that_was_never_deployed_to_is_left_alone(tmp_path: Path) -> None:
-    """It was never deployed to: no step names it, whatever release directories it has."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.machines["n3"] = Machine("n3", world.machines["n3"].peer, releases={"3.6.14"})
@@ -224,7 +212,6 @@ def test_data_without_a_unit_is_refused(tmp_path: Path) -> None:
 @pytest.mark.parametrize("delete_data", [False, True])
 @pytest.mark.parametrize("data", [Data.OTHER, Data.UNKNOWN])
 def test_foreign_files_in_the_data_directory_stay(tmp_path: Path, delete_data: bool, data: Data) -> None:
-    """Our host, but not our files: neither moved nor deleted, and said so."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop("n2")
@@ -238,7 +225,6 @@ def test_foreign_files_in_the_data_directory_stay(tmp_path: Path, delete_data: b
 
 
 def test_database_without_a_wal_is_moved_aside_only_under_our_unit(tmp_path: Path) -> None:
-    """There it is moved aside; the cluster's name on the host is not enough."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop("n2")
@@ -255,7 +241,6 @@ def test_database_without_a_wal_is_moved_aside_only_under_our_unit(tmp_path: Pat
 
 
 def test_separate_wal_directory_is_moved_aside_with_the_data(tmp_path: Path) -> None:
-    """Both or neither."""
     want = desired_cluster(tmp_path)
     cluster = replace(want.cluster, paths=replace(want.cluster.paths, wal="/wal"))
     now = deployed_world(want).observe(installed(cluster))
@@ -289,7 +274,6 @@ def test_destroy_is_refused_if_inventory_paths_differ_from_the_hosts(tmp_path: P
 
 
 def test_destroy_fails_if_a_host_is_unreachable(tmp_path: Path) -> None:
-    """It is never counted as destroyed."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe(installed(want.cluster))
     left = {name: host for name, host in now.hosts.items() if name != "n3"}
@@ -305,7 +289,6 @@ def test_destroy_fails_if_a_host_is_unreachable(tmp_path: Path) -> None:
 
 
 def test_operators_files_beside_ours_stay(tmp_path: Path) -> None:
-    """Drop-ins and notes are in no removal."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     kept = ("/etc/etcd/notes", "/etc/systemd/system/etcd.service.d/mine.conf")
@@ -316,7 +299,6 @@ def test_operators_files_beside_ours_stay(tmp_path: Path) -> None:
 
 
 def test_plan_warns_if_a_running_members_data_is_already_gone(tmp_path: Path) -> None:
-    """Its member still runs on it: whoever types the cluster's name knows that nothing of it is kept."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe(installed(want.cluster))
     hollow = replace(now.hosts["n2"], data=Data.EMPTY)

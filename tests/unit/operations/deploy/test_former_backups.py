@@ -13,7 +13,6 @@ from tests.unit.backups.manifests import manifest, store
 
 
 def test_status_of_blank_hosts_points_to_existing_backups_first(tmp_path: Path) -> None:
-    """`deploy` is not the first thing that is advised; no store elsewhere is asked, and a silent one is passed over."""
     blank = CannedHost("n1", {"observe": command_result("\n@@data\nabsent\n@@end\n")})
     places = ("s3://bucket/etcd", str(tmp_path / "not mounted/backups"), str(tmp_path / "backups"))
     spec = replace(cluster_spec(1), backup=BackupSpec(to=places))

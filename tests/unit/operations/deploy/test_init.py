@@ -20,7 +20,6 @@ def write(path: Path) -> Path:
 
 
 def test_init_does_not_overwrite_an_existing_file(tmp_path: Path) -> None:
-    """It is somebody's inventory."""
     path = write(tmp_path / "inventory.yaml")
     path.write_text("mine")
     with pytest.raises(UsageError, match="already exists"):
@@ -78,7 +77,6 @@ def test_a_full_disk_leaves_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 
 def test_missing_folder_is_a_usage_error(tmp_path: Path) -> None:
-    """One line, exit 2, and what helps."""
     done = run("init", "-i", "sub dir/b.yaml", *WORDS, folder=tmp_path)
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.splitlines() == [

@@ -20,7 +20,6 @@ from tests.unit.operations.plan_steps import restart_order
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
 def test_every_member_restarts_once_and_the_leader_last(tmp_path: Path, size: int) -> None:
-    """Each once, and of three or more never more than one is away."""
     want = desired_cluster(tmp_path, size)
     world = deployed_world(want)
     world.forget()
@@ -35,7 +34,6 @@ def test_every_member_restarts_once_and_the_leader_last(tmp_path: Path, size: in
 
 
 def test_a_leader_that_cannot_hand_over_is_not_restarted(tmp_path: Path) -> None:
-    """The others have restarted by then; it leads and serves on, and what etcd said is told."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     before = {name: machine.starts for name, machine in world.machines.items()}
@@ -47,7 +45,6 @@ def test_a_leader_that_cannot_hand_over_is_not_restarted(tmp_path: Path) -> None
 
 
 def test_only_the_named_members_restart(tmp_path: Path) -> None:
-    """In the order that does least harm, not in the one they are given in."""
     want = desired_cluster(tmp_path, 5)
     assert restart_order(plan(want, deployed_world(want).observe(), ("n4", "n2"))) == ["n2", "n4"]
 
@@ -56,7 +53,6 @@ def test_only_the_named_members_restart(tmp_path: Path) -> None:
     ("size", "found"), [(1, (Risk.OUTAGE,)), (2, (Risk.OUTAGE,)), (3, (Risk.SPARE,)), (5, ())]
 )
 def test_restart_risks_depend_on_the_cluster_size(tmp_path: Path, size: int, found: tuple[Risk, ...]) -> None:
-    """One or two members have none to spare, three just one."""
     want = desired_cluster(tmp_path, size)
     assert risks(plan(want, deployed_world(want).observe(), ())) == found
 
@@ -75,7 +71,6 @@ def changed(now: ClusterState, node: str, **what: Any) -> ClusterState:
 def test_restart_refuses_members_that_would_not_start_again(
     tmp_path: Path, what: dict[str, Any], said: str
 ) -> None:
-    """All of them are named, and nothing is planned."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     for node in ("n1", "n3"):
@@ -87,7 +82,6 @@ def test_restart_refuses_members_that_would_not_start_again(
 
 
 def test_restart_refuses_a_stopped_member_and_advises_start(tmp_path: Path) -> None:
-    """It is said, and nothing is touched."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.machines["n2"].running = False
@@ -112,7 +106,6 @@ def test_restart_is_refused_when_stopped_members_prevent_a_quorum(tmp_path: Path
 
 
 def test_restart_stops_when_another_member_goes_down_after_planning(tmp_path: Path) -> None:
-    """The plan was made of three members that serve; one is gone when its first turn comes."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     todo = plan(want, world.observe(), ())
@@ -127,7 +120,6 @@ def test_restart_stops_when_another_member_goes_down_after_planning(tmp_path: Pa
 
 
 def test_killed_after_each_step_the_next_run_begins_again(tmp_path: Path) -> None:
-    """It restarts every member once, whatever the killed run did, and never more than one is away."""
     want = desired_cluster(tmp_path)
     for cut in range(plan(want, deployed_world(want).observe(), ()).changes):
         world = deployed_world(want)

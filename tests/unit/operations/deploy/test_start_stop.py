@@ -43,7 +43,6 @@ def hosts(todo: Plan) -> list[str]:
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
 def test_stop_and_start_keep_the_data_and_are_idempotent(tmp_path: Path, size: int) -> None:
-    """All down, all up, nothing lost; done twice each is nothing to do."""
     want = desired_cluster(tmp_path, size)
     world = deployed_world(want)
     todo = stopping(want, world)
@@ -58,7 +57,6 @@ def test_stop_and_start_keep_the_data_and_are_idempotent(tmp_path: Path, size: i
 
 
 def test_interrupted_anywhere_the_rest_is_planned(tmp_path: Path) -> None:
-    """A kill after any step of either, then again."""
     want = desired_cluster(tmp_path)
     for cut in range(3):
         world = deployed_world(want)
@@ -113,7 +111,6 @@ def test_stop_is_refused_if_data_disappears_during_the_confirmation(tmp_path: Pa
 
 
 def test_only_stopped_members_are_started(tmp_path: Path) -> None:
-    """A running member is left alone."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop("n2")
@@ -164,7 +161,6 @@ def test_stopped_member_is_started_when_the_cluster_has_a_quorum(tmp_path: Path)
 
 
 def test_start_skips_a_foreign_host_and_is_marked_incomplete(tmp_path: Path) -> None:
-    """The others are started, and the run is not taken for a whole one."""
     want, world = growing_cluster(tmp_path, 3, 3)
     world.stop("n1")
     now = seen(want, world)
@@ -196,7 +192,6 @@ def test_a_member_without_its_data_is_not_started(tmp_path: Path) -> None:
 
 
 def test_a_foreign_data_directory_is_not_started(tmp_path: Path) -> None:
-    """Files that are not etcd's."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     run(stopping(want, world), world)
@@ -205,7 +200,6 @@ def test_a_foreign_data_directory_is_not_started(tmp_path: Path) -> None:
 
 
 def test_fresh_hosts_are_refused(tmp_path: Path) -> None:
-    """There is nothing to start; the way out is deploy."""
     want = desired_cluster(tmp_path)
     with pytest.raises(Refused) as caught:
         starting(want, blank_world(want))
@@ -226,7 +220,6 @@ def test_another_clusters_members_are_not_touched(tmp_path: Path, planner: objec
 
 
 def test_an_etcd_set_up_by_hand_is_not_touched(tmp_path: Path) -> None:
-    """Running, it refuses the stop of all; stopped, it is left out of the start."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     theirs = Machine("n2", world.machines["n2"].peer, log=["theirs"], running=True)
@@ -255,7 +248,6 @@ def test_member_waiting_in_its_first_start_can_be_stopped(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("planner", [plan_start, plan_stop])
 def test_planning_fails_if_no_host_is_reachable(tmp_path: Path, planner: object) -> None:
-    """Nothing is known of it, so nothing is planned."""
     want = desired_cluster(tmp_path)
     now = seen(want, deployed_world(want))
     with pytest.raises(Unreachable) as caught:
@@ -264,7 +256,6 @@ def test_planning_fails_if_no_host_is_reachable(tmp_path: Path, planner: object)
 
 
 def test_an_unreachable_host_does_not_prevent_a_start(tmp_path: Path) -> None:
-    """Two of three are a quorum: they are started, and the third is named."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop_all()
@@ -280,7 +271,6 @@ def test_an_unreachable_host_does_not_prevent_a_start(tmp_path: Path) -> None:
 
 
 def test_a_running_member_whose_data_was_removed_is_named(tmp_path: Path) -> None:
-    """It runs, so nothing is left to start; whoever asks is told all the same."""
     want = desired_cluster(tmp_path)
     now = seen(want, deployed_world(want))
     hollow = replace(now.hosts["n1"], data=Data.ABSENT)
@@ -315,7 +305,6 @@ def test_a_running_member_without_its_data_still_votes(tmp_path: Path) -> None:
 
 
 def test_start_is_incomplete_if_a_running_member_is_unhealthy(tmp_path: Path) -> None:
-    """There is nobody to start: the way out is named, and the task has failed."""
     want = desired_cluster(tmp_path)
     now = seen(want, deployed_world(want))
     hangs = replace(now.hosts["n3"], endpoint=None, members=None, listed_by=None)
@@ -328,7 +317,6 @@ def test_start_is_incomplete_if_a_running_member_is_unhealthy(tmp_path: Path) ->
 
 @pytest.mark.parametrize("wal", [Data.ABSENT, Data.EMPTY, Data.OTHER])
 def test_member_without_its_wal_is_not_started(tmp_path: Path, wal: Data) -> None:
-    """A log on a disk of its own is the member's data too."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop_all()
@@ -342,7 +330,6 @@ def test_member_without_its_wal_is_not_started(tmp_path: Path, wal: Data) -> Non
 
 
 def test_start_skips_blank_masked_or_unknown_hosts(tmp_path: Path) -> None:
-    """A blank host that the others know is to be replaced; an unknown one is nobody's to guess."""
     lost = "/var/lib/etcd does not exist, but it is in the member list: run `replace-node --name n2`"
     want = desired_cluster(tmp_path)
     now = seen(want, deployed_world(want))
@@ -366,7 +353,6 @@ def test_start_skips_blank_masked_or_unknown_hosts(tmp_path: Path) -> None:
 
 
 def test_start_is_refused_with_too_few_members_for_a_quorum(tmp_path: Path) -> None:
-    """One of three cannot elect: saying so beats waiting for what cannot come."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop_all()

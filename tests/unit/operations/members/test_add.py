@@ -42,7 +42,6 @@ def settled(want: DesiredState, world: MembershipWorld) -> None:
 
 @pytest.mark.parametrize(("start", "end"), [(1, 2), (1, 3), (3, 5), (2, 3)])
 def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, end: int) -> None:
-    """Learners first, at most one at a time; no process of another member is touched."""
     want, world = growing_cluster(tmp_path, start, end)
     before = {name: machine.starts for name, machine in world.machines.items() if machine.running}
     todo = plan(want, world.observe(), [f"n{i}" for i in range(start + 1, end + 1)])
@@ -55,7 +54,6 @@ def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, en
 
 @pytest.mark.parametrize(("start", "end"), [(1, 3), (3, 5)])
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int, end: int) -> None:
-    """From what is seen alone: an added member that was never started is found and gone on with."""
     want, world = growing_cluster(tmp_path, start, end)
     total = plan(want, world.observe(), missing(want, world.observe())).changes
     for cut in range(total):
@@ -92,7 +90,6 @@ def test_a_voter_that_was_added_by_hand_is_started(tmp_path: Path) -> None:
 
 
 def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
-    """It was a learner and had data once: what its leader counts on is gone, so it gets another id."""
     want, world = growing_cluster(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
     run(
@@ -112,7 +109,6 @@ def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
 
 
 def test_deploy_refuses_new_nodes_and_advises_add_node(tmp_path: Path) -> None:
-    """With the task that resolves it; the order of the inventory alone is no change."""
     want, world = growing_cluster(tmp_path, 3, 5)
     with pytest.raises(Refused) as caught:
         planner.plan(want, world.observe())
@@ -123,7 +119,6 @@ def test_deploy_refuses_new_nodes_and_advises_add_node(tmp_path: Path) -> None:
 
 
 def test_host_with_existing_data_cannot_be_added(tmp_path: Path) -> None:
-    """Its data is of a member that was removed, or of nobody knows which cluster."""
     want, world = growing_cluster(tmp_path, 3, 4)
     add(want, world)
     del world.roster[world.who["n4"]]
@@ -143,7 +138,6 @@ def test_the_address_of_another_member_is_refused(tmp_path: Path) -> None:
 
 
 def test_add_stops_if_data_appears_on_the_host_after_planning(tmp_path: Path) -> None:
-    """Nothing is added where the data directory is not proven empty right before."""
     want, world = growing_cluster(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
     world.machines["n4"].log = ["somebody's"]
@@ -162,7 +156,6 @@ def test_add_is_refused_while_another_learner_exists(tmp_path: Path) -> None:
 
 
 def test_unknown_names_change_nothing(tmp_path: Path) -> None:
-    """A name that the inventory does not have is wrong usage."""
     path = tmp_path / "inventory.yaml"
     path.write_text(INVENTORY.format(nodes="n2: 10.0.0.2", settings=""))
     with pytest.raises(UsageError, match=r"n9: not in inventory\.yaml; nothing was changed"):
@@ -190,7 +183,6 @@ def test_a_learner_without_identity_gets_it_only_from_its_own_log(tmp_path: Path
 
 
 def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
-    """How far, how fast, and how long yet."""
     want, world = growing_cluster(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
     run(
@@ -269,7 +261,6 @@ def test_older_releases_need_every_voter_healthy_to_add_a_member(
 
 
 def test_unreachable_new_node_is_reported_as_left_out(tmp_path: Path) -> None:
-    """A host that is down is not passed over in silence; a member that is down is no matter of this task."""
     want, world = growing_cluster(tmp_path, 3, 5)
     now = world.observe()
     gone = {"n3": "n3: timed out", "n5": "n5: no route to host"}

@@ -90,7 +90,6 @@ TASKS: list[tuple[str, Callable[..., Plan], tuple[str, ...]]] = [
 def test_an_edit_that_cannot_be_made_is_refused_first(
     make_deployment: Callable[..., Deployment], text: str, task: Callable[..., Plan], words: tuple[str, ...]
 ) -> None:
-    """Not once the member is gone."""
     deployment = make_deployment()
     deployment.cluster.source.write_text(text)
     done = len(deployment.world.done)
@@ -101,7 +100,6 @@ def test_an_edit_that_cannot_be_made_is_refused_first(
 
 
 def test_a_node_that_is_no_member_leaves_the_inventory_only_if_agreed_to(tmp_path: Path) -> None:
-    """There is no step to agree to, but the edit."""
     want = desired_cluster(tmp_path)
     want.cluster.source.write_text(THREE_NODES)
     world = membership_world(desired_cluster(tmp_path, 2), [want])
@@ -115,7 +113,6 @@ def test_a_node_that_is_no_member_leaves_the_inventory_only_if_agreed_to(tmp_pat
 
 
 def test_a_member_that_is_gone_leaves_the_inventory(tmp_path: Path) -> None:
-    """Once a majority says so; the comments of the others stay."""
     want = desired_cluster(tmp_path)
     want.cluster.source.write_text(THREE_NODES)
     world = membership_world(want)
@@ -145,7 +142,6 @@ def test_removed_nodes_certificates_are_dropped_from_the_store(
 
 
 def test_remove_node_checks_peer_links_while_planning(tmp_path: Path) -> None:
-    """What the gate will see, the plan can show."""
     want = desired_cluster(tmp_path, 5)
     want.cluster.source.write_text(THREE_NODES + "  n4: 10.0.0.4\n  n5: 10.0.0.5\n")
     world = membership_world(want)
@@ -155,7 +151,6 @@ def test_remove_node_checks_peer_links_while_planning(tmp_path: Path) -> None:
 
 
 def test_node_stays_in_the_inventory_while_a_member_has_its_name(tmp_path: Path) -> None:
-    """At another address, under the same name."""
     want = desired_cluster(tmp_path)
     want.cluster.source.write_text(THREE_NODES)
     world = membership_world(desired_cluster(tmp_path, 2), [want])

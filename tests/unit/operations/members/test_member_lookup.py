@@ -46,7 +46,6 @@ def rebuilt(tmp_path: Path) -> tuple[DesiredState, MembershipWorld]:
 
 
 def test_replacing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path: Path) -> None:
-    """The dead member of its name goes: there are five voters again, not six."""
     want, world = rebuilt(tmp_path)
     run(plan_replacement(want, world.observe(), "n5", ""), world)
     assert sorted(e.name for e in world.roster.values()) == ["n1", "n2", "n3", "n4", "n5"]
@@ -55,7 +54,6 @@ def test_replacing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path
 
 
 def test_removing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path: Path) -> None:
-    """The dead member of its name goes from the list, too; until then nothing lets it out of the inventory."""
     want, world = rebuilt(tmp_path)
     now, node = world.observe(), want.cluster.node("n5")
     reason = membership.confirmed(now, partial(listed_as, want.cluster, now, node), but="n5")
@@ -67,7 +65,6 @@ def test_removing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path:
 
 
 def test_adding_a_host_rebuilt_at_a_new_address_is_refused(tmp_path: Path) -> None:
-    """A voter more would be one that can never answer."""
     want, world = rebuilt(tmp_path)
     now = world.observe()
     assert missing(want, now) == []
@@ -77,7 +74,6 @@ def test_adding_a_host_rebuilt_at_a_new_address_is_refused(tmp_path: Path) -> No
 
 
 def test_unreachable_renamed_node_is_refused_as_ambiguous(tmp_path: Path) -> None:
-    """Nobody can tell which member it was: one of those of no node, perhaps."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.stop("n3")
@@ -106,7 +102,6 @@ def test_node_with_a_copy_of_another_members_disk_is_refused(tmp_path: Path) -> 
 
 
 def test_matching_member_id_with_another_name_and_address_is_refused(tmp_path: Path) -> None:
-    """A host that reports the id of a member of another name at another address."""
     want = desired_cluster(tmp_path)
     now = membership_world(want).observe()
     cluster = named(want.cluster, "n3", name="db3", address="10.0.0.33")
@@ -120,7 +115,6 @@ def test_matching_member_id_with_another_name_and_address_is_refused(tmp_path: P
 
 
 def test_second_member_with_a_nodes_name_must_be_removed_by_id_first(tmp_path: Path) -> None:
-    """A ghost that bears a node's name: nobody is removed by that name."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380")

@@ -47,7 +47,6 @@ def test_readdress_refuses_learners_non_members_and_taken_addresses(tmp_path: Pa
 def test_bad_input_is_refused_before_any_host_is_contacted(
     tmp_path: Path, name: str, address: str, said: str
 ) -> None:
-    """Exit 2, nothing changed."""
     text = (
         'cluster: demo\nversion: "3.6.14"\nnodes:\n  n2: 10.0.0.2\n  n3: 10.0.0.3\n'
         "  ported: {host: h, interface: eth0}\n  behind: {host: g, address: 10.0.0.5, advertise: 192.0.2.5}\n"

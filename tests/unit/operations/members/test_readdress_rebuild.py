@@ -25,7 +25,6 @@ from tests.simulation.machine import DATA, Machine
 def test_readdress_of_all_members_keeps_every_acknowledged_write(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """And all serve where the inventory has them."""
     found = moved_deployment(tmp_path, monkeypatch)
     assert not found.world.has_quorum()
     readdress(found, tmp_path)
@@ -44,7 +43,6 @@ def test_readdress_of_all_members_keeps_every_acknowledged_write(
 def test_readdress_killed_after_any_step_is_finished_by_a_rerun(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, blank: bool, every: int
 ) -> None:
-    """The same words again end it; what was written in between is kept, and so is who has no data yet."""
     found = moved_deployment(tmp_path, monkeypatch)
     if blank:
         found.world.stop("n3")
@@ -109,7 +107,6 @@ def test_outdated_unit_does_not_make_a_minority_count_as_a_quorum(
 def test_rerun_after_a_kill_at_the_very_end_restarts_no_member(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, hours: int
 ) -> None:
-    """All serve: the next run notes that it is done, however late; no member is stopped."""
     found = moved_deployment(tmp_path, monkeypatch)
     readdress(found, tmp_path)
     began, path = datetime.now(UTC) - timedelta(hours=hours), found.cluster.paths.restore_note
@@ -125,7 +122,6 @@ def test_rerun_after_a_kill_at_the_very_end_restarts_no_member(
 def test_stopped_members_are_advised_start_before_readdress(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Started where they were they keep their ids; once that was in vain, the move that makes them anew is named."""
     found = moved_deployment(tmp_path, monkeypatch)
     found.world.stop_all()
     want = DesiredState(found.cluster, proven_session(found).certs.prepare(), {})

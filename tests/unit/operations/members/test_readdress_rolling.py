@@ -58,7 +58,6 @@ ALL = {"n1": "10.1.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"}
 def test_each_moving_member_is_updated_in_the_list_and_then_restarted(
     tmp_path: Path, moving: dict[str, str]
 ) -> None:
-    """Only who moves restarts, the leader last, and there is a quorum all the time."""
     want, world = begun(tmp_path, **moving)
     todo = plan(want, world.observe())
     turns = [host for what, host in moves_and_restarts(todo) if what == "RestartEtcd"]
@@ -75,7 +74,6 @@ def test_each_moving_member_is_updated_in_the_list_and_then_restarted(
 
 @pytest.mark.parametrize("moving", [{"n3": "10.1.0.3"}, ALL])
 def test_blank_host_must_be_replaced_before_members_move(tmp_path: Path, moving: dict[str, str]) -> None:
-    """The others list its member where it was: it is replaced, and never started as that one; then all go on."""
     want, world = begun(tmp_path, **moving)
     lose_data(world, "n3", all_of_it=True)
     world.machines["n3"].peer = want.cluster.peer_url(want.cluster.node("n3"))
@@ -92,7 +90,6 @@ def test_blank_host_must_be_replaced_before_members_move(tmp_path: Path, moving:
 
 
 def test_member_moves_from_an_ip_address_to_a_dns_name_and_back(tmp_path: Path) -> None:
-    """What others dial may be either."""
     plain, world = begun(tmp_path, n3="10.0.0.3")
     node = replace(plain.cluster.node("n3"), advertise="n3.example.net")
     dialled = replace(plain, cluster=replace(plain.cluster, nodes=(*plain.cluster.nodes[:2], node)))
@@ -103,7 +100,6 @@ def test_member_moves_from_an_ip_address_to_a_dns_name_and_back(tmp_path: Path) 
 
 
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
-    """Also between the list and the restart; nothing acknowledged is lost."""
     want, world = begun(tmp_path, **ALL)
     for cut in range(plan(want, world.observe()).changes):
         want, world = begun(tmp_path, **ALL)
@@ -130,7 +126,6 @@ def test_two_members_can_swap_addresses(tmp_path: Path) -> None:
 
 
 def test_deploy_advises_readdress_before_adding_nodes(tmp_path: Path) -> None:
-    """Also of a trial on one machine that is to become three: who is to join is spoken of once it has moved."""
     want, world = begun(tmp_path, 1, n1="10.1.0.1")
     three = desired_cluster(tmp_path, 3)
     nodes = (*want.cluster.nodes, *three.cluster.nodes[1:])
@@ -145,14 +140,12 @@ def test_deploy_advises_readdress_before_adding_nodes(tmp_path: Path) -> None:
 
 
 def test_loopback_error_in_the_inventory_advises_readdress(tmp_path: Path) -> None:
-    """Whoever adds nodes to a trial on one machine reads this first."""
     text = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1, n2: 10.0.0.2}\n'
     with pytest.raises(UsageError, match="To move a member that is already running, use `readdress`"):
         reader.parse(text, tmp_path / "inventory.yaml")
 
 
 def test_without_a_quorum_deploy_start_and_recover_advise_readdress(tmp_path: Path) -> None:
-    """The old addresses are gone: no task sends to another, and none begins anew at the new ones."""
     want, world = begun(tmp_path, **ALL)
     now = world.observe()
     hosts = {
@@ -173,7 +166,6 @@ def test_without_a_quorum_deploy_start_and_recover_advise_readdress(tmp_path: Pa
 
 
 def test_address_that_the_hosts_certificate_does_not_name_is_refused(tmp_path: Path) -> None:
-    """Who stays where it is, while another moves, is there by its present certificate."""
     want, world = begun(tmp_path, n1="10.1.0.1", n2="10.1.0.2")
     there = staying(want.cluster, world.observe(), "n2", want.generation)
     assert there.node("n2").bind == "10.0.0.2"
@@ -190,7 +182,6 @@ def test_address_that_the_hosts_certificate_does_not_name_is_refused(tmp_path: P
 def test_readdress_advises_replace_node_for_a_blank_host(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
-    """Before anything else is said of a blank machine, whoever was to move."""
     monkeypatch.setattr(readdress_rolling, "source_addresses", lambda *given: {})
     want, world = begun(tmp_path, **ALL)
     shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
@@ -206,7 +197,6 @@ def test_readdress_advises_replace_node_for_a_blank_host(
 def test_certificates_name_the_old_address_until_all_is_done(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Whoever dials a member before it restarts finds it by them; at the end they name the new one only."""
     for place, name in (
         (apply, "_refuse_unready"),
         (apply, "refuse_rejected_leaves"),

@@ -49,7 +49,6 @@ def settled(want: DesiredState, world: MembershipWorld, name: str) -> None:
 def test_any_member_can_be_removed_without_restarting_the_others(
     tmp_path: Path, size: int, name: str, leader: str
 ) -> None:
-    """Also the first of the inventory, also the leader; no process of another one is touched."""
     want = desired_cluster(tmp_path, size)
     world = membership_world(want)
     world.leader = leader
@@ -62,7 +61,6 @@ def test_any_member_can_be_removed_without_restarting_the_others(
 
 @pytest.mark.parametrize("leader", ["n1", "n3"])
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: str) -> None:
-    """The host is touched only once a majority has confirmed that it is off the list."""
     want = desired_cluster(tmp_path)
     total = plan_removal(want, membership_world(want).observe(), "n1").changes
     for cut in range(total):
@@ -77,7 +75,6 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: st
 
 
 def test_member_whose_advertise_name_was_edited_can_be_removed(tmp_path: Path) -> None:
-    """`advertise` was edited: it moves (`test_readdress_rolling`), or goes as any other."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     node = replace(want.cluster.node("n3"), advertise="n3.example.net")
@@ -90,7 +87,6 @@ def test_member_whose_advertise_name_was_edited_can_be_removed(tmp_path: Path) -
 
 
 def test_unreachable_member_is_removed_without_touching_its_host(tmp_path: Path) -> None:
-    """Its host is out of reach: it leaves the list, and nothing is tried on it."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.stop("n3")
@@ -107,7 +103,6 @@ def test_unreachable_member_is_removed_without_touching_its_host(tmp_path: Path)
 
 
 def test_member_is_matched_by_its_whole_address_not_a_prefix(tmp_path: Path) -> None:
-    """Of 10.0.0.2, .21 and .22 exactly the one that is meant goes."""
     text = (
         'cluster: demo\nversion: "3.6.14"\nnodes: {a: 10.0.0.21, b: 10.0.0.2, c: 10.0.0.22, d: 10.0.0.212}\n'
     )
@@ -125,7 +120,6 @@ def test_member_is_matched_by_its_whole_address_not_a_prefix(tmp_path: Path) -> 
 
 
 def test_last_voter_cannot_be_removed(tmp_path: Path) -> None:
-    """A cluster cannot be without a member."""
     want = desired_cluster(tmp_path, 1)
     world = membership_world(want)
     with pytest.raises(UsageError, match="n1 is the only voter"):
@@ -136,7 +130,6 @@ def test_last_voter_cannot_be_removed(tmp_path: Path) -> None:
 def test_removal_that_leaves_no_spare_member_is_flagged_as_a_risk(
     tmp_path: Path, size: int, named: bool
 ) -> None:
-    """From two or three: then nobody more may fail; from four or five one more may."""
     want = desired_cluster(tmp_path, size)
     found = risks(plan_removal(want, membership_world(want).observe(), "n2"))
     assert (Risk.THIN in found) == named
@@ -155,7 +148,6 @@ def test_a_removal_that_costs_the_quorum_is_refused(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("name", ["old", "77"])
 def test_member_missing_from_the_inventory_is_removed_by_name_or_id(tmp_path: Path, name: str) -> None:
-    """Nobody knows its host; the list is all there is of it."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.roster[0x77] = MemberEntry(0x77, "old", "https://10.9.9.9:2380")
@@ -165,7 +157,6 @@ def test_member_missing_from_the_inventory_is_removed_by_name_or_id(tmp_path: Pa
 
 
 def test_ambiguous_or_unknown_member_names_are_refused(tmp_path: Path) -> None:
-    """Nor is a node's own member taken for a ghost."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     for id in (0x77, 0x78):
@@ -180,7 +171,6 @@ def test_ambiguous_or_unknown_member_names_are_refused(tmp_path: Path) -> None:
 
 
 def test_without_a_quorum_nothing_is_planned(tmp_path: Path) -> None:
-    """Nobody can be sure of the list."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.stop("n1")
@@ -193,7 +183,6 @@ def test_without_a_quorum_nothing_is_planned(tmp_path: Path) -> None:
 
 
 def test_move_leader_transfers_to_the_named_member_or_a_follower(tmp_path: Path) -> None:
-    """To the one that is named, or to a follower; not to itself."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.leader = "n1"
@@ -215,7 +204,6 @@ def test_move_leader_transfers_to_the_named_member_or_a_follower(tmp_path: Path)
 
 @pytest.mark.parametrize("ill", [{"halting": "reboot at noon"}, {"packaging": "dpkg"}])
 def test_leadership_is_not_moved_to_a_host_about_to_go_down(tmp_path: Path, ill: dict[str, str]) -> None:
-    """Neither by name nor by choice; nor where that is seen only once the gate is asked."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.leader = "n1"
@@ -234,7 +222,6 @@ def test_leadership_is_not_moved_to_a_host_about_to_go_down(tmp_path: Path, ill:
 
 
 def test_move_leader_waits_for_a_host_that_just_booted(tmp_path: Path) -> None:
-    """As in every other task; but a follower that need not be waited for is chosen first."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.leader = "n1"
@@ -255,7 +242,6 @@ def test_move_leader_waits_for_a_host_that_just_booted(tmp_path: Path) -> None:
 
 
 def test_only_learners_are_promoted(tmp_path: Path) -> None:
-    """A voter is one already; a stranger has to be added first."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     assert "n2 is already a voter" in promote.plan(want.cluster, world.observe(), "n2").notes
@@ -270,7 +256,6 @@ def test_only_learners_are_promoted(tmp_path: Path) -> None:
 
 
 def test_promote_skips_an_unreachable_host_and_updates_it_later(tmp_path: Path) -> None:
-    """The promotion goes on without it, and says so; the same task writes what was left out, once it is back."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.roster[world.who["n3"]].learner = True
@@ -293,7 +278,6 @@ def test_promote_skips_an_unreachable_host_and_updates_it_later(tmp_path: Path) 
 
 
 def test_every_member_is_listed_with_what_to_do(tmp_path: Path) -> None:
-    """Ghosts, learners, those that never started, those that moved, those whose data is gone, and no members."""
     want = desired_cluster(tmp_path, 5)
     world = membership_world(desired_cluster(tmp_path, 4), [want])
     world.leader = "n1"
@@ -336,7 +320,6 @@ def test_plan_notes_that_an_unreachable_leader_cannot_hand_over(tmp_path: Path) 
 
 @pytest.mark.parametrize("linked", [True, False])
 def test_removing_an_unreachable_member_that_may_still_vote_is_a_risk(tmp_path: Path, linked: bool) -> None:
-    """Out of reach for us, and not for another member: the name is asked for, and the plan says why."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.leader = "n1"
@@ -354,7 +337,6 @@ def test_removing_an_unreachable_member_that_may_still_vote_is_a_risk(tmp_path: 
 
 
 def test_follower_can_be_removed_while_the_leaders_host_is_unreachable(tmp_path: Path) -> None:
-    """Whoever answers says who leads: the leader itself need not."""
     want = desired_cluster(tmp_path, 5)
     world = membership_world(want)
     world.leader = "n5"

@@ -65,7 +65,6 @@ def begun(tmp_path: Path, by: str, lost: str) -> tuple[DesiredState, MembershipW
 def test_member_is_replaced_by_a_new_member_with_a_new_id(
     tmp_path: Path, name: str, by: str, lost: str
 ) -> None:
-    """By a new member with another id; what was there is moved aside; the others are not touched."""
     want, world = begun(tmp_path, by, lost)
     former, starts = world.who[name], {n: m.starts for n, m in world.machines.items()}
     run(plan_replacement(want, world.observe(), name, by), world)
@@ -86,7 +85,6 @@ def test_etcd_is_on_the_host_before_the_old_member_is_removed(tmp_path: Path) ->
 
 
 def test_recently_booted_host_does_not_require_the_cluster_name(tmp_path: Path) -> None:
-    """A run that a reboot cut off is gone on with by the same words: the gate waits until that host is counted on."""
     want = desired_cluster(tmp_path, 4)
     now = membership_world(desired_cluster(tmp_path), [want]).observe()
     hosts = {**now.hosts, "n1": replace(now.hosts["n1"], booted=4.0)}
@@ -114,7 +112,6 @@ def test_replace_is_refused_before_removal_if_another_learner_exists(tmp_path: P
 
 @pytest.mark.parametrize(("name", "by", "lost"), CASES)
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, name: str, by: str, lost: str) -> None:
-    """By what is seen: the old one is not removed twice, nor the new one."""
     want, world = begun(tmp_path, by, lost)
     total = plan_replacement(want, world.observe(), name, by).changes
     for cut in range(total):
@@ -133,7 +130,6 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, name: str,
 
 
 def test_rerun_keeps_the_new_member_while_the_pending_note_exists(tmp_path: Path) -> None:
-    """Unless it has lost its data; once the run has ended well, the next one replaces it."""
     want, world = begun(tmp_path, "", "")
     before = plan_replacement(want, world.observe(), "n2", "")
     run(before, world)
@@ -173,7 +169,6 @@ def test_learner_without_data_is_replaced_despite_a_kill_at_any_step(tmp_path: P
 @pytest.mark.parametrize("size", [2, 4])
 @pytest.mark.long
 def test_killed_replacement_by_another_host_finishes_at_any_size(tmp_path: Path, size: int) -> None:
-    """Also where the new one votes already, and the old one is still to go."""
     new = f"n{size + 1}"
     for cut in itertools.count():
         want = desired_cluster(tmp_path, size + 1)
@@ -190,7 +185,6 @@ def test_killed_replacement_by_another_host_finishes_at_any_size(tmp_path: Path,
 
 
 def test_existing_voter_cannot_be_the_replacement(tmp_path: Path) -> None:
-    """One would go, and nobody come: only a run that was cut off, and brought the new one, is gone on with."""
     want = desired_cluster(tmp_path, 5)
     world = membership_world(desired_cluster(tmp_path, 5), [want])
     with pytest.raises(Refused, match="n4 is already a voter, so n5 would be removed") as caught:
@@ -211,7 +205,6 @@ def test_existing_voter_cannot_be_the_replacement(tmp_path: Path) -> None:
 def test_voter_is_accepted_as_replacement_only_with_a_matching_note(
     tmp_path: Path, host: str, text: str, resumed: bool
 ) -> None:
-    """It lies on the new node, and names the old node and the very member that is listed."""
     want = desired_cluster(tmp_path, 5)
     world = membership_world(want)
     world.write_files(host, [FileSpec(Layout.PENDING_CHANGE, f"{text}\n".format(**world.who).encode())])
@@ -225,7 +218,6 @@ def test_voter_is_accepted_as_replacement_only_with_a_matching_note(
 
 @pytest.mark.parametrize("by", ["", "n2"])
 def test_only_voter_cannot_be_replaced(tmp_path: Path, by: str) -> None:
-    """Nobody could tell its removal, and nobody would have its data."""
     want = desired_cluster(tmp_path, 2)
     world = membership_world(desired_cluster(tmp_path, 1), [want])
     with pytest.raises(Refused, match="n1 is the only voter of demo; nothing was changed") as caught:

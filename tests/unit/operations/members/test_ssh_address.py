@@ -39,7 +39,6 @@ def reached(tmp_path: Path, node: str) -> ClusterSpec:
 def test_ssh_follows_the_new_address_unless_host_is_set_explicitly(
     tmp_path: Path, node: str, follows: bool, expected: str
 ) -> None:
-    """Also one that is the same as the old address."""
     cluster = reached(tmp_path, node)
     assert ssh_address.follows(cluster, cluster.node("n2"), OLD, NEW) == follows
     (note,) = ssh_address.notes(cluster, cluster.node("n2"), OLD, NEW)
@@ -55,7 +54,6 @@ def booted(boot: str) -> CannedHost:
 def test_move_is_refused_if_the_new_address_reaches_another_machine(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, boot: str
 ) -> None:
-    """Another machine has that address, or SSH's configuration leads there; the connection is ended."""
     closed: list[bool] = []
     there = Fleet({"n2": booted(boot)}, [lambda: closed.append(True)])  # type: ignore[dict-item]
     monkeypatch.setattr(Fleet, "connect", lambda *_, **__: (there, {}))
@@ -74,8 +72,6 @@ def test_move_is_refused_if_the_new_address_reaches_another_machine(
 def test_move_is_refused_if_ssh_cannot_reach_the_new_address(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A host that is written is not tried: SSH stays there."""
-
     def nobody(*_: object, **__: object) -> None:
         raise Unreachable("n2: no route to host", "is it up?")
 

@@ -96,7 +96,6 @@ def recovering(want: DesiredState, world: SnapshotWorld, at: datetime = AT) -> P
 
 
 def test_recover_rebuilds_the_cluster_from_one_surviving_member(tmp_path: Path) -> None:
-    """All serve what it had; it is stopped before its data is copied, and nobody else is touched until that is safe."""
     want = desired_cluster(tmp_path)
     world = struck(want)
     todo = recovering(want, world)
@@ -129,7 +128,6 @@ def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Pat
 
 
 def test_recover_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> None:
-    """The next run ends it, though there is data on many hosts by then; and an undo still gives back the survivor."""
     want = desired_cluster(tmp_path)
     for cut in range(recovering(want, struck(want)).changes):
         world = struck(want)
@@ -152,7 +150,6 @@ def test_recover_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) ->
 
 @pytest.mark.long
 def test_killed_recover_keeps_the_newest_data_of_two_survivors(tmp_path: Path) -> None:
-    """What only one of them has is in the new cluster, whoever had his data replaced when the run was killed."""
     want = desired_cluster(tmp_path, 5)
 
     def two() -> SnapshotWorld:
@@ -173,7 +170,6 @@ def test_killed_recover_keeps_the_newest_data_of_two_survivors(tmp_path: Path) -
 
 
 def test_recover_is_refused_while_a_quorum_exists_or_can_be_started(tmp_path: Path) -> None:
-    """Whether it serves, may serve, or could: each is another task; nothing at all is a restore."""
     want = desired_cluster(tmp_path)
     for name, world, said, way in (
         ("serves", struck(want, gone=1), "has a quorum, so there is nothing to recover", "replace-node"),
@@ -195,7 +191,6 @@ def test_recover_is_refused_while_a_quorum_exists_or_can_be_started(tmp_path: Pa
 
 
 def test_rerun_after_a_kill_during_the_start_starts_the_remaining_members(tmp_path: Path) -> None:
-    """It serves by then. The next run starts who is left, and notes that it is done; the one after has nothing to do."""
     cluster = new_deployment(tmp_path)
     path = cluster.cluster.paths.restore_note
     stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%S}"
@@ -213,7 +208,6 @@ def test_rerun_after_a_kill_during_the_start_starts_the_remaining_members(tmp_pa
 
 
 def test_recover_stops_if_the_quorum_returns_after_planning(tmp_path: Path) -> None:
-    """While somebody read the question: nobody is stopped."""
     want = desired_cluster(tmp_path)
     first = recovering(want, struck(want)).stages[0]
     assert first.gate
@@ -296,7 +290,6 @@ def test_survivor_with_the_newest_log_is_chosen_unless_a_node_is_named() -> None
     ],
 )
 def test_damaged_survivor_data_is_reported_as_damaged(tmp_path: Path, why: str, kind: type[Failed]) -> None:
-    """It is told as such, with etcd's reason; nothing else is taken for that."""
     places = ("/var/lib/etcd", "", "/opt/etcd/v3.6.14")
     step = SnapshotFromData("n1", *places, "0.wal", survivor("n1", 9).tail, tmp_path / "recovered.db")
     with pytest.raises(Failed) as caught:
@@ -307,7 +300,6 @@ def test_damaged_survivor_data_is_reported_as_damaged(tmp_path: Path, why: str, 
 
 
 def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) -> None:
-    """That of the survivor that goes furthest of the others, or a backup."""
     cluster, found = (
         desired_cluster(tmp_path).cluster,
         {one.node: one for one in (survivor("n1", 9), survivor("n2", 7))},
@@ -328,7 +320,6 @@ def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) ->
 
 
 def test_loss_note_says_which_writes_may_be_lost(tmp_path: Path) -> None:
-    """What the others knew beyond the last entry of the one that is taken; and members that nobody names any more."""
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, struck(want))
     assert loss_note(want.cluster, now, {"n1": survivor("n1", 9)}, survivor("n1", 9)) == (
@@ -344,7 +335,6 @@ def test_loss_note_says_which_writes_may_be_lost(tmp_path: Path) -> None:
 
 
 def test_loss_note_names_the_nodes_that_have_newer_writes(tmp_path: Path) -> None:
-    """Somebody named a node that is behind: how far, who goes further, and how that is kept."""
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, struck(want))
     found = {one.node: one for one in (survivor("n1", 9), survivor("n2", 30), survivor("n3", 30))}
@@ -358,7 +348,6 @@ def test_loss_note_names_the_nodes_that_have_newer_writes(tmp_path: Path) -> Non
 
 
 def test_plan_reports_the_loss_for_the_named_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """For the node that was named, not for the furthest."""
     cluster = new_deployment(tmp_path)
     cluster.world.stop_all()
     monkeypatch.setattr(
@@ -389,7 +378,6 @@ def test_plan_warns_to_keep_members_dropped_from_the_inventory_off(tmp_path: Pat
 def test_running_member_outside_the_inventory_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Asked from the survivor's host: another cluster's member there counts it not among its own."""
     found = new_deployment(tmp_path)
     alone = replace(found.cluster, nodes=found.cluster.nodes[:1])
     found.world.stop("n1")
@@ -413,7 +401,6 @@ def test_running_member_outside_the_inventory_is_refused(
 
 @pytest.mark.parametrize("apart", [False, True])
 def test_wal_is_read_from_its_directory_and_a_missing_wal_is_reported(tmp_path: Path, apart: bool) -> None:
-    """Below the data, or in a directory of their own; who cannot be read is told, and stops nobody."""
     place = tmp_path / ("log" if apart else "data/member") / "wal"
     place.mkdir(parents=True)
     for name in ("data", "none"):
@@ -443,8 +430,6 @@ def test_wal_is_read_from_its_directory_and_a_missing_wal_is_reported(tmp_path: 
 
 @pytest.mark.parametrize("answers", ["out", "err"])
 def test_endless_log_output_is_reported_without_filling_memory(tmp_path: Path, answers: str) -> None:
-    """It stops nobody, and is not held in memory."""
-
     class Endless(CannedHost):
         def stream(self, command: Command, stdin: object, out: Take, err: Take) -> int:
             for _ in range(1000):

@@ -64,7 +64,6 @@ either = pytest.mark.parametrize("live", [True, False], ids=["the same hosts", "
 
 @either
 def test_restore_serves_the_backup_and_undo_brings_the_old_data_back(tmp_path: Path, live: bool) -> None:
-    """All serve what the backup has, as another cluster; back again, all is there. Nobody goes back to nothing."""
     want = desired_cluster(tmp_path)
     world = world_with_backup(want, live=live)
     before = set(world.observe().cluster_ids)
@@ -87,7 +86,6 @@ def test_restore_serves_the_backup_and_undo_brings_the_old_data_back(tmp_path: P
 
 @either
 def test_restore_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path, live: bool) -> None:
-    """The next run ends it, on whatever was left, and what was there first is put back by an undo."""
     want = desired_cluster(tmp_path)
     for cut in range(restoring(want, world_with_backup(want, live=live)).changes):
         world = world_with_backup(want, live=live)
@@ -128,7 +126,6 @@ LATER, LAST = (AT + timedelta(hours=hours) for hours in (2, 3))
 
 @pytest.mark.long
 def test_undo_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> None:
-    """After any step: the next undo ends it; and a restore that comes instead keeps what was there first."""
     want = desired_cluster(tmp_path)
 
     def killed() -> Iterator[SnapshotWorld]:
@@ -148,7 +145,6 @@ def test_undo_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> No
 
 
 def test_undo_of_a_killed_second_restore_returns_the_data_last_in_use(tmp_path: Path) -> None:
-    """From the moment anybody stops, an undo goes back to what was in use then, not to what was there before the first."""
     want = desired_cluster(tmp_path)
     for world in cut(lambda world: restoring(want, world, LATER), lambda: restored(want)):
         if all(machine.running for machine in world.machines.values()) and ["first"] not in world.holds():
@@ -184,7 +180,6 @@ def test_an_undo_raises_revisions(tmp_path: Path) -> None:
 
 
 def test_undo_warns_watchers_if_the_release_cannot_raise_revisions(tmp_path: Path) -> None:
-    """The directories themselves are put back, and the plan says who has to be restarted."""
     want = desired_cluster(tmp_path)
     old = replace(want, cluster=replace(want.cluster, version=Version.parse("3.4.26")))
     now = observe_for_restore(want, restored(want))
@@ -213,7 +208,6 @@ def test_rerun_of_an_almost_finished_undo_keeps_new_writes(tmp_path: Path) -> No
 
 
 def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) -> None:
-    """As what it is, and the way on is to run it again."""
     want, count = desired_cluster(tmp_path), 0
     for world in cut(lambda world: plan_undo(want, world, LATER), lambda: restored(want)):
         now = observe_for_restore(want, world)
@@ -227,7 +221,6 @@ def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) 
 
 
 def test_undo_gives_the_old_data_to_a_host_added_after_the_restore(tmp_path: Path) -> None:
-    """It keeps nothing from before, and gets what the others had, also where that is cut off after any step."""
     want = desired_cluster(tmp_path)
 
     def replaced() -> SnapshotWorld:
@@ -291,7 +284,6 @@ def test_undo_by_renames_is_refused_if_a_host_has_no_earlier_data(tmp_path: Path
 
 
 def test_new_data_is_prepared_before_any_member_stops(tmp_path: Path) -> None:
-    """All that takes its time is done while the members serve."""
     want = desired_cluster(tmp_path)
     stages = [stage.title for stage in restoring(want, world_with_backup(want)).stages]
     assert stages == [
@@ -305,7 +297,6 @@ def test_new_data_is_prepared_before_any_member_stops(tmp_path: Path) -> None:
 
 
 def test_restore_refuses_hosts_of_another_cluster_or_with_unknown_data(tmp_path: Path) -> None:
-    """By their mark, or by data that nobody knows; own data that is torn, or gone, is no reason."""
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, world_with_backup(want))
     host = now.hosts["n2"]
@@ -331,7 +322,6 @@ def raised(want: DesiredState, now: ClusterState, revision: int | None, at: date
 
 
 def test_revisions_only_go_up(tmp_path: Path) -> None:
-    """Above what members tell; and above those of the last restore, of the same backup say, where none is left to tell."""
     want = desired_cluster(tmp_path)
     now = world_with_backup(want).observe()
     down = replace(now, hosts={name: replace(host, endpoint=None) for name, host in now.hosts.items()})
@@ -376,7 +366,6 @@ def test_implausible_revision_reported_by_one_member_is_ignored(tmp_path: Path) 
 def test_plan_warns_when_the_release_cannot_raise_revisions(
     tmp_path: Path, version: str, tool: str, can: bool
 ) -> None:
-    """Then whatever watches has to be restarted."""
     want = desired_cluster(tmp_path)
     old = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
     words = restore_command_with_bump(old.cluster, ClusterState({}), 1, AT)
@@ -390,7 +379,6 @@ def test_plan_warns_when_the_release_cannot_raise_revisions(
 
 
 def test_data_comparison_is_skipped_with_a_note_when_auth_denies_it(tmp_path: Path) -> None:
-    """All serve, and none tells us what it holds: that is said, and is no failure."""
     want = desired_cluster(tmp_path)
     now = restored(want).observe()
     denied = {
@@ -417,7 +405,6 @@ def test_backup_from_a_newer_minor_version_is_refused(tmp_path: Path) -> None:
 def test_snapshot_that_lists_only_unknown_members_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It is another cluster's, and no manifest has to say so; one member that is known is enough to take it."""
     town_ = new_deployment(tmp_path)
     strangers = {"a": "https://10.9.0.1:2380", "b": "https://10.9.0.2:2380"}
     monkeypatch.setattr(apply, "observe", lambda *given: pytest.fail("it goes on to the hosts"))
@@ -441,7 +428,6 @@ def test_snapshot_that_lists_only_unknown_members_is_refused(
 
 
 def test_plan_says_when_the_backup_is_of_another_cluster(tmp_path: Path) -> None:
-    """Where it is another cluster's: by its manifest, or by the members that it lists."""
     want = desired_cluster(tmp_path)
     now = observe_for_restore(want, world_with_backup(want))
 
@@ -478,7 +464,6 @@ def test_prepared_data_is_removed_everywhere_if_one_host_has_no_room(monkeypatch
 
 
 def test_data_comparison_is_skipped_if_the_revision_was_compacted(tmp_path: Path) -> None:
-    """By then nobody has the revision that was restored: said, and no failure of a restore that is good."""
     now = restored(desired_cluster(tmp_path)).observe()
     gone = command_result(stderr="Error: etcdserver: mvcc: required revision has been compacted", exit=1)
     hosts = [CannedHost(name, {"count the keys": gone}) for name in now.hosts]
@@ -492,7 +477,6 @@ def test_data_comparison_is_skipped_if_the_revision_was_compacted(tmp_path: Path
 
 
 def test_writes_survive_restore_and_undo_if_a_new_node_lacks_the_note(tmp_path: Path) -> None:
-    """It has no note of that restore, and the cluster was in use all the same: the next one keeps what was written."""
     want = desired_cluster(tmp_path)
     world = world_with_backup(want)
     world.budget = restoring(want, world_with_backup(want)).changes - 3
@@ -507,7 +491,6 @@ def test_writes_survive_restore_and_undo_if_a_new_node_lacks_the_note(tmp_path: 
 
 
 def test_plan_warns_when_the_backups_origin_is_not_verified(tmp_path: Path) -> None:
-    """Where nothing proves that, the plan says so, and what is agreed to; a member that nobody can be is nobody of ours."""
     want = desired_cluster(tmp_path)
     now = world_with_backup(want).observe()
     said = "the origin of demo.db is not verified (it is not signed)"

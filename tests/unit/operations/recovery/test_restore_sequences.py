@@ -146,7 +146,6 @@ def want(tmp_path_factory: pytest.TempPathFactory) -> DesiredState:
 def test_no_write_is_lost_in_any_sequence_of_restores_undos_and_kills(
     want: DesiredState, deeds: list[tuple[str, int, int | None]]
 ) -> None:
-    """Every write lies somewhere; one cluster runs; an undo gives back what served when it was promised."""
     story = Story(want, Ageing(**vars(world_with_backup(want))))
     written = {"first", "second"}
     for deed, minutes, cut in deeds:

@@ -59,7 +59,6 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) 
 
 
 def test_backup_that_does_not_match_its_manifest_is_refused(trial: Try) -> None:
-    """Or without one; a lie is refused."""
     known = manifest()
     assert known.content
     for found in (trial(known, known), trial(known, replace(known, content=None)), trial(known)):
@@ -88,7 +87,6 @@ def test_hash_mismatch_is_tolerated_for_a_backup_of_another_release(trial: Try) 
 
 @pytest.mark.parametrize("none", [Refused("there is no etcd 3.6.14 to restore it with"), NoRoom("no room")])
 def test_impossible_trial_is_an_error_only_if_running_members_would_stop(trial: Try, none: Problem) -> None:
-    """Members that run are not stopped for what nobody has tried; a dry run shows the plan all the same."""
     with pytest.raises(type(none)):
         trial(none)
     assert trial(none, dry_run=True) is None

@@ -77,7 +77,6 @@ def restored(
 def test_undo_uses_another_members_data_if_one_copy_is_damaged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It may be why somebody restored: that of the others is taken, as long as they are a majority."""
     found, world = restored(tmp_path, monkeypatch, "n3")
     module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first"]] * 3
@@ -87,7 +86,6 @@ def test_undo_uses_another_members_data_if_one_copy_is_damaged(
 def test_undo_changes_nothing_if_a_majority_of_copies_is_damaged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Nobody is stopped: what was restored serves on."""
     found, world = restored(tmp_path, monkeypatch, "n2", "n3")
     with pytest.raises(Unreadable) as caught:
         module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
@@ -97,7 +95,6 @@ def test_undo_changes_nothing_if_a_majority_of_copies_is_damaged(
 
 
 def test_second_undo_is_refused_and_changes_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The second does not take away what the first has brought; it says where the rest lies."""
     found, world = restored(tmp_path, monkeypatch)
     module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     with pytest.raises(Refused, match="no host of demo has a record of a restore") as caught:
@@ -134,7 +131,6 @@ def torn(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Deployment, Dam
 def test_undo_killed_during_the_swap_is_finished_by_a_rerun(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """All are marked by then, and one has no data: the next run does not take that for the end."""
     found, world = torn(tmp_path, monkeypatch)
     module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first"]] * 3
@@ -145,7 +141,6 @@ def test_undo_killed_during_the_swap_is_finished_by_a_rerun(
 def test_rerun_of_an_undo_killed_during_the_swap_keeps_new_writes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, serves: bool
 ) -> None:
-    """The others came up and were written to: none of that is taken away, also where they are stopped again."""
     found, world = torn(tmp_path, monkeypatch)
     for name in ("n1", "n2"):
         world.start(name)
@@ -161,7 +156,6 @@ def test_rerun_of_an_undo_killed_during_the_swap_keeps_new_writes(
 def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """What was restored is in place still: that is said, and a start ends the restore, not its undo."""
     found, world = restored(tmp_path, monkeypatch)
     world.budget = 1 + 3 * 3  # take out; prepare, note and stop on each host
     with pytest.raises(Crash):
@@ -195,7 +189,6 @@ def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
 def test_undo_falls_back_to_renames_if_the_data_cannot_be_rebuilt(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: type[Step], problem: Problem
 ) -> None:
-    """It is put back as it is; before that starts, the plan says why, and who has to restart."""
     found, world = restored(tmp_path, monkeypatch)
     world.fails[step] = problem
     shown: list[Plan] = []

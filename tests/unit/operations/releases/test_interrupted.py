@@ -51,7 +51,6 @@ def dies_after(deployment: Deployment, node: str, other: str) -> None:
 def test_member_left_down_by_a_killed_run_blocks_reruns_until_fixed(
     deploy_release: DeploymentFactory, node: str
 ) -> None:
-    """Later runs touch nothing and name the task; a member that is mended on its host needs none."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)
     there.broken = {(node, "3.6.18")}
@@ -115,7 +114,6 @@ def test_release_that_cost_the_quorum_is_rolled_back(deploy_release: DeploymentF
 def test_rerun_rolls_back_a_failed_member_if_there_is_no_quorum(
     deploy_release: DeploymentFactory, size: int, node: str
 ) -> None:
-    """By the same command; `n1` leads, and so is the last."""
     deployment = deploy_release("3.5.37", size=size)
     there = release_world(deployment)
     there.broken = {(node, "3.6.18")}
@@ -194,7 +192,6 @@ def test_rerun_of_a_killed_downgrade_rolls_back_the_failed_member(
 def test_member_dying_between_restarts_fails_with_each_nodes_version(
     deploy_release: DeploymentFactory, task: str
 ) -> None:
-    """It gets no other release out of its turn; something was changed, so exit 1; `start` leads on."""
     deployment = deploy_release("3.5.37" if task == "upgrade" else "3.7.5")
     dies_after(deployment, "n3", "n2")
     with pytest.raises(Failed) as error:
@@ -237,7 +234,6 @@ def test_run_fails_if_its_changes_keep_being_reverted(deploy_release: Deployment
 def test_downgrade_that_restarted_no_member_can_be_cancelled(
     deploy_release: DeploymentFactory, start: str, target: str
 ) -> None:
-    """One that was announced, or the checkpoint before 3.7: all run what is asked for, and yet something is to be done."""
     deployment = deploy_release(start)
     run = (lambda: downgrade(deployment, "3.6")) if start == "3.7.5" else (lambda: upgrade(deployment, EARLY))
     kill_after_step(deployment, "n1", run, EnableDowngrade)
@@ -257,7 +253,6 @@ def test_downgrade_that_restarted_no_member_can_be_cancelled(
 def test_paused_upgrade_is_reverted_by_downgrade(
     deploy_release: DeploymentFactory, start: str, target: Version
 ) -> None:
-    """By what `deploy` names: nothing has to be announced, and who was not touched stays as it is."""
     deployment = deploy_release(start)
     upgrade(deployment, target, pause=True)
     with pytest.raises(Refused) as error:
@@ -300,7 +295,6 @@ def test_no_member_is_replaced_during_a_downgrade(deploy_release: DeploymentFact
 
 
 def test_downgrade_reverts_a_bad_patch_release(deploy_release: DeploymentFactory) -> None:
-    """By what `deploy`, `versions` and `upgrade` name."""
     deployment, good = deploy_release("3.6.18"), Version(3, 6, 13)
     source = deployment.cluster.source
     source.write_text(source.read_text().replace("3.6.18", "3.6.13"))
@@ -351,7 +345,6 @@ def test_failed_command_reports_each_nodes_version_and_how_to_continue(
 def test_host_lost_between_restarts_is_reported_with_the_current_state(
     deploy_release: DeploymentFactory,
 ) -> None:
-    """One member runs the new release by then."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)
     original = there._do
@@ -372,7 +365,6 @@ def test_host_lost_between_restarts_is_reported_with_the_current_state(
 def test_error_mentions_an_enabled_downgrade_even_before_any_restart(
     deploy_release: DeploymentFactory,
 ) -> None:
-    """The members take no newer release until it is over, or given up."""
     deployment = deploy_release("3.7.5")
     fails_at(deployment, "n2", RestartEtcd, CommandFailed("n2", "restart etcd.service", 1, "no"))
     with pytest.raises(
@@ -382,7 +374,6 @@ def test_error_mentions_an_enabled_downgrade_even_before_any_restart(
 
 
 def test_refusal_before_any_change_keeps_its_original_message(deploy_release: DeploymentFactory) -> None:
-    """A gate that closes at the first stage: exit 4, nothing to go on from."""
     deployment = deploy_release("3.5.37")
     refused = Refused("n1: no", "mend it")
     fails_at(deployment, "n1", InstallRelease, refused)
@@ -394,7 +385,6 @@ def test_refusal_before_any_change_keeps_its_original_message(deploy_release: De
 def test_cancelling_a_downgrade_needs_no_peer_link_check(
     deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """So nobody is refused for links that a restart would cut."""
     asked: list[frozenset[str]] = []
     monkeypatch.setattr(
         "etcdctl_remote.preflight.checks.cut_off", lambda *given, leaves: asked.append(frozenset(given[3]))

@@ -49,7 +49,6 @@ def heavy(deployment: Deployment, node: str) -> None:
 def test_rollback_restores_the_old_files_not_undeployed_settings(
     deploy_release: DeploymentFactory, node: str
 ) -> None:
-    """The member serves again with the files it had; the mended inventory comes with its next turn."""
     deployment = deploy_release("3.5.37")
     heavy(deployment, node)
     with pytest.raises(
@@ -101,7 +100,6 @@ def test_rollback_does_not_install_a_newer_version_from_the_inventory(
 def test_upgrade_is_refused_and_writes_nothing_if_a_member_is_stopped(
     deploy_release: DeploymentFactory,
 ) -> None:
-    """`start` starts it with what it served with; what was edited since comes with its turn."""
     deployment = deploy_release("3.5.37")
     edit(deployment, "settings: {}", "settings: {max-concurrent-streams: 900}")
     deployment.world.stop("n2")
@@ -131,7 +129,6 @@ def raised(deployment: Deployment) -> None:
 
 
 def test_single_member_keeps_the_new_release_once_its_version_rose(deploy_release: DeploymentFactory) -> None:
-    """With the old one it never comes up again: it gets the new one back, and says who serves truthfully."""
     deployment = deploy_release("3.5.37", size=1)
     raised(deployment)
     with pytest.raises(
@@ -161,7 +158,6 @@ def patch(deployment: Deployment, version: Version) -> None:
 def test_killed_patch_downgrade_is_rolled_back_to_the_inventory_version(
     deploy_release: DeploymentFactory, size: int, ahead: bool
 ) -> None:
-    """To the inventory's release; if that was changed meanwhile, the refusal says what belongs there."""
     deployment, older = deploy_release("3.6.18", size=size), Version(3, 6, 13)
     there = release_world(deployment)
     there.broken = {("n1", "3.6.13")}
@@ -185,7 +181,6 @@ def test_killed_patch_downgrade_is_rolled_back_to_the_inventory_version(
 def test_member_failing_after_a_finished_upgrade_is_not_rolled_back(
     deploy_release: DeploymentFactory,
 ) -> None:
-    """What was before is no way on: members are not mixed again, and the next upgrade has a snapshot of its own."""
     deployment = deploy_release("3.5.32")
     upgrade(deployment, OLD)
     there = release_world(deployment)
@@ -223,7 +218,6 @@ def test_rollback_does_not_restore_a_hand_edited_untried_unit(deploy_release: De
 def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
     deploy_release: DeploymentFactory, halting: str
 ) -> None:
-    """It is seen once more, without its etcd, and then no more: the run ends with a message, and the next goes on."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)
     do, observe, looks = there._do, there.observe, []

@@ -42,7 +42,6 @@ EARLY = Version(3, 7, 3)
 def test_one_run_upgrades_through_all_intermediate_versions(
     deploy_release: DeploymentFactory, start: str, stops: int
 ) -> None:
-    """Every release of the way is run by all members, one restart each; what is shown is what is done."""
     deployment = deploy_release(start)
     todo = upgrade(deployment)
     assert len(deployment.shown) == 1, "asked once"
@@ -58,7 +57,6 @@ def test_one_run_upgrades_through_all_intermediate_versions(
 def test_installs_checks_and_snapshot_come_before_the_first_restart(
     deploy_release: DeploymentFactory,
 ) -> None:
-    """Releases everywhere, each asked on each host, and a snapshot: before the first restart."""
     deployment = deploy_release("3.4.23")
     upgrade(deployment)
     done = [step for _, step in deployment.world.done]
@@ -84,7 +82,6 @@ def test_a_dry_run_changes_nothing(deploy_release: DeploymentFactory) -> None:
 def test_upgrade_killed_after_any_step_is_finished_by_a_rerun(
     deploy_release: DeploymentFactory, start: str, target: Version
 ) -> None:
-    """The same command reaches the same end; the inventory never says what was not so."""
     steps_ = upgrade(deploy_release(start), target, dry_run=True).changes
     for budget in range(0, steps_, 4 if start == "3.6.18" else 11):
         deployment = deploy_release(start)
@@ -106,7 +103,6 @@ def test_upgrade_killed_after_any_step_is_finished_by_a_rerun(
 def test_rerun_waits_for_members_to_agree_on_the_cluster_version(
     deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch, start: str, agreed: str
 ) -> None:
-    """All run a line, or have just given a downgrade up: the next run waits until they say so before it goes on."""
     monkeypatch.setattr(restarts, "AGREEMENT", 5.0)
     deployment = deploy_release(start)
     there = release_world(deployment)
@@ -117,7 +113,6 @@ def test_rerun_waits_for_members_to_agree_on_the_cluster_version(
 
 
 def test_pause_restarts_one_member_per_run(deploy_release: DeploymentFactory) -> None:
-    """Each run ends well after one restart; the last one ends the upgrade."""
     deployment = deploy_release("3.5.37")
     for number in range(1, 7):
         upgrade(deployment, pause=True)
@@ -129,7 +124,6 @@ def test_pause_restarts_one_member_per_run(deploy_release: DeploymentFactory) ->
 def test_member_that_fails_on_the_new_release_is_rolled_back(
     deploy_release: DeploymentFactory, node: str
 ) -> None:
-    """It serves as before; the run says so, and the next one goes on."""
     deployment = deploy_release("3.5.37")
     release_world(deployment).broken = {(node, "3.6.18")}
     with pytest.raises(
@@ -146,7 +140,6 @@ def test_member_that_fails_on_the_new_release_is_rolled_back(
 
 
 def test_single_member_is_rolled_back_too(deploy_release: DeploymentFactory) -> None:
-    """Nobody else could tell, and nobody else could have agreed."""
     deployment = deploy_release("3.5.37", size=1)
     release_world(deployment).broken = {("n1", "3.6.18")}
     with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37 and is healthy"):
@@ -155,7 +148,6 @@ def test_single_member_is_rolled_back_too(deploy_release: DeploymentFactory) -> 
 
 
 def test_a_checkpoint_that_fails_leaves_no_downgrade(deploy_release: DeploymentFactory) -> None:
-    """Whoever gives up then has a cluster of 3.6, not one on its way to 3.5."""
     deployment = deploy_release("3.6.18")
     release_world(deployment).mute = True
     with pytest.raises(CommandFailed, match="no snapshot within 15 s"):
@@ -177,7 +169,6 @@ def test_a_checkpoint_that_fails_leaves_no_downgrade(deploy_release: DeploymentF
 def test_failure_to_cancel_the_checkpoint_downgrade_is_reported(
     problem: Problem, tries: int, kind: type[Problem]
 ) -> None:
-    """By the exit code of what went wrong; nothing is tried where another run has the lock."""
     ran: list[str] = []
 
     class Broken:
@@ -282,7 +273,6 @@ def test_v2_data_is_refused_before_any_restart(deploy_release: DeploymentFactory
 
 
 def test_unsupported_settings_are_refused_before_any_change(deploy_release: DeploymentFactory) -> None:
-    """All of them, with their lines."""
     deployment = deploy_release("3.4.23", settings="enable-v2: false, debug: true")
     with pytest.raises(UsageError) as error:
         upgrade(deployment)
@@ -291,7 +281,6 @@ def test_unsupported_settings_are_refused_before_any_change(deploy_release: Depl
 
 
 def test_renamed_settings_get_the_name_each_release_knows(deploy_release: DeploymentFactory) -> None:
-    """Each release gets the name it knows, and only `version` changes in the inventory."""
     deployment = deploy_release(
         "3.5.37", settings="experimental-corrupt-check-time: 5m, experimental-enable-lease-checkpoint: true"
     )
@@ -320,7 +309,6 @@ def test_upgrade_is_refused_while_a_member_is_unhealthy(deploy_release: Deployme
 
 
 def test_downgrade_goes_one_minor_version_at_a_time_down_to_3_5(deploy_release: DeploymentFactory) -> None:
-    """3.7 to 3.6 to 3.5, and no further."""
     deployment = deploy_release("3.7.5")
     for line, version in (("3.6", Version(3, 6, 18)), ("3.5", Version(3, 5, 37))):
         downgrade(deployment, line)
@@ -334,7 +322,6 @@ def test_downgrade_goes_one_minor_version_at_a_time_down_to_3_5(deploy_release: 
 
 @pytest.mark.long
 def test_downgrade_killed_after_any_step_is_finished_by_a_rerun(deploy_release: DeploymentFactory) -> None:
-    """After any step."""
     for budget in range(0, 60, 3):
         deployment = deploy_release("3.7.5")
         deployment.world.forget(budget)
@@ -350,7 +337,6 @@ def test_downgrade_killed_after_any_step_is_finished_by_a_rerun(deploy_release: 
 
 
 def test_upgrade_reverts_a_half_finished_downgrade(deploy_release: DeploymentFactory) -> None:
-    """Also one that is half done."""
     deployment = deploy_release("3.7.5")
     deployment.world.forget(14)
     with pytest.raises(Crash):
@@ -363,7 +349,6 @@ def test_upgrade_reverts_a_half_finished_downgrade(deploy_release: DeploymentFac
 
 @pytest.mark.parametrize("size", [1, 2, 5])
 def test_upgrade_works_for_any_cluster_size(deploy_release: DeploymentFactory, size: int) -> None:
-    """One or two members stop answering for a moment, and it was agreed to by name."""
     deployment = deploy_release("3.5.37", size=size)
     upgrade(deployment)
     assert set(release_world(deployment).runs.values()) == {NEWEST}
@@ -371,7 +356,6 @@ def test_upgrade_works_for_any_cluster_size(deploy_release: DeploymentFactory, s
 
 
 def test_no_rollback_once_the_cluster_version_has_risen(deploy_release: DeploymentFactory) -> None:
-    """Once the cluster has agreed on the new line the old release is not tried: the way out is said."""
     deployment = deploy_release("3.5.37")
     there = release_world(deployment)
     there.broken = {("n3", "3.6.18")}

@@ -32,7 +32,6 @@ from tests.unit.operations.releases.upgrades import (
 def test_upgrade_to_a_release_to_avoid_requires_the_cluster_name(
     deploy_release: DeploymentFactory, target: str
 ) -> None:
-    """And the plan says what breaks; nothing is done for a `--yes`."""
     deployment = deploy_release("3.5.37" if target == "3.6.0" else "3.4.45")
     wanted = up.UpgradeRequest(Version.parse(target))
     with pytest.raises(UsageError, match="nobody to ask"):
@@ -46,7 +45,6 @@ def test_upgrade_to_a_release_to_avoid_requires_the_cluster_name(
 
 
 def test_plan_lists_known_issues_of_the_target_release(deploy_release: DeploymentFactory) -> None:
-    """Where there is nothing to avoid, too; going back brings back what was mended."""
     notes = upgrade(deploy_release("3.5.37"), Version(3, 6, 13), dry_run=True).notes
     assert any("known issue in etcd 3.6.13: " in note and "CVE-2026-73500" in note for note in notes)
     assert any("(#18667, fixed in 3.7.0)" in note for note in notes)
@@ -57,7 +55,6 @@ def test_plan_lists_known_issues_of_the_target_release(deploy_release: Deploymen
 def test_inventory_whose_version_cannot_be_edited_is_refused_first(
     deploy_release: DeploymentFactory, task: str
 ) -> None:
-    """With its line: the cluster is as it was, and the file."""
     deployment = deploy_release("3.6.18")
     source = deployment.cluster.source
     source.write_text(source.read_text().replace('version: "3.6.18"', "version: >-\n  3.6.18"))
@@ -70,7 +67,6 @@ def test_inventory_whose_version_cannot_be_edited_is_refused_first(
 
 
 def test_feature_gates_are_translated_on_downgrade_and_upgrade(deploy_release: DeploymentFactory) -> None:
-    """The units follow, and `deploy` has nothing to do."""
     deployment = deploy_release("3.6.18", settings="feature-gates: {LeaseCheckpoint: true}")
     downgrade(deployment, "3.5")
     assert "--experimental-enable-lease-checkpoint=true" in deployment.world.machines["n1"].unit
@@ -81,7 +77,6 @@ def test_feature_gates_are_translated_on_downgrade_and_upgrade(deploy_release: D
 
 
 def test_upgrade_succeeds_with_log_rotation_enabled(deploy_release: DeploymentFactory) -> None:
-    """etcd rotates nothing else; its own log is not written to."""
     log = "log-outputs: /var/log/etcd/etcd.log, enable-log-rotation: true"
     assert_runs_release(deployment := deploy_release("3.6.18", settings=log), Version(3, 6, 18))
     upgrade(deployment)
@@ -112,7 +107,6 @@ def test_snapshot_is_saved_when_members_run_different_patches(deploy_release: De
 
 
 def test_resumed_upgrade_keeps_its_snapshot_unless_that_is_old(deploy_release: DeploymentFactory) -> None:
-    """One a release of the way and no more, however often it pauses; a day later it is an old one."""
     deployment = deploy_release("3.5.37")
     upgrade(deployment, Version(3, 6, 18), pause=True)
     todo = upgrade(deployment, Version(3, 6, 18), pause=True)
@@ -128,7 +122,6 @@ def test_resumed_upgrade_keeps_its_snapshot_unless_that_is_old(deploy_release: D
 def test_resumed_downgrade_keeps_its_snapshot_without_the_journal(
     deploy_release: DeploymentFactory,
 ) -> None:
-    """The members and the folder of snapshots say all that is needed."""
     deployment = deploy_release("3.7.5")
     kill_after_step(deployment, "n2", lambda: downgrade(deployment, "3.6"))
     deployment.cluster.source.with_suffix(".journal.jsonl").unlink(missing_ok=True)
@@ -137,7 +130,6 @@ def test_resumed_downgrade_keeps_its_snapshot_without_the_journal(
 
 
 def test_upgrade_is_refused_if_members_have_different_member_lists(deploy_release: DeploymentFactory) -> None:
-    """Whom an older patch removed is back, or a learner again: named before the next one restarts, with the way out."""
     deployment = deploy_release("3.6.13")
     now = deployment.world.observe()
     listed = now.hosts["n1"].members
@@ -157,7 +149,6 @@ def test_upgrade_is_refused_if_members_have_different_member_lists(deploy_releas
 def test_without_a_known_leader_the_snapshot_comes_from_another_member(
     deploy_release: DeploymentFactory,
 ) -> None:
-    """Whoever has applied most; where nobody can be asked it is refused."""
     deployment = deploy_release("3.5.37")
     now = deployment.world.observe()
     blind = {name: _seen(host, leader=1, raft_index=999) for name, host in now.hosts.items()}
@@ -175,7 +166,6 @@ def _seen(host: HostState, **what: Any) -> HostState:
 
 
 def test_plan_mentions_undeployed_inventory_changes(deploy_release: DeploymentFactory) -> None:
-    """It comes with the restarts; where nothing was edited, nothing is said."""
     deployment = deploy_release("3.6.18")
     expected = "also apply the inventory changes made since the last `deploy` (n1, n2, n3)"
     assert not [note for note in upgrade(deployment, dry_run=True).notes if expected in note]
@@ -192,7 +182,6 @@ def seen_as(deployment: Deployment, change: Callable[[HostState], HostState]) ->
 
 
 def test_active_alarm_blocks_a_new_upgrade_but_not_a_resumed_one(deploy_release: DeploymentFactory) -> None:
-    """But what has begun goes on."""
     deployment = deploy_release("3.5.37")
     upgrade(deployment, Version(3, 6, 18), pause=True)
     alarm = ("memberID:77 alarm:NOSPACE ",)
@@ -205,7 +194,6 @@ def test_active_alarm_blocks_a_new_upgrade_but_not_a_resumed_one(deploy_release:
 
 
 def test_upgrade_is_refused_if_members_hold_different_data(deploy_release: DeploymentFactory) -> None:
-    """Before anything is stopped or told to etcd; what has begun goes on."""
     deployment = deploy_release("3.5.37")
     deployment.diverged["n3"] = "a stray key"
     with pytest.raises(Refused, match="the data of n3 differs from that of the majority") as error:
@@ -222,7 +210,6 @@ def test_upgrade_is_refused_if_members_hold_different_data(deploy_release: Deplo
 
 
 def test_release_that_denies_status_to_non_root_users_is_refused(deploy_release: DeploymentFactory) -> None:
-    """With etcd's auth on, before anybody stops, a dry run too; who is to be made a root user is said."""
     deployment = deploy_release("3.5.37")
     deployment.rootless = {"n2", "n3"}
     for dry_run in (True, False):

@@ -38,7 +38,6 @@ def test_plan_allows_only_the_risks_that_were_confirmed() -> None:
 
 
 def test_rollback_takes_only_the_confirmed_risks(two: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:
-    """However much it would cost by then."""
     two.world.stop("n1")
     done: list[Plan] = []
     monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (THIN,)))

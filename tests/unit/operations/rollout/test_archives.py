@@ -25,7 +25,6 @@ def session(release: ReleaseSpec, messages: list[str]) -> Session:
 
 
 def test_a_release_that_is_not_there_is_refused_in_a_dry_run(tmp_path: Path) -> None:
-    """The plan would be of something that cannot be done."""
     nowhere = ReleaseSpec(archive=f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz")
     with pytest.raises(UsageError, match=r"there is no such archive \(etcd 3\.6\.99, amd64\)"):
         archives(session(nowhere, []), NEW, NOW, dry_run=True)
@@ -33,7 +32,6 @@ def test_a_release_that_is_not_there_is_refused_in_a_dry_run(tmp_path: Path) -> 
 
 @pytest.mark.parametrize("dry_run", [True, False])
 def test_all_missing_archives_are_named_at_once(tmp_path: Path, dry_run: bool) -> None:
-    """With the reason for what nobody asked for."""
     nowhere = ReleaseSpec(archive=f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz")
     running = dict.fromkeys(("n1", "n2"), Version(3, 5, 30))
     stops = upgrade_path.upward(running, Version(3, 6, 18))

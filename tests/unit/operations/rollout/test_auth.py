@@ -36,13 +36,11 @@ def denied(now: ClusterState, nodes: Collection[str] = ALL) -> ClusterState:
 
 
 def test_unchanged_cluster_has_an_empty_plan_when_status_is_denied(tmp_path: Path) -> None:
-    """Every file is as wanted, and every member answers a read: the status adds nothing to that."""
     want = desired_cluster(tmp_path)
     assert not plan(want, denied(deployed_world(want).observe()))
 
 
 def test_member_ids_come_from_the_member_list_when_status_is_denied(tmp_path: Path) -> None:
-    """A member that was replaced by hand is recorded under its new id, though its status is denied."""
     want = desired_cluster(tmp_path)
     now = denied(deployed_world(want).observe())
     host = now.hosts["n2"]
@@ -72,7 +70,6 @@ def test_restart_is_refused_when_auth_denies_the_status(tmp_path: Path, nodes: t
 
 
 def test_auth_enabled_during_a_deploy_closes_the_gates(tmp_path: Path) -> None:
-    """Neither does the next member stop, nor has the last one caught up."""
     want = desired_cluster(tmp_path)
     now = denied(deployed_world(want).observe(), ["n3"])
     for gate in (permit(Intent(Act.RESTART, "n1")), conditions.caught_up(["n1"])):
@@ -80,7 +77,6 @@ def test_auth_enabled_during_a_deploy_closes_the_gates(tmp_path: Path) -> None:
 
 
 def test_a_start_is_done_when_reads_go_through(tmp_path: Path) -> None:
-    """It does not wait for a status that it will never be given."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop_all()

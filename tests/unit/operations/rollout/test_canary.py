@@ -158,7 +158,6 @@ def sung(canary: Canary, more: int = 5) -> None:
 def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
     store: Store, session: Callable[..., Session]
 ) -> None:
-    """Through one member as long as that answers; then all is gone, keys and lease, and it was told."""
     heard: list[Event] = []
     with with_canary(session(heard), RESTARTS) as canary:
         sung(canary)
@@ -181,7 +180,6 @@ def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
 def test_no_canary_without_disruptive_steps_or_without_a_quorum(
     store: Store, session: Callable[..., Session], kept: Callable[..., Any]
 ) -> None:
-    """Nor has a cluster without a quorum: no connection is made, nothing is told."""
     heard: list[Event] = []
     with kept(session(heard)) as canary:
         pass
@@ -189,7 +187,6 @@ def test_no_canary_without_disruptive_steps_or_without_a_quorum(
 
 
 def test_no_canary_option_disables_the_canary(store: Store, session: Callable[..., Session]) -> None:
-    """`--no-canary`."""
     heard: list[Event] = []
     with with_canary(session(heard, canary=False), RESTARTS) as canary:
         pass
@@ -200,7 +197,6 @@ def test_no_canary_option_disables_the_canary(store: Store, session: Callable[..
 def test_canary_fails_over_to_the_next_member(
     store: Store, session: Callable[..., Session], trouble: Exception
 ) -> None:
-    """Whatever became of the first; once it is back it is asked again when another goes."""
     with with_canary(session([]), RESTARTS) as canary:
         for name in ("n1", "n2", "n3"):
             sung(canary)
@@ -217,7 +213,6 @@ def test_canary_fails_over_to_the_next_member(
 
 
 def test_lost_ssh_connection_is_not_reopened(store: Store, session: Callable[..., Session]) -> None:
-    """No connection is made twice in a run; of that member nothing is said."""
     with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
         store.away["n1"] = ConnectionLost("n1: lost the SSH connection")
@@ -262,7 +257,6 @@ def test_expired_lease_is_not_counted_as_lost_writes(store: Store, session: Call
 
 
 def test_missing_key_is_counted_as_a_lost_write(store: Store, session: Callable[..., Session]) -> None:
-    """Or stale, where the reader comes by; a key of somebody else below the prefix counts for nothing."""
     with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
         with store.lock:
@@ -275,7 +269,6 @@ def test_missing_key_is_counted_as_a_lost_write(store: Store, session: Callable[
 def test_a_read_that_misses_a_write_is_stale(
     store: Store, session: Callable[..., Session], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It was acknowledged before the read began."""
     monkeypatch.setattr(operation, "READ", 0.001)
     with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
@@ -290,7 +283,6 @@ def test_a_read_that_misses_a_write_is_stale(
 def test_sshd_that_forbids_forwarding_is_tried_once_and_reported(
     store: Store, session: Callable[..., Session]
 ) -> None:
-    """What it said is the reason that there was none."""
     said = "to 10.0.0.1 port 2379: sshd forbids forwarding"
     store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError(1, said))
     with with_canary(session([]), RESTARTS) as canary:
@@ -303,7 +295,6 @@ def test_sshd_that_forbids_forwarding_is_tried_once_and_reported(
 def test_canary_reports_and_cleans_up_when_the_plan_fails(
     store: Store, session: Callable[..., Session]
 ) -> None:
-    """The failure is what comes out; the report was told, and nothing is left."""
     heard: list[Event] = []
 
     def fail() -> None:
@@ -340,7 +331,6 @@ def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..
 
 
 def test_no_canary_thread_outlives_the_run(store: Store, session: Callable[..., Session]) -> None:
-    """Soon after the end there is none left, and none would have held the program."""
     others = threading.enumerate()  # what an interrupted one left a moment ago may not have ended
     with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
@@ -358,7 +348,6 @@ def test_no_canary_thread_outlives_the_run(store: Store, session: Callable[..., 
 def test_report_gives_the_reason_when_no_member_answers(
     store: Store, session: Callable[..., Session]
 ) -> None:
-    """It is told why there was none."""
     store.away = dict.fromkeys(("n1", "n2", "n3"), ConnectionRefusedError("refused"))
     heard: list[Event] = []
     with with_canary(session(heard), RESTARTS) as canary:
@@ -369,7 +358,6 @@ def test_report_gives_the_reason_when_no_member_answers(
 
 @pytest.mark.usefixtures("impatient")
 def test_report_says_when_auth_denies_the_canary(store: Store, session: Callable[..., Session]) -> None:
-    """It does not ask for ever where the answer is no."""
     store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError("etcd's auth denies it"))
     with with_canary(session([]), RESTARTS) as canary:
         until(lambda: canary.trouble)
@@ -378,7 +366,6 @@ def test_report_says_when_auth_denies_the_canary(store: Store, session: Callable
 
 
 def test_election_timeout_comes_from_the_inventory_or_the_default(session: Callable[..., Session]) -> None:
-    """etcd's default where nothing is set."""
     assert session([]).cluster.election_timeout == 1.0
     assert session([], settings="election-timeout: 2500").cluster.election_timeout == 2.5
 

@@ -47,7 +47,6 @@ def steps(todo: Plan, kind: type) -> list[str]:
 def test_data_without_wal_records_or_marker_is_moved_aside(
     tmp_path: Path, data: Data, unit: UnitState | None, stopped: list[str], aside: list[str]
 ) -> None:
-    """Stopped first where systemd tries again and again; then all three start together."""
     want = desired_cluster(tmp_path)
     todo = plan(want, left(want, data, unit))
     assert (steps(todo, StopEtcd), steps(todo, SetAside)) == (stopped, aside)
@@ -84,7 +83,6 @@ def test_crash_looping_founding_member_is_reset_beside_a_quorum(tmp_path: Path) 
 
 
 def test_member_with_a_process_or_with_data_is_not_reset(tmp_path: Path) -> None:
-    """Only who waits and has no process: not one that began, nor one that runs and waits to be led."""
     want = desired_cluster(tmp_path)
     world = formed_without(want, "n1")
     now = world.observe()
@@ -95,7 +93,6 @@ def test_member_with_a_process_or_with_data_is_not_reset(tmp_path: Path) -> None
 
 
 def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Path) -> None:
-    """Nor one of which that is not seen."""
     want = desired_cluster(tmp_path)
     world = formed_without(want, "n1")
     gate = stage(plan(want, world.observe()), "Stop first starts that are stuck").gate
@@ -139,7 +136,6 @@ def test_no_member_is_stopped_once_a_leader_is_elected(tmp_path: Path) -> None:
 def test_start_gate_accepts_only_expected_data_directory_changes(
     tmp_path: Path, before: Data, unit: UnitState | None, after: Data, fine: bool
 ) -> None:
-    """What its own etcd did until it was stopped is expected; what etcd does not come up from is not."""
     want = desired_cluster(tmp_path)
     gate = data_stayed(want, left(want, before, unit), NAMES)
     reason = gate(left(want, after))

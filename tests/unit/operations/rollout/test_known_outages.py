@@ -266,7 +266,6 @@ def without_gates(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_known_incident_is_stopped_before_harm_is_done(
     tmp_path: Path, story: Callable[[Path], Story]
 ) -> None:
-    """With the reason; somebody led all the time, nobody's data is gone, and clients write on."""
     found = story(tmp_path)
     with pytest.raises(Problem, match=found.said):
         found.tell()
@@ -278,7 +277,6 @@ def test_known_incident_is_stopped_before_harm_is_done(
 def test_known_incident_happens_when_gates_are_disabled(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, story: Callable[[Path], Story]
 ) -> None:
-    """The same harm as in the incident."""
     found = story(tmp_path)
     without_gates(monkeypatch)
     found.tell()

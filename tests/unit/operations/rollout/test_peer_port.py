@@ -28,7 +28,6 @@ def begun(tmp_path: Path, size: int, **ports: int) -> tuple[DesiredState, Member
 
 @pytest.mark.parametrize("size", [1, 3, 5])
 def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, size: int) -> None:
-    """The leader last; each keeps its id and its data, and there is a quorum all the time."""
     want, world = begun(tmp_path, size, peer=12380)
     todo = plan(want, world.observe())
     turns = [host for what, host in moves_and_restarts(todo) if what == "RestartEtcd"]
@@ -44,7 +43,6 @@ def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, siz
 
 
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
-    """Also between the list and the restart; nothing acknowledged is lost."""
     want, world = begun(tmp_path, 3, peer=12380)
     for cut in range(plan(want, world.observe()).changes):
         want, world = begun(tmp_path, 3, peer=12380)
@@ -59,7 +57,6 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
 
 
 def test_stopped_member_gets_its_new_peer_url_before_starting(tmp_path: Path) -> None:
-    """Nobody would look for it there; then it is well, and the others have their turns."""
     want, world = begun(tmp_path, 3, peer=12380)
     world.stop("n3")
     todo = plan(want, world.observe())
@@ -87,7 +84,6 @@ def test_rerun_converges_if_a_member_reboots_during_the_port_change(tmp_path: Pa
 
 
 def test_last_peer_url_update_goes_through_a_member_on_the_new_port(tmp_path: Path) -> None:
-    """With another client port besides, that one listens there by then; before, by the leader, as it is."""
     want, world = begun(tmp_path, 3, peer=12380, client=12379)
     todo = plan(want, world.observe())
     moves = [step for stage in todo.stages for step in stage.steps if isinstance(step, MoveMember)]

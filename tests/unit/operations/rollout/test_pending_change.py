@@ -90,7 +90,6 @@ def test_members_and_deploy_advise_to_finish_a_removal(want: DesiredState) -> No
 def test_status_advises_only_to_finish_the_removal(
     want: DesiredState, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Neither to add the node again, nor another one for an odd number of voters."""
     world = half_removed(want)
     monkeypatch.setattr(Session, "observe", lambda self, *asked: world.observe(*asked))
     monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
@@ -99,7 +98,6 @@ def test_status_advises_only_to_finish_the_removal(
 
 
 def test_the_note_goes_when_the_removal_is_done(want: DesiredState) -> None:
-    """Not in a dry run. A script may then ask once more; a name that never was a node is still a mistake."""
     world = half_removed(want)
     remove_node(opened(want, world), unattended_consent([], dry_run=True), "n3")
     assert commands(world) == ["remove-node --name n3"]
@@ -189,7 +187,6 @@ def test_unfinished_removal_of_a_node_not_in_the_inventory_is_refused(want: Desi
 
 
 def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(want: DesiredState) -> None:
-    """The same words, with the cluster's name, do not replace the new member."""
     world = membership_world(want)
     run(plan_replacement(want, world.observe(), "n2", ""), world)
     new = world.who["n2"]
@@ -224,14 +221,12 @@ def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
     ],
 )
 def test_a_note_that_is_stale_or_damaged_gives_no_advice(want: DesiredState, text: str) -> None:
-    """It is about a voter, or about no node, or it is no note."""
     world = half_removed(want)
     world.write_files("n1", [FileSpec(Layout.PENDING_CHANGE, text.encode())])
     assert pending_change.advice(want.cluster, world.observe()) == {}
 
 
 def test_destroy_deletes_the_pending_change_note(want: DesiredState) -> None:
-    """The next cluster on these hosts does not inherit it."""
     world = half_removed(want)
     now = world.observe(destroy.installed(want.cluster))
     run(

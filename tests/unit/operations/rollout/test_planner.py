@@ -38,7 +38,6 @@ from tests.unit.operations.plan_steps import restart_order
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
 def test_converges_and_then_plans_nothing(tmp_path: Path, size: int) -> None:
-    """A deploy brings fresh hosts to a serving cluster, and the second plan is empty."""
     want = desired_cluster(tmp_path, size)
     world = blank_world(want)
     run(plan(want, world.observe()), world)
@@ -48,7 +47,6 @@ def test_converges_and_then_plans_nothing(tmp_path: Path, size: int) -> None:
 
 
 def test_a_first_deploy_writes_each_unit_once(tmp_path: Path) -> None:
-    """It says `existing` by itself once the host is marked; and the marker keeps a member without its data from starting."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     assert sorted(host for host, step in world.done if Layout.UNIT in step) == ["n1", "n2", "n3"]
@@ -69,7 +67,6 @@ def test_a_first_deploy_writes_each_unit_once(tmp_path: Path) -> None:
 def test_only_a_customised_unit_is_linted_and_tried(
     tmp_path: Path, settings: str, dropins: str, tried: list[str]
 ) -> None:
-    """By the inventory, or by a drop-in on its host."""
     want = desired_cluster(tmp_path, settings=settings)
     now = blank_world(want).observe()
     now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], dropins_hash=dropins)})
@@ -90,7 +87,6 @@ def test_unit_with_cluster_state_existing_is_not_rewritten(tmp_path: Path) -> No
 
 
 def test_lost_marker_is_restored_with_cluster_state_existing(tmp_path: Path) -> None:
-    """A member that has lost its marker gets it back, and a unit that cannot found a cluster."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     paths = {path: state for path, state in now.hosts["n2"].paths.items() if path != MARKER}
@@ -134,7 +130,6 @@ def test_first_start_starts_all_members_in_one_stage(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("size", "seed"), [(1, 0), (3, 0), (3, 1), (3, 2), (5, 3)])
 def test_interrupted_after_every_step_the_rest_is_planned(tmp_path: Path, size: int, seed: int) -> None:
-    """Killed after any number of steps, in any order of hosts, running again converges."""
     want = desired_cluster(tmp_path, size)
     total = plan(want, blank_world(want).observe()).changes
     order = shuffled(seed)
@@ -168,7 +163,6 @@ def test_deploy_finishes_if_members_start_by_themselves_after_planning(
 
 
 def test_data_that_appears_after_planning_is_refused(tmp_path: Path) -> None:
-    """Files that no etcd of ours made were put there while the question stood."""
     want = desired_cluster(tmp_path)
     world, left = first_stage_done(want)
     world.machines["n2"].log = ["somebody's"]
@@ -180,7 +174,6 @@ def test_data_that_appears_after_planning_is_refused(tmp_path: Path) -> None:
 
 
 def test_first_start_is_refused_if_running_peers_already_know_the_member(tmp_path: Path) -> None:
-    """The others have elected a leader meanwhile, and n1 was one of them once."""
     want = desired_cluster(tmp_path)
     world, left = first_stage_done(want)
     world.history.add("n1")
@@ -210,7 +203,6 @@ def test_bootstrap_restart_is_refused_once_a_leader_is_elected(tmp_path: Path) -
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.long
 def test_deploy_interrupted_twice_still_converges(tmp_path: Path, seed: int) -> None:
-    """Two kills at any two places still converge."""
     want = desired_cluster(tmp_path)
     order = shuffled(seed)
     for first, second in itertools.product(range(0, 18, 2), range(0, 18, 3)):
@@ -227,7 +219,6 @@ def test_deploy_interrupted_twice_still_converges(tmp_path: Path, seed: int) -> 
 
 
 def test_a_changed_setting_restarts_one_at_a_time_leader_last(tmp_path: Path) -> None:
-    """Followers first, the leader last, and never more than one member down."""
     world = deployed_world(desired_cluster(tmp_path))
     world.leader = "n2"
     world.forget()
@@ -240,7 +231,6 @@ def test_a_changed_setting_restarts_one_at_a_time_leader_last(tmp_path: Path) ->
 
 
 def test_log_directory_is_created_before_any_restart(tmp_path: Path) -> None:
-    """Made where it is missing; one that others may read in stays as it is, without a further step."""
     world = deployed_world(desired_cluster(tmp_path))
     want = desired_cluster(tmp_path, settings="log-outputs: [stderr, /var/log/etcd/etcd.log]")
     shared = PathState("directory", 0o2750, "etcd", "adm")
@@ -271,7 +261,6 @@ def test_a_member_that_runs_and_does_not_serve_is_restarted_first(tmp_path: Path
 
 
 def test_unhealthy_member_with_correct_files_marks_the_plan_incomplete(tmp_path: Path) -> None:
-    """No step would help it: the plan says what does, and that all is not well."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     now = world.observe()
@@ -294,7 +283,6 @@ def test_unhealthy_member_with_correct_files_marks_the_plan_incomplete(tmp_path:
 
 
 def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -> None:
-    """It serves from where somebody sent it, and can be replaced only once the member that is down serves again."""
     want = replace(desired_cluster(tmp_path), defer_replacements=True)
     world = deployed_world(want)
     world.machines["n2"].running = False
@@ -315,7 +303,6 @@ def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -
 
 
 def test_interrupted_rolling_restart_restarts_each_member_only_once(tmp_path: Path) -> None:
-    """After a kill at any step of a rolling change, only what is left is restarted."""
     changed = "heartbeat-interval: 200, election-timeout: 2000"
     first = deployed_world(desired_cluster(tmp_path))
     total = plan(desired_cluster(tmp_path, settings=changed), first.observe()).changes
@@ -371,7 +358,6 @@ def test_a_new_leaf_needs_no_restart(tmp_path: Path) -> None:
 
 
 def test_reordering_the_inventory_is_no_change(tmp_path: Path) -> None:
-    """The order of nodes carries no meaning."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     turned = replace(want.cluster, nodes=tuple(reversed(want.cluster.nodes)))
@@ -379,7 +365,6 @@ def test_reordering_the_inventory_is_no_change(tmp_path: Path) -> None:
 
 
 def test_changed_drop_in_restarts_the_member(tmp_path: Path) -> None:
-    """The operator's own drop-in changes what etcd starts with: a rolling restart."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     n1 = now.hosts["n1"]
@@ -394,7 +379,6 @@ def test_changed_drop_in_restarts_the_member(tmp_path: Path) -> None:
 
 
 def test_restart_is_refused_if_another_member_goes_down_after_planning(tmp_path: Path) -> None:
-    """With one of three members down, nobody else is restarted."""
     world = deployed_world(desired_cluster(tmp_path))
     want = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
     todo = plan(want, world.observe())
@@ -405,7 +389,6 @@ def test_restart_is_refused_if_another_member_goes_down_after_planning(tmp_path:
 
 
 def test_a_member_that_is_down_is_started(tmp_path: Path) -> None:
-    """Nobody has to be asked whether the others can spare it."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop("n2")
@@ -433,7 +416,6 @@ def test_a_member_whose_data_goes_meanwhile_is_not_started(tmp_path: Path, down:
 
 @pytest.mark.parametrize("stage", [0, 1])
 def test_a_member_whose_data_goes_meanwhile_is_not_restarted(tmp_path: Path, stage: int) -> None:
-    """Removed under it, before its files are written or after: it serves on, and would not come back."""
     world = deployed_world(desired_cluster(tmp_path))
     world.leader = "n3"
     want = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
@@ -449,7 +431,6 @@ def test_a_member_whose_data_goes_meanwhile_is_not_restarted(tmp_path: Path, sta
 
 
 def test_another_client_port_is_a_rolling_restart(tmp_path: Path) -> None:
-    """What runs is asked where it listens now, not where it will: the quorum is not lost."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     moved = replace(want, cluster=replace(want.cluster, ports=replace(want.cluster.ports, client=12379)))
@@ -461,7 +442,6 @@ def test_another_client_port_is_a_rolling_restart(tmp_path: Path) -> None:
 
 
 def test_deploy_fixes_a_bad_setting_that_cost_the_quorum(tmp_path: Path) -> None:
-    """When the files themselves are to be mended, deploy does it: data stays where it is."""
     world = deployed_world(desired_cluster(tmp_path))
     world.stop("n2")
     world.stop("n3")
@@ -503,7 +483,6 @@ def test_members_using_a_wrong_data_path_are_stopped_before_any_start(tmp_path: 
 
 
 def test_operator_must_stop_a_retrying_member_if_another_is_silent(tmp_path: Path) -> None:
-    """Done as told, the deploy goes ahead."""
     want = desired_cluster(tmp_path)
     now = retrying(want, needs_reload=True)
     unit = deployed_world(want).observe().hosts["n1"].unit

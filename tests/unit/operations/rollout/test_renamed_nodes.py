@@ -34,7 +34,6 @@ def renamed(tmp_path: Path, **names: str) -> tuple[DesiredState, ClusterState]:
 
 
 def test_renamed_node_is_reported_with_the_inventory_line_to_fix(tmp_path: Path) -> None:
-    """By `plan` and `deploy`, by `members`, and by the tasks about members: all others are as they should be."""
     want, now = renamed(tmp_path, n2="db2")
     back = "if the node was renamed in the inventory, put the old name back (inventory.yaml:5, `n2` instead of `db2`)"
     with pytest.raises(Refused) as caught:
@@ -52,7 +51,6 @@ def test_renamed_node_is_reported_with_the_inventory_line_to_fix(tmp_path: Path)
 
 
 def test_swapped_node_names_are_reported_for_both_nodes(tmp_path: Path) -> None:
-    """Both are named; either way out is said."""
     want, now = renamed(tmp_path, n2="n3", n3="n2")
     rows = {row.node or "": row.fix for row in _rows(want.cluster, now)}
     assert rows["n1"] == ""
@@ -71,7 +69,6 @@ def test_swapped_node_names_are_reported_for_both_nodes(tmp_path: Path) -> None:
 
 
 def test_status_reports_swapped_node_names(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its table shows each member under another one's name."""
     want, now = renamed(tmp_path, n2="n3", n3="n2")
     monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
     monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
@@ -83,7 +80,6 @@ def test_status_reports_swapped_node_names(tmp_path: Path, monkeypatch: pytest.M
 
 
 def test_renamed_node_is_reported_even_if_unreachable(tmp_path: Path) -> None:
-    """By what its member calls itself in the list."""
     want, now = renamed(tmp_path, n2="db2")
     hosts = {name: host for name, host in now.hosts.items() if name != "db2"}
     now = replace(now, hosts=hosts, unreachable={"db2": "no route to host"})
@@ -92,7 +88,6 @@ def test_renamed_node_is_reported_even_if_unreachable(tmp_path: Path) -> None:
 
 
 def test_another_order_of_the_nodes_is_no_change(tmp_path: Path) -> None:
-    """Nobody is renamed, nobody moves."""
     want = desired_cluster(tmp_path)
     now = membership_world(want).observe()
     turned = replace(want, cluster=replace(want.cluster, nodes=want.cluster.nodes[::-1]))

@@ -52,7 +52,6 @@ def seen(deployment: Deployment) -> ClusterState:
 
 
 def test_restore_notes_are_parsed_and_invalid_notes_ignored(deployment: Deployment) -> None:
-    """An earlier release named no task; whoever says that it is done knows it; what is no note is none."""
     path, machines = deployment.cluster.paths.restore_note, deployment.world.machines
     assert read_note(deployment.cluster, seen(deployment)) == PAST
     machines["n2"].paths[path] = PathState("file", text=f"{PAST.stamp} recover done\n")
@@ -95,7 +94,6 @@ def noting(*texts: str | Exception) -> Session:
 
 @pytest.mark.parametrize("task", ["deploy", "replace-node", "upgrade", "defrag", "rotate-certs", "readdress"])
 def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None:
-    """One host's note is enough, also beside an older one that is done and a host that does not answer."""
     opened = noting(f"{PAST.stamp} restore\n", "20250101T000000 restore done\n", Unreachable("n3: timed out"))
     with pytest.raises(
         Refused, match=r"the restore that started on 2026-11-21 .* has not finished"
@@ -106,7 +104,6 @@ def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None
 
 
 def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
-    """So does the task that wrote the note; once one host says done, every task runs."""
     note = f"{PAST.stamp} readdress\n"
     for task in (rebuilding("restore", outdated=False), START, Duties("readdress")):
         refuse_task(noting(note, note, note), task)
@@ -165,7 +162,6 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
 
 
 def test_start_says_whether_the_data_is_from_the_backup_or_from_before(deployment: Deployment) -> None:
-    """The backup, or what was there before: that is never left to be guessed."""
     todo = Plan("start demo", ())
     nothing = ended_by(deployment.session(), seen(deployment), todo)
     assert nothing.notes[0].startswith("the data is from before the restore that started on 2026-11-21")

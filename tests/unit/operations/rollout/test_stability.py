@@ -47,7 +47,6 @@ def looks(*states: ClusterState) -> tuple[ClusterState, int]:
 
 
 def test_an_answer_an_election_and_a_first_log_are_awaited(now: ClusterState) -> None:
-    """A member that starts beside others, members that elect nobody yet, a database without its log."""
     starting = changed(now, "n2", data=Data.ABSENT, marker=None)
     for moving in (silent(now, "n3"), silent(now, "n1", "n2", "n3"), starting):
         assert looks(moving, now, now) == (now, 1)
@@ -62,7 +61,6 @@ def test_a_first_start_that_systemd_repeats_is_awaited(now: ClusterState) -> Non
 
 
 def test_status_ignores_a_single_late_answer(now: ClusterState, monkeypatch: pytest.MonkeyPatch) -> None:
-    """`status` does not advise to restart a member for one answer that a busy host gave too late."""
     left = [silent(now, "n1"), now]
     monkeypatch.setattr(Session, "observe", lambda self, *words: left.pop(0))
     found = status(fake_session(*(CannedHost(name) for name in now.hosts)))
@@ -78,7 +76,6 @@ def test_pending_restart_is_awaited(now: ClusterState) -> None:
 
 
 def test_stable_state_is_accepted_without_waiting(now: ClusterState) -> None:
-    """All serve, or too few run to elect anybody, and who does says so."""
     endpoint = now.hosts["n1"].endpoint
     assert endpoint is not None
     down = changed(silent(now, "n2", "n3"), "n2", "n3", unit=UnitState())
@@ -90,7 +87,6 @@ def test_stable_state_is_accepted_without_waiting(now: ClusterState) -> None:
 
 
 def test_member_without_etcdctl_is_not_waited_for(now: ClusterState) -> None:
-    """A member whose programs were removed tells nothing until they are put back, alone or among others."""
     gone = changed(silent(now, "n3"), "n3", missing=("/usr/local/bin/etcdctl",))
     assert looks(gone, gone) == (gone, 1)
     all_gone = changed(silent(now, *now.hosts), *now.hosts, missing=("/usr/local/bin/etcdctl",))
@@ -98,7 +94,6 @@ def test_member_without_etcdctl_is_not_waited_for(now: ClusterState) -> None:
 
 
 def test_wait_for_a_silent_member_times_out(now: ClusterState, monkeypatch: pytest.MonkeyPatch) -> None:
-    """After a while it is what it looks like."""
     monkeypatch.setattr(stability, "SETTLE", -1.0)
     hung = silent(now, "n3")
     assert looks(hung, hung, now) == (hung, 1)

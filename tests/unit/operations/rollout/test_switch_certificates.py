@@ -36,7 +36,6 @@ def renewed(deployment: Deployment) -> Generation:
 def test_spec_is_split_into_certificates_and_the_rest_without_loss(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """Nothing is lost and nothing is in both; the binaries' links are not certificates."""
     want, spec, _ = looked(make_deployment())
     certificates, rest = switch_certificates.split_off_pki(want, spec)
     for each in ("dirs", "files", "links"):
@@ -50,7 +49,6 @@ def test_spec_is_split_into_certificates_and_the_rest_without_loss(
 
 
 def test_correct_certificates_need_no_step(make_deployment: DeploymentFactory) -> None:
-    """No step, and nothing damaged."""
     want, spec, host = looked(make_deployment())
     assert switch_certificates.write_steps(want, spec, host) == ()
     assert switch_certificates.linked_to(want, spec, host)
@@ -58,7 +56,6 @@ def test_correct_certificates_need_no_step(make_deployment: DeploymentFactory) -
 
 
 def test_a_switch_is_one_step_that_shows_no_key(make_deployment: DeploymentFactory) -> None:
-    """Files, directory and link together; of keys only that they change."""
     deployment = make_deployment()
     want, spec, host = looked(deployment, generation=renewed(deployment))
     (step,) = switch_certificates.write_steps(want, spec, host)
@@ -74,7 +71,6 @@ def test_a_switch_is_one_step_that_shows_no_key(make_deployment: DeploymentFacto
 
 
 def test_only_damaged_files_are_rewritten(make_deployment: DeploymentFactory) -> None:
-    """Each file with what is wrong with it, in one line."""
     deployment = make_deployment()
     remove_pki_file(deployment.world, "n1", "peer.key")
     change_pki_file(deployment.world, "n1", "ca.crt", sha256="0" * 64)
@@ -90,7 +86,6 @@ def test_only_damaged_files_are_rewritten(make_deployment: DeploymentFactory) ->
 
 
 def test_unobserved_files_are_not_reported_as_missing(make_deployment: DeploymentFactory) -> None:
-    """The link names them: they may well be there, and nobody has looked."""
     deployment = make_deployment()
     want, spec, host = looked(deployment)
     unseen = {path: state for path, state in host.paths.items() if path == "/etc/etcd/pki/current"}
@@ -102,7 +97,6 @@ def test_unobserved_files_are_not_reported_as_missing(make_deployment: Deploymen
 
 @pytest.mark.parametrize("bundle", ["ca_bundle", "peer_ca_bundle"])
 def test_different_ca_bundle_is_detected_by_checksum(make_deployment: DeploymentFactory, bundle: str) -> None:
-    """Either of the two; a file that was not observed, or is gone, says nothing."""
     deployment = make_deployment()
     want, _, host = looked(deployment)
     assert not switch_certificates.other_bundle(want, "n1", host)
@@ -121,7 +115,6 @@ def test_different_ca_bundle_is_detected_by_checksum(make_deployment: Deployment
 def test_switching_lists_the_running_nodes_whose_certificates_change(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """By them it is decided whose leaves are tried first."""
     deployment = make_deployment()
     todo = deployment.rotate(FORCED, dry_run=True)
     assert set(switch_certificates.switching(todo)) == {"n1", "n2", "n3"}

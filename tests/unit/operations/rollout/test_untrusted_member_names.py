@@ -69,7 +69,6 @@ def state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterSt
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT, URLS)
 def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: list[str]) -> None:
-    """The list of members is one argument, of a name and an address each; nothing else changes."""
     members = listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls})
     wanted = initial_cluster.value(CLUSTER, members)
     before, after = (systemd.lines(text) for text in (UNIT, initial_cluster.in_unit(UNIT, wanted)))
@@ -94,7 +93,6 @@ def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: lis
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT, URLS)
 def test_member_with_a_hostile_name_can_be_selected_for_removal(name: str, urls: list[str]) -> None:
-    """By what the gate, and so `members`, calls it; and nobody else goes in its place."""
     now = state(listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls}))
     (ghost,) = (member for member in now.members if member.id == 0xBAD)
     for called in (membership.gate_name(now, ghost), "bad"):
@@ -115,7 +113,6 @@ def test_duplicate_member_name_is_replaced_by_the_id_in_initial_cluster() -> Non
 
 
 def test_member_id_wins_over_another_members_identical_name() -> None:
-    """Each goes by its own id."""
     now = state(listed({"ID": 0xBAD, "name": "bae"}, {"ID": 0xBAE, "name": "bad"}))
     for id in (0xBAD, 0xBAE):
         found = find(CLUSTER, now, f"{id:x}").member
@@ -134,7 +131,6 @@ def test_member_id_wins_over_another_members_identical_name() -> None:
     | untrusted_input.TEXT
 )
 def test_any_hashkv_output_gives_valid_numbers_or_an_error(text: str) -> None:
-    """Numbers, or Failed."""
     host = cast(
         Host, CannedHost("n1", {"compute the hash": command_result(text.encode("utf-8", "replace").decode())})
     )
@@ -182,7 +178,6 @@ def test_value_of_compact_rev_key_never_appears_in_messages(text: str) -> None:
 
 
 def test_one_members_implausible_revision_is_ignored_for_compaction() -> None:
-    """What is discarded, and noted for later runs, goes by the others."""
     now = state(listed())
     endpoint = now.hosts["n3"].endpoint
     assert endpoint
@@ -196,7 +191,6 @@ def test_one_members_implausible_revision_is_ignored_for_compaction() -> None:
     | untrusted_input.LINE
 )
 def test_any_journal_line_gives_a_valid_timestamp_or_is_skipped(text: str) -> None:
-    """Each line an entry with a time that a date can hold, or none."""
     host = cast(Host, CannedHost("n1", journal=(text, *untrusted_input.DEEP)))
     for at, node, _ in logs.entries(host, logs.LogFilter(1)):
         assert node == "n1"
@@ -226,7 +220,6 @@ def test_any_restore_note_is_well_formed_or_ignored(text: str) -> None:
     untrusted_input.TEXT,
 )
 def test_any_lock_holder_text_gives_a_safe_one_line_message(holder: str, process: str, number: str) -> None:
-    """Told in one line; a command is only given for a process that is a number."""
     for problem in (
         fence.taken("n1", f"{holder}\n{process}\n{number}\n"),
         fence.still_busy("n1", f"{holder} {process}"),
@@ -251,7 +244,6 @@ def test_any_interface_output_gives_only_valid_addresses(text: str) -> None:
 
 
 def test_host_claiming_another_members_id_cannot_move_that_member() -> None:
-    """A host that says it is another's member does not have that one moved to its own address."""
     now = state(listed())
     endpoint = now.hosts["n2"].endpoint
     assert endpoint

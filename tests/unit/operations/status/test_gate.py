@@ -42,7 +42,6 @@ def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPat
 
 
 def test_json_gives_codes_for_refusals_risks_and_members_that_do_not_count(tmp_path: Path) -> None:
-    """A script need not read the sentences."""
     want = desired_cluster(tmp_path)
     healthy = deployed_world(want).observe()
 

@@ -38,7 +38,6 @@ def test_broken_lines_are_left_out(broken: str) -> None:
 
 
 def test_lines_and_follow_are_passed_to_journalctl() -> None:
-    """--lines and --follow are journalctl's; following has no deadline of a minute."""
     host = CannedHost("n1")
     for follow in (False, True):
         list(streams(fake_session(host), LogFilter(7, follow))["n1"])
@@ -52,7 +51,6 @@ def test_lines_and_follow_are_passed_to_journalctl() -> None:
 
 
 def test_node_that_logs_only_to_a_file_is_reported_with_the_path() -> None:
-    """Who logs to a file alone is named with it; who logs to both is not."""
     file = "/var/log/etcd/etcd.log"
     one, two, three = cluster_spec().nodes
     nodes = (
@@ -65,7 +63,6 @@ def test_node_that_logs_only_to_a_file_is_reported_with_the_path() -> None:
 
 
 def test_node_option_selects_one_node_and_rejects_unknown_or_unreachable() -> None:
-    """Only that node; a wrong or unreachable one is said."""
     opened = fake_session(CannedHost("n1"), CannedHost("n2"), unreachable={"n3": GONE})
     assert list(streams(opened, LogFilter(), node="n2")) == ["n2"]
     with pytest.raises(UsageError, match="there is no node n9"):

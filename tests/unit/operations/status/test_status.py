@@ -41,7 +41,6 @@ GONE = Unreachable("n3: no route to host", "is it up?")
 
 
 def test_every_endpoint_has_a_line() -> None:
-    """Healthy, unhealthy, not installed, out of reach: in the inventory's order, none left out."""
     spec = cluster_spec(4)
     hosts = [
         CannedHost(name, {"health": answer})
@@ -84,7 +83,6 @@ def test_every_endpoint_has_a_line() -> None:
     ],
 )
 def test_invalid_health_answer_counts_as_unhealthy(answer: Result | Problem, error: str) -> None:
-    """One member's nonsense is its own: the other endpoint's health is told all the same."""
     found = health(
         fake_session(
             CannedHost("n1", {"health": answer}), CannedHost("n2", {"health": HEALTHY}), spec=cluster_spec(2)
@@ -96,7 +94,6 @@ def test_invalid_health_answer_counts_as_unhealthy(answer: Result | Problem, err
 
 
 def test_health_exits_as_unreachable_if_no_host_allows_the_check() -> None:
-    """Where it is all of them, nothing is known of etcd: exit 3, and the way out; else only their own line tells."""
     barred = {"health": LoginFailed("n1: sudo asks for a password", "allow NOPASSWD")}
     with pytest.raises(Unreachable, match="the health check could not run on any host") as caught:
         health(fake_session(CannedHost("n1", barred), unreachable={"n2": GONE}, spec=cluster_spec(2)))
@@ -109,7 +106,6 @@ def test_health_exits_as_unreachable_if_no_host_allows_the_check() -> None:
 
 
 def test_health_only_reads() -> None:
-    """So it works on a connection that refuses everything else; on the member's own endpoint."""
     host = CannedHost("n2", {"health": HEALTHY})
     health(fake_session(host, spec=cluster_spec(2), unreachable={"n1": GONE}))
     (asked,) = host.asked
@@ -137,7 +133,6 @@ def test_member_with_an_active_alarm_is_unhealthy() -> None:
 
 
 def test_members_of_different_clusters_are_unhealthy() -> None:
-    """Each answers for its own; the message says who is where."""
     second = replace(answering(0xB), name="n2")
     found = health(fake_session(answering(0xA), second, spec=cluster_spec(2)))
     assert [endpoint.healthy for endpoint in found.endpoints] == [False, False]
@@ -154,7 +149,6 @@ def test_two_hosts_that_answer_as_one_member_are_unhealthy() -> None:
 
 @runs("etcdctl/health")
 def test_health_script_passes_with_a_good_read_and_an_empty_status(tmp_path: Path) -> None:
-    """In one round trip; the status only where the read went through."""
     program = tmp_path / "etcdctl"
     program.write_text(
         f"#!/bin/sh\nfor last; do :; done\n[ $last = health ] && echo '{HEALTHY.text}' || echo null\n"
@@ -165,7 +159,6 @@ def test_health_script_passes_with_a_good_read_and_an_empty_status(tmp_path: Pat
 
 @pytest.mark.parametrize("operation", [health, status])
 def test_all_hosts_unreachable_is_an_error_with_each_reason(operation: Callable[[Session], object]) -> None:
-    """Every host's reason, and the exit code of unreachable hosts."""
     with pytest.raises(Unreachable) as caught:
         operation(fake_session(unreachable={"n1": GONE, "n2": Unreachable("refused")}))
     assert caught.value.hosts == {"n1": "n3: no route to host", "n2": "refused"}
@@ -176,7 +169,6 @@ def test_all_hosts_unreachable_is_an_error_with_each_reason(operation: Callable[
 
 
 def test_status_has_a_row_for_silent_and_unreachable_hosts() -> None:
-    """Garbage and errors are unknown; an unreachable node has its row."""
     found = status(
         fake_session(
             CannedHost("n1", {"observe": command_result("nonsense\n@@end\n")}),
@@ -194,7 +186,6 @@ def test_status_has_a_row_for_silent_and_unreachable_hosts() -> None:
 
 
 def test_a_broken_certificate_does_not_spoil_the_status() -> None:
-    """Its days are unknown; everything else is told."""
     broken = on_disk("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
     found = status(
         fake_session(
@@ -206,7 +197,6 @@ def test_a_broken_certificate_does_not_spoil_the_status() -> None:
 
 
 def test_status_shows_days_until_the_first_certificate_expires() -> None:
-    """Of the node's own leaves the one that ends first."""
     answers = {
         "observe": command_result("\n@@end\n"),
         "read certificates": on_disk(*(certificate(days) for days in (300, 20, 90))),
@@ -269,7 +259,6 @@ def etcdctl(opened: Session, arguments: str, node: str = "") -> Result:
 
 @runs("etcdctl/run")
 def test_output_and_exit_code_are_passed_on(echoing: Layout) -> None:
-    """As they are, failure or not."""
     found = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, echoing)), "get /a --prefix")
     assert (found.exit, found.stderr) == (7, b"to-stderr\n")
     assert words(found) == ["get", "/a", "--prefix"]
@@ -283,13 +272,11 @@ ARGUMENT = st.text(
 @given(given=st.lists(ARGUMENT, min_size=1, max_size=4))
 @settings(deadline=None, max_examples=40)
 def test_no_shell_reads_the_arguments(echoing: Layout, given: list[str]) -> None:
-    """Whatever is quoted arrives as it was meant: nothing is expanded, run or split again."""
     found = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, echoing)), shlex.join(given))
     assert words(found) == given
 
 
 def test_arguments_are_never_pasted_into_the_script() -> None:
-    """They are arguments of the script, one each."""
     host = CannedHost("n1")
     etcdctl(fake_session(host, spec=cluster_spec(1)), "put k '$(reboot)'")
     (asked,) = host.asked
@@ -322,7 +309,6 @@ def test_flags_that_are_given_win(arguments: str, dropped: str) -> None:
     ("arguments", "why"), [("", "no etcdctl arguments"), ("  ", "no etcdctl"), ("get 'k", "cannot be split")]
 )
 def test_invalid_etcdctl_arguments_are_a_usage_error(arguments: str, why: str) -> None:
-    """Wrong usage, before anything is run."""
     host = CannedHost("n1")
     with pytest.raises(UsageError, match=why):
         etcdctl(fake_session(host), arguments)
@@ -349,7 +335,6 @@ def test_invalid_etcdctl_arguments_are_a_usage_error(arguments: str, why: str) -
 def test_etcdctl_commands_that_bypass_the_safety_check_are_refused(
     arguments: str, asked: str, task: str
 ) -> None:
-    """However it is spelled; the way out is the task, and the node itself in an emergency."""
     host = CannedHost("n1")
     with pytest.raises(UsageError, match=f"`{asked}` would bypass the safety check and the lock") as caught:
         etcdctl(fake_session(host), arguments)
@@ -375,7 +360,6 @@ def test_etcdctl_commands_that_bypass_the_safety_check_are_refused(
     ],
 )
 def test_other_etcdctl_commands_are_passed_on(arguments: str) -> None:
-    """Keys and values may be called as they like."""
     host = CannedHost("n1")
     etcdctl(fake_session(host), arguments)
     assert host.asked[0].args[-len(arguments.split()) :] == tuple(arguments.split())
@@ -412,7 +396,6 @@ def test_the_journal_gets_the_first_word_only(arguments: str, noted: str) -> Non
     ],
 )
 def test_refused_connection_suggests_another_node_without_retrying(arguments: str, hint: bytes) -> None:
-    """Nothing is run a second time elsewhere; where others were asked, nothing is guessed."""
     seen = b"dial tcp 10.0.0.1:2379: connect: connection refused\n"
     down, other = CannedHost("n1", {"etcdctl": command_result("", seen.decode(), 1)}), CannedHost("n2")
     found = etcdctl(fake_session(down, other), arguments)
@@ -421,13 +404,11 @@ def test_refused_connection_suggests_another_node_without_retrying(arguments: st
 
 
 def test_missing_etcdctl_exits_127_with_advice_to_deploy(tmp_path: Path) -> None:
-    """As `health` says it, not as a shell does."""
     found = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, Layout(bin=str(tmp_path)))), "get k")
     assert (found.exit, found.stderr) == (127, b"etcdctl is not installed on this host: run `deploy`\n")
 
 
 def test_etcdctl_runs_on_the_named_or_first_reachable_node(tmp_path: Path) -> None:
-    """The one asked for, or the inventory's first that can be reached; never another one silently."""
     opened = fake_session(CannedHost("n3"), CannedHost("n2"), unreachable={"n1": GONE})
     assert choose(opened, "") == "n2"
     assert choose(opened, "n3") == "n3"
@@ -441,13 +422,11 @@ def test_etcdctl_runs_on_the_named_or_first_reachable_node(tmp_path: Path) -> No
 
 @pytest.mark.parametrize("node", ["", "n1"])
 def test_etcdctl_fails_as_unreachable_without_a_reachable_node(node: str) -> None:
-    """Exit code 3, not a traceback."""
     with pytest.raises(Unreachable):
         etcdctl(fake_session(unreachable={"n1": GONE}), "member list", node)
 
 
 def test_leading_word_etcdctl_is_accepted_in_the_arguments() -> None:
-    """Pasted as it is typed on a node; what goes past the gate is refused in it, too."""
     assert split("etcdctl member list -w table") == ("member", "list", "-w", "table")
     assert verb("etcdctl member list") == "member"
     with pytest.raises(UsageError, match="bypass the safety check"):

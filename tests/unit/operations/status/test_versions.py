@@ -27,7 +27,6 @@ SITE = Published("https://mirror.example")
 
 
 def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: DeploymentFactory) -> None:
-    """What runs, what concerns it, and which command goes over which releases."""
     deployment = deploy_release("3.4.23")
     found = looked_up(deployment.session())
     assert found.running == dict.fromkeys(("n1", "n2", "n3"), Version(3, 4, 23))
@@ -56,7 +55,6 @@ def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: Deploy
 def test_advisory_fixed_only_in_the_next_minor_version_gets_advice(
     deploy_release: DeploymentFactory, running: tuple[str, ...], way: str
 ) -> None:
-    """Also where only the next line has the fix."""
     deployment = deploy_release(running[0])
     assert isinstance(deployment.world, ReleaseWorld)
     deployment.world.runs = {
@@ -78,7 +76,6 @@ def test_advisory_fixed_only_in_the_next_minor_version_gets_advice(
 def test_paused_upgrade_is_reported_with_advice_to_continue(
     deploy_release: DeploymentFactory, start: str, target: str, said: str
 ) -> None:
-    """Or given up, as `deploy` says; no other line advises to take it back."""
     deployment = deploy_release(start)
     agreed = unattended_consent(deployment.shown, confirm="demo")
     up.upgrade(deployment.session(), agreed, up.UpgradeRequest(Version.parse(target), pause=True))
@@ -92,7 +89,6 @@ def test_paused_upgrade_is_reported_with_advice_to_continue(
 
 
 def test_unknown_minor_version_is_reported_as_unknown(deploy_release: DeploymentFactory) -> None:
-    """Nothing is known of its releases, and that is said."""
     deployment = deploy_release("3.7.5")
     assert isinstance(deployment.world, ReleaseWorld)
     deployment.world.runs["n2"] = Version(3, 8, 0)
@@ -105,7 +101,6 @@ def test_unknown_minor_version_is_reported_as_unknown(deploy_release: Deployment
 def test_release_candidate_is_shown_with_its_raw_version(
     deploy_release: DeploymentFactory, all_of_them: bool
 ) -> None:
-    """A release candidate that somebody put there: nothing is known of it, and what to do comes first."""
     deployment, odd = deploy_release("3.6.18"), "3.7.0-rc.1"
     names = ("n1", "n2", "n3") if all_of_them else ("n2",)
     original = deployment.world._host
@@ -132,7 +127,6 @@ def test_release_candidate_is_shown_with_its_raw_version(
 
 @pytest.mark.parametrize("lost", [False, True])
 def test_versions_fails_as_unreachable_if_no_host_is_seen(lost: bool) -> None:
-    """Exit 3: neither table nor document says of a node that was never seen what it runs."""
     hosts = [CannedHost(f"n{i}", {"": ConnectionLost(f"n{i}: the link broke")}) for i in (1, 2, 3)]
     gone = {f"n{i}": Unreachable(f"n{i}: no route to host", "is it up?") for i in (1, 2, 3)}
     opened = (
@@ -146,7 +140,6 @@ def test_versions_fails_as_unreachable_if_no_host_is_seen(lost: bool) -> None:
 
 
 def test_unreachable_node_is_listed_in_no_advisory() -> None:
-    """Nothing runs on those that are: the wanted release is judged, of them alone."""
     deployment = Deployment(
         cluster_spec(3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
     )
@@ -168,7 +161,6 @@ def test_unreachable_node_is_listed_in_no_advisory() -> None:
 def test_a_version_newer_than_the_table_is_never_called_clean(
     deploy_release: DeploymentFactory, runs: str, clean: bool
 ) -> None:
-    """Also if only one member runs it."""
     deployment = deploy_release("3.7.5")
     assert isinstance(deployment.world, ReleaseWorld)
     deployment.world.runs["n2"] = Version.parse(runs)
@@ -181,7 +173,6 @@ def test_a_version_newer_than_the_table_is_never_called_clean(
 
 
 def test_the_answer_of_the_release_site_is_shown(deploy_release: DeploymentFactory) -> None:
-    """A site that did not answer is never taken for one without news."""
     found = looked_up(deploy_release("3.7.5").session())
     assert "no newer patch was found at https://mirror.example" in str(versions_table(found, SITE))
     partly = replace(SITE, newer=(Version(3, 7, 7),), error="the server answered 503")

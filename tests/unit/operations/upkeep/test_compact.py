@@ -37,7 +37,6 @@ def run(deployment: Deployment, wanted: CompactRequest, *, owner: str = "", conf
 
 
 def test_compact_to_a_revision_drops_history_on_every_member(make_deployment: DeploymentFactory) -> None:
-    """Every member has removed it by then; a second run does nothing; keys and files stay as they are."""
     deployment = make_deployment()
     world = grown(deployment)
     todo = run(deployment, CompactRequest(900))
@@ -51,7 +50,6 @@ def test_compact_to_a_revision_drops_history_on_every_member(make_deployment: De
 
 
 def test_revision_beyond_the_current_revision_is_refused(make_deployment: DeploymentFactory) -> None:
-    """A mistyped number, or an index of raft's, is no revision."""
     deployment = make_deployment()
     world = grown(deployment)
     with pytest.raises(UsageError, match=f"the cluster is only at revision {REVISION}"):
@@ -62,7 +60,6 @@ def test_revision_beyond_the_current_revision_is_refused(make_deployment: Deploy
 def test_cluster_compacted_by_kube_apiserver_requires_the_cluster_name(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """A kube-apiserver does; --yes is not enough to go ahead of it."""
     deployment = make_deployment()
     world = grown(deployment)
     with pytest.raises(UsageError, match="nobody to ask"):
@@ -74,7 +71,6 @@ def test_cluster_compacted_by_kube_apiserver_requires_the_cluster_name(
 
 
 def test_kube_apiserver_is_detected_by_its_registry_keys(make_deployment: DeploymentFactory) -> None:
-    """By its objects: in the first minutes there is nothing else."""
     deployment = make_deployment()
     world = grown(deployment)
     young = database_session(deployment, registry=True)
@@ -86,7 +82,6 @@ def test_kube_apiserver_is_detected_by_its_registry_keys(make_deployment: Deploy
 
 
 def test_compact_by_age_needs_a_recorded_revision_of_that_age(make_deployment: DeploymentFactory) -> None:
-    """Nobody noted it: it is refused, and noted now, so that a later run knows."""
     deployment = make_deployment()
     world = grown(deployment)
     with pytest.raises(Refused, match="there is no record of which revision was current 1d ago") as caught:
@@ -106,7 +101,6 @@ def test_compact_by_age_needs_a_recorded_revision_of_that_age(make_deployment: D
 def test_compact_by_age_is_refused_under_a_wrong_clock(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Years ahead all is old enough: refused. To a revision it goes, and notes no time for later runs."""
     deployment = make_deployment()
     world = grown(deployment)
     run(deployment, CompactRequest(1))
@@ -135,7 +129,6 @@ def manifest(folder: Path, taken: datetime, revision: int | None, cluster_id: in
 
 
 def test_drilled_backups_map_ages_to_revisions(make_deployment: DeploymentFactory) -> None:
-    """Those of this very cluster that were opened once; a revision is as old as the end of its snapshot."""
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
@@ -193,7 +186,6 @@ def test_revision_records_from_before_a_manual_restore_are_ignored(
 
 
 def test_refusal_says_when_a_revision_of_that_age_will_be_known() -> None:
-    """The oldest that is known has to reach that age first."""
     marks = [Mark(NOW - timedelta(hours=5), 10, "x"), Mark(NOW, 20, "y")]
     with pytest.raises(Refused) as caught:
         revision_times.before(marks, DAY, NOW)

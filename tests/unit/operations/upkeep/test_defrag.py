@@ -42,7 +42,6 @@ def files(world: DatabaseWorld) -> dict[str, int]:
 def test_every_member_is_defragmented_and_the_leader_last(
     make_deployment: DeploymentFactory, size: int
 ) -> None:
-    """Never more than one is away, nobody leads meanwhile who need not, and a second run does nothing."""
     deployment = make_deployment(size)
     world = add_databases(deployment, **{f"n{n}": ragged() for n in range(1, size + 1)})
     leader = world.leader
@@ -68,7 +67,6 @@ def test_the_directory_is_synced_where_etcd_does_not(
 
 
 def test_only_members_with_enough_free_pages_are_defragmented(make_deployment: DeploymentFactory) -> None:
-    """By share and size, or because free pages alone fill the quota; the plan says why the others are not."""
     deployment = make_deployment(5)
     world = add_databases(
         deployment,
@@ -89,7 +87,6 @@ def test_only_members_with_enough_free_pages_are_defragmented(make_deployment: D
 
 
 def test_only_the_named_members_are_defragmented(make_deployment: DeploymentFactory) -> None:
-    """And of those only who is worth it."""
     deployment = make_deployment()
     add_databases(deployment, n1=ragged(), n2=ragged())
     assert turns(run(deployment, "n2", "n3")) == ["n2"]
@@ -112,7 +109,6 @@ def test_member_whose_data_was_removed_is_refused(make_deployment: DeploymentFac
 
 
 def test_estimate_above_the_budget_is_refused_before_any_change(make_deployment: DeploymentFactory) -> None:
-    """The message has the estimate, how it was got, and what to do."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged(), n2=ragged(file=2000, keys=900))
     with pytest.raises(Refused, match="longer than the allowed 10 s") as caught:
@@ -124,7 +120,6 @@ def test_estimate_above_the_budget_is_refused_before_any_change(make_deployment:
 
 
 def test_slow_first_member_stops_the_run_before_the_next(make_deployment: DeploymentFactory) -> None:
-    """It was much longer than thought: the next is not begun. The journal tells the next run, too."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged(), n2=ragged(), n3=ragged())
     world.speed = 5.0
@@ -139,7 +134,6 @@ def test_slow_first_member_stops_the_run_before_the_next(make_deployment: Deploy
 
 
 def test_killed_after_each_step_the_rest_is_done(make_deployment: DeploymentFactory) -> None:
-    """Whoever has shrunk is left alone."""
     steps = 4
     for cut in range(steps):
         deployment = make_deployment()
@@ -154,7 +148,6 @@ def test_killed_after_each_step_the_rest_is_done(make_deployment: DeploymentFact
 
 
 def test_defrag_is_refused_if_it_would_cost_the_quorum(make_deployment: DeploymentFactory) -> None:
-    """Two of three are needed, and one is away already: nobody is touched."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged(), n2=ragged(), n3=ragged())
     world.stop("n3")
@@ -166,7 +159,6 @@ def test_defrag_is_refused_if_it_would_cost_the_quorum(make_deployment: Deployme
 
 
 def test_defrag_is_refused_without_disk_space_for_the_copy(make_deployment: DeploymentFactory) -> None:
-    """Looked for on all before the first; what a cut-off run left counts, as it goes first."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged(room=100), n2=ragged(room=120, left=300))
     with pytest.raises(
@@ -208,7 +200,6 @@ def test_releases_with_the_defrag_inconsistency_bug_are_refused(make_deployment:
 def test_vendor_suffix_in_the_version_is_ignored_for_the_release_check(
     make_deployment: DeploymentFactory, added: str
 ) -> None:
-    """It is that release all the same; and a member that names none is no reason against others."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=ragged())
     world.version = f"3.5.5{added}"
@@ -229,7 +220,6 @@ def test_a_dry_run_touches_nothing(make_deployment: DeploymentFactory) -> None:
 
 
 def test_unhealthy_member_is_skipped_and_reported(make_deployment: DeploymentFactory) -> None:
-    """With the reason; the others are none the worse where enough are left."""
     deployment = make_deployment(5)
     world = add_databases(deployment, n2=ragged(), n4=ragged())
     world.stop("n4")

@@ -32,14 +32,12 @@ MEASURED = (
 def test_estimate_without_measurements_uses_the_slowest_known_speed(
     who: str, used: float, took: float
 ) -> None:
-    """None of what was ever seen took longer than is said."""
     found = estimate("n1", int(used), ())
     assert took <= found.seconds == START + used / SLOWEST
     assert "40 MB a second" in found.by
 
 
 def test_estimate_prefers_the_same_nodes_last_measurement() -> None:
-    """Else the slowest of the others; what copied next to nothing says nothing of the speed."""
     known = (
         Measurement("n1", ENOUGH * 10, 100.0),
         Measurement("n1", ENOUGH * 10, 2.0),
@@ -54,7 +52,6 @@ def test_estimate_prefers_the_same_nodes_last_measurement() -> None:
 
 
 def test_measurements_are_read_from_the_journal() -> None:
-    """Of all that stands there."""
     lines = [
         json.dumps({"run": "a", "event": "start", "task": "defrag"}),
         json.dumps(

@@ -42,7 +42,6 @@ def kinds(todo: Plan) -> list[str]:
 
 @pytest.mark.parametrize("size", [1, 3, 5])
 def test_a_full_database_takes_writes_again(make_deployment: DeploymentFactory, size: int) -> None:
-    """The history goes, which is said; each shrinks, one at a time; then the alarm is disarmed, and that is proven."""
     deployment = make_deployment(size)
     world = full(deployment)
     todo = run(deployment, "demo")
@@ -56,7 +55,6 @@ def test_a_full_database_takes_writes_again(make_deployment: DeploymentFactory, 
 
 
 def test_killed_after_each_step_the_rest_is_done(make_deployment: DeploymentFactory) -> None:
-    """Where all have shrunk nothing is defragmented again, and the history of later is left alone."""
     steps = 3 + 4 + 1 + 3
     for cut in range(steps):
         deployment = make_deployment()
@@ -85,7 +83,6 @@ def test_cluster_used_by_kube_apiserver_requires_the_cluster_name(make_deploymen
 
 
 def test_alarm_stays_if_the_keys_alone_fill_the_quota(make_deployment: DeploymentFactory) -> None:
-    """Nobody disarms what the next write would raise again; the others are spared a silence that helps nobody."""
     deployment = make_deployment()
     world = full(deployment, keys=2049)
     with pytest.raises(Failed, match="the keys fill the whole quota") as caught:
@@ -103,7 +100,6 @@ def test_alarm_stays_if_the_keys_alone_fill_the_quota(make_deployment: Deploymen
 def test_alarm_is_disarmed_without_compaction_if_there_is_room_again(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """All are far below it: the alarm is all that is left."""
     deployment = make_deployment()
     world = full(deployment)
     for each in world.databases.values():
@@ -126,7 +122,6 @@ def test_corrupt_alarm_is_disarmed_if_all_members_hold_the_same_data(
 
 
 def test_member_with_different_data_is_named_and_the_alarm_stays(make_deployment: DeploymentFactory) -> None:
-    """With the task that replaces it."""
     deployment = make_deployment()
     world = add_databases(deployment)
     world.databases["n3"].holds = "something else"
@@ -141,7 +136,6 @@ def test_member_with_different_data_is_named_and_the_alarm_stays(make_deployment
 def test_cluster_wide_corrupt_alarm_is_assigned_to_the_differing_member(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """While none names a member the gate lets nobody be replaced: of two that differ the first, then the other."""
     deployment = make_deployment(5)
     world = add_databases(deployment)
     world.databases["n3"].holds, world.databases["n4"].holds = "something else", "or that"
@@ -179,7 +173,6 @@ def test_leader_with_different_data_is_advised_for_replacement_first(
 
 
 def test_no_member_is_blamed_if_no_majority_agrees(make_deployment: DeploymentFactory) -> None:
-    """Two that differ from each other: nobody knows who is right."""
     deployment = make_deployment(2)
     world = add_databases(deployment)
     world.databases["n2"].holds = "something else"
@@ -192,7 +185,6 @@ def test_no_member_is_blamed_if_no_majority_agrees(make_deployment: DeploymentFa
 
 
 def test_disarming_with_a_silent_member_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
-    """The one whose data differs was stopped: the others agree, and he must not run again as he is."""
     deployment = make_deployment()
     world = add_databases(deployment)
     world.alarms = [(0, "CORRUPT")]
@@ -207,7 +199,6 @@ def test_disarming_with_a_silent_member_requires_the_cluster_name(make_deploymen
 
 
 def test_corrupt_alarm_of_a_silent_member_is_not_disarmed(make_deployment: DeploymentFactory) -> None:
-    """An alarm of a member that does not answer is not disarmed: it is replaced first."""
     deployment = make_deployment()
     world = add_databases(deployment)
     world.alarms = [(world.id("n3"), "CORRUPT")]
@@ -218,7 +209,6 @@ def test_corrupt_alarm_of_a_silent_member_is_not_disarmed(make_deployment: Deplo
 
 
 def test_nospace_is_not_resolved_while_a_member_does_not_respond(make_deployment: DeploymentFactory) -> None:
-    """It is started, or taken off the list where its host is lost for good; then two can be defragmented."""
     deployment = make_deployment()
     world = full(deployment)
     world.stop("n3")
@@ -245,7 +235,6 @@ def test_corrupt_alarm_is_resolved_before_nospace(make_deployment: DeploymentFac
 
 
 def test_alarms_are_listed_by_member_with_advice(make_deployment: DeploymentFactory) -> None:
-    """By member; one that is gone by its id."""
     deployment = make_deployment()
     world = add_databases(deployment)
     world.alarms = [(world.id("n2"), "NOSPACE"), (0, "CORRUPT"), (0xFF, "CORRUPT")]

@@ -41,7 +41,6 @@ def request(key: Any, encoding: Encoding = Encoding.PEM) -> bytes:
 
 @pytest.mark.parametrize("encoding", [Encoding.PEM, Encoding.DER])
 def test_nothing_but_the_key_is_copied(encoding: Encoding) -> None:
-    """Neither the extensions, nor the subject: what was asked for here decides."""
     key = ec.generate_private_key(ec.SECP256R1())
     taken = requested_key(request(key, encoding), "f", ("client",))
     profile = application(cluster_spec(), IssueOptions("app", names="app.example")).profile
@@ -81,7 +80,6 @@ def test_a_request_whose_signature_is_wrong_is_refused() -> None:
     ],
 )
 def test_garbage_is_refused(content: bytes) -> None:
-    """With the file's name, and how to make a request."""
     with pytest.raises(UsageError, match="f is not a certificate signing request") as caught:
         requested_key(content, "f", ("client",))
     assert "openssl req -new" in caught.value.hint
@@ -99,7 +97,6 @@ def test_garbage_is_refused(content: bytes) -> None:
     ],
 )
 def test_weak_or_unsupported_keys_are_refused(key: Any, said: str) -> None:
-    """With what it is, and what would do."""
     with pytest.raises(UsageError, match=said):
         requested_key(request(key), "f", ("client",))
 

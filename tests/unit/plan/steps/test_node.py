@@ -84,7 +84,6 @@ def archive(
 
 
 def test_installs_a_release(tmp_path: Path) -> None:
-    """Complete or not there at all; readable by all; the archive is gone, its progress was told."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     progress: list[tuple[int, int]] = []
     step.run(host(tmp_path), lambda done, total: progress.append((done, total)))
@@ -127,7 +126,6 @@ def test_incomplete_release_directory_is_moved_aside(tmp_path: Path) -> None:
 
 @runs("files/upload", "install/unpack")
 def test_a_binary_of_another_architecture_is_not_installed(tmp_path: Path) -> None:
-    """It is tried before the directory gets its name."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz", etcd="\x7fELFnot really")
     with pytest.raises(CommandFailed, match="does not run on this host") as caught:
         step.run(host(tmp_path), quiet)
@@ -138,7 +136,6 @@ def test_a_binary_of_another_architecture_is_not_installed(tmp_path: Path) -> No
 
 @pytest.mark.parametrize("missing", ["etcd", "etcdctl"])
 def test_archive_without_etcd_binaries_is_not_installed(tmp_path: Path, missing: str) -> None:
-    """Its sum was right, it was meant: the error names the file on the laptop, and the key that chose it."""
     step = archive(tmp_path / "prometheus.tar.gz", without=missing)
     with pytest.raises(CommandFailed, match=f"has no {missing} in its top folder") as caught:
         step.run(host(tmp_path), quiet)
@@ -148,7 +145,6 @@ def test_archive_without_etcd_binaries_is_not_installed(tmp_path: Path, missing:
 
 
 def test_archive_with_a_wrong_checksum_is_not_unpacked(tmp_path: Path) -> None:
-    """Verified on the host: nothing is unpacked, nothing is left."""
     step = replace(archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz"), sha256="0" * 64)
     with pytest.raises(CommandFailed, match="arrived with a wrong checksum"):
         step.run(host(tmp_path), quiet)
@@ -159,7 +155,6 @@ FULL = """echo Filesystem 1024-blocks Used Available Capacity Mounted on; echo /
 
 
 def test_full_disk_while_unpacking_is_reported_and_cleaned_up(tmp_path: Path) -> None:
-    """What df says and the way out, as of any other write; what was unpacked so far is gone."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     with pytest.raises(CommandFailed, match=r"/opt has 1 KiB free, \d+ KiB are needed") as caught:
         step.run(host(tmp_path, tar="exit 2", df=FULL), quiet)
@@ -168,7 +163,6 @@ def test_full_disk_while_unpacking_is_reported_and_cleaned_up(tmp_path: Path) ->
 
 
 def test_tar_error_is_passed_on_if_the_disk_is_not_full(tmp_path: Path) -> None:
-    """A disk that fails, say: nothing of ours explains it."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     with pytest.raises(CommandFailed, match="Input/output error") as caught:
         step.run(host(tmp_path, tar="echo tar: Input/output error >&2; exit 2"), quiet)
@@ -215,7 +209,6 @@ def test_move_leader_fails_if_the_member_has_no_leader(tmp_path: Path) -> None:
 
 
 def test_move_leader_before_a_stop_is_skipped_on_a_leaderless_member(tmp_path: Path) -> None:
-    """It leads nobody. That took longer than a gate's answer lasts: whether it may stop is asked anew."""
     step = MoveLeader("n1", "n2", 0xA2, ("etcdctl",))
     said = step.run(host(tmp_path, etcdctl=STATUS % LEADERLESS, sleep=""), quiet)
     slept = [float(call.removeprefix("sleep ")) for call in calls(tmp_path) if call.startswith("sleep ")]
@@ -226,7 +219,6 @@ def test_move_leader_before_a_stop_is_skipped_on_a_leaderless_member(tmp_path: P
 
 @runs("etcdctl/move_leader")
 def test_move_leader_fails_if_the_status_request_fails(tmp_path: Path) -> None:
-    """Not knowing is not "does not lead"."""
     with pytest.raises(CommandFailed):
         MoveLeader("n1", "n2", 0xA2, ("etcdctl",)).run(
             host(tmp_path, etcdctl="exit 1", systemctl="exit 0"), quiet
@@ -258,7 +250,6 @@ def refused(folder: Path, said: str, then: str = "", *, stops: bool = True) -> s
 
 
 def test_a_hand_over_that_etcd_refuses_fails_the_step(tmp_path: Path) -> None:
-    """It leads still: what etcd said is told, and nothing that comes after is done. Asked twice."""
     with pytest.raises(CommandFailed, match="exit 69: Error: context deadline exceeded") as caught:
         refused(tmp_path, "context deadline exceeded")
     assert "n1 is still the leader, and its etcd is unchanged" in caught.value.hint
@@ -280,7 +271,6 @@ def test_move_leader_denied_by_auth_is_only_reported_before_a_stop(tmp_path: Pat
 
 
 def test_move_leader_denied_by_auth_fails_if_no_stop_follows(tmp_path: Path) -> None:
-    """At once: nobody hands over by himself, and to wait for it is in vain."""
     with pytest.raises(CommandFailed, match="etcd's auth denies `move-leader`") as caught:
         refused(tmp_path, "etcdserver: permission denied", stops=False)
     assert "n1 is still the leader, and nothing was stopped. This needs an etcd user" in caught.value.hint
@@ -291,7 +281,6 @@ def test_move_leader_denied_by_auth_fails_if_no_stop_follows(tmp_path: Path) -> 
 
 
 def test_data_is_moved_aside_once(tmp_path: Path) -> None:
-    """A rename; done again, or without data, it is nothing."""
     data = tmp_path / "var/lib/etcd"
     (data / "member").mkdir(parents=True)
     step = MoveAside("n1", "/var/lib/etcd", "20261121T050000")
@@ -311,7 +300,6 @@ def test_the_identity_is_kept_with_the_data_moved_aside(tmp_path: Path) -> None:
 
 
 def test_move_aside_fails_if_the_target_already_exists(tmp_path: Path) -> None:
-    """Where the name is taken the step fails, and nothing is lost."""
     data = tmp_path / "var/lib/etcd"
     for folder in (data, data.with_name("etcd.S")):
         (folder / "member").mkdir(parents=True)
@@ -321,7 +309,6 @@ def test_move_aside_fails_if_the_target_already_exists(tmp_path: Path) -> None:
 
 
 def test_remove_deletes_only_the_named_paths(tmp_path: Path) -> None:
-    """A link, not what it points to; what is gone already is no error."""
     etc = tmp_path / "etc"
     (etc / "pki/g1").mkdir(parents=True)
     (etc / "kept").write_text("x")
@@ -331,7 +318,6 @@ def test_remove_deletes_only_the_named_paths(tmp_path: Path) -> None:
 
 
 def test_remove_takes_empty_parents_along(tmp_path: Path) -> None:
-    """A directory that still holds somebody's file stays."""
     for folder in ("etc/etcd/pki", "opt/etcd/v3.6.14"):
         (tmp_path / folder).mkdir(parents=True)
     (tmp_path / "opt/etcd/theirs").touch()
@@ -343,7 +329,6 @@ def test_remove_takes_empty_parents_along(tmp_path: Path) -> None:
 
 @runs("data/move_aside", "data/move_aside.owner")
 def test_data_in_a_mount_point_is_moved_aside_within_the_mount(tmp_path: Path) -> None:
-    """The mount point stays; done again nothing moves."""
     data = tmp_path / "var/lib/etcd"
     for name in ("member", "lost+found", ".hidden"):
         (data / name).mkdir(parents=True)
@@ -355,7 +340,6 @@ def test_data_in_a_mount_point_is_moved_aside_within_the_mount(tmp_path: Path) -
 
 @pytest.mark.parametrize("linked", [True, False])
 def test_remove_leaves_certificates_of_others(tmp_path: Path, linked: bool) -> None:
-    """They may keep theirs beside our sets, also where a deploy was cut off before it made the link."""
     pki = tmp_path / "etc/etcd/pki"
     (pki / "0123456789abcdef").mkdir(parents=True)
     if linked:
@@ -369,7 +353,6 @@ def test_remove_leaves_certificates_of_others(tmp_path: Path, linked: bool) -> N
 
 @runs("files/remove")
 def test_a_mount_point_is_emptied_not_removed(tmp_path: Path) -> None:
-    """`--delete-data` where the data has a disk of its own."""
     data = tmp_path / "var/lib/etcd"
     (data / "member/wal").mkdir(parents=True)
     Remove("n1", "delete", ("/var/lib/etcd",)).run(host(tmp_path, mountpoint=""), quiet)
@@ -381,7 +364,6 @@ def test_a_mount_point_is_emptied_not_removed(tmp_path: Path) -> None:
 
 @runs("systemd/stop")
 def test_stop_calls_systemctl_stop_and_waits(tmp_path: Path) -> None:
-    """A stop is waited for."""
     StopEtcd("n1").run(host(tmp_path, systemctl=""), quiet)
     assert calls(tmp_path) == ["systemctl stop etcd.service"]
 
@@ -399,7 +381,6 @@ def test_stop_kills_a_slow_member_whose_data_will_be_replaced(tmp_path: Path, en
 
 @pytest.mark.parametrize("none", ["", "0"])
 def test_restart_waits_until_the_systemd_job_is_done(tmp_path: Path, none: str) -> None:
-    """As long as systemd is at it nobody looks; how it ended is for the gate to see."""
     third = f'[ "$(grep -c show {tmp_path}/calls)" -gt 2 ]'
     busy = f'[ "$1" != show ] || {{ {third} && echo "{none}" || echo 4711; }}'
     RestartEtcd("n1").run(host(tmp_path, systemctl=busy), quiet)
@@ -418,7 +399,6 @@ def test_restart_stops_waiting_for_a_job_that_never_ends(tmp_path: Path) -> None
 
 @runs("systemd/restart")
 def test_restart_fails_if_systemd_refuses(tmp_path: Path) -> None:
-    """Is told as what it is."""
     with pytest.raises(CommandFailed):
         RestartEtcd("n1").run(host(tmp_path, systemctl="exit 5"), quiet)
     assert len(calls(tmp_path)) == 1
@@ -437,7 +417,6 @@ def test_start_uses_restart_if_systemd_is_waiting_to_retry(tmp_path: Path, state
 def test_start_waits_a_limited_time_for_earlier_members(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Each of them is waited for until it speaks; one that never does keeps nobody from starting."""
     answers = {"10.0.0.1:2380": iter([False, True]), "10.0.0.2:2380": repeat(False)}
     asked: list[str] = []
 
@@ -466,7 +445,6 @@ def test_load_unit_reloads_systemd_exactly_once(tmp_path: Path, state: str, then
 
 
 def test_failed_unit_install_has_a_hint_that_fits_the_cause() -> None:
-    """The way out is told; a full disk keeps its own."""
     unit = FileSpec("/etc/systemd/system/etcd.service", b"")
     for status, hint in ((units.BAD_UNIT, "fix it under `service`"), (28, "free some space")):
         there = CannedHost("n1", {"write": command_result(stderr="what was seen", exit=status)})
@@ -477,7 +455,6 @@ def test_failed_unit_install_has_a_hint_that_fits_the_cause() -> None:
 
 @runs("systemd/forget")
 def test_forget_unit_disables_and_removes_the_unit_but_keeps_drop_ins(tmp_path: Path) -> None:
-    """Disabled while the file is there, then removed; drop-ins stay; done again it is no error."""
     unit = tmp_path / "etc/systemd/system/etcd.service"
     dropin = unit.with_name("etcd.service.d") / "mine.conf"
     dropin.parent.mkdir(parents=True)
@@ -494,7 +471,6 @@ def test_forget_unit_disables_and_removes_the_unit_but_keeps_drop_ins(tmp_path: 
 
 @runs("install/create_user")
 def test_create_user_adds_a_system_user_only_if_missing(tmp_path: Path) -> None:
-    """A system user that cannot log in; one that exists is left as it is."""
     made = host(tmp_path, getent="exit 2", id="exit 1", groupadd="", useradd="")
     CreateUser("n1", "etcd", "/srv/etcd").run(made, quiet)
     group, user = (call for call in calls(tmp_path) if call.startswith(("groupadd", "useradd")))
@@ -508,7 +484,6 @@ def test_create_user_adds_a_system_user_only_if_missing(tmp_path: Path) -> None:
 
 
 def test_steps_are_verb_phrases() -> None:
-    """As they stand in a plan."""
     assert [
         str(step)
         for step in (

@@ -73,7 +73,6 @@ def mounted(place: Path) -> Any:
 
 
 def test_move_aside_works_in_a_mount_point_with_root_owned_leftovers(data: Path) -> None:
-    """What that moved aside lies in a directory of root's; more moves beside it, and links stay links."""
     (data / "etcdctl-remote.identity").symlink_to(data.parent / "secret")
     (data / "link").symlink_to(data.parent / "theirs")
     host = mounted(data.parent)
@@ -91,7 +90,6 @@ def test_move_aside_works_in_a_mount_point_with_root_owned_leftovers(data: Path)
 
 
 def test_move_aside_fails_if_the_target_is_a_link_to_a_root_directory(data: Path) -> None:
-    """It leads to no place that he may not write to himself: that is told, and nothing is lost."""
     (data / "moved-aside.2").symlink_to(data.parent / "theirs")
     with pytest.raises(CommandFailed, match="Permission denied"):
         MoveAside("n1", str(data), "2").run(mounted(data.parent), quiet)
@@ -99,7 +97,6 @@ def test_move_aside_fails_if_the_target_is_a_link_to_a_root_directory(data: Path
 
 
 def test_remove_deletes_links_but_not_their_targets(data: Path) -> None:
-    """Inside as he, and the directory itself as what is root's; a link goes, not what it leads to."""
     host: Any = LocalHost("n1")
     (data / "restored").symlink_to(data.parent / "theirs")
     Remove("n1", "remove", (f"{data}/restored", f"{data.parent}/none/restored")).run(host, quiet)
@@ -110,7 +107,6 @@ def test_remove_deletes_links_but_not_their_targets(data: Path) -> None:
 
 
 def test_remove_in_a_users_directory_deletes_only_our_certificates(data: Path) -> None:
-    """Ours go, root's own among them, and a link to files of root's goes without them."""
     for name in ("0123456789abcdef", "theirs"):
         (data / name).mkdir()
         (data / name / "server.key").write_text("root's")
@@ -120,7 +116,6 @@ def test_remove_in_a_users_directory_deletes_only_our_certificates(data: Path) -
 
 
 def test_leftover_copies_are_removed_even_with_a_newline_in_the_name(data: Path) -> None:
-    """A name with a line break in it names one file, and root works in no folder by a link."""
     snap, host = data / "member/snap", LocalHost("n1")
     for name in ("db.tmp.1\nsecret", "db.tmp.2"):
         (snap / name).write_text("x")
@@ -133,7 +128,6 @@ def test_leftover_copies_are_removed_even_with_a_newline_in_the_name(data: Path)
 
 @runs("files/write")
 def test_directory_is_created_in_a_users_directory_but_not_via_a_link(data: Path) -> None:
-    """One log's in another's, say, or a disk that was just mounted there; by a link he gets nobody else's."""
     host: Any = LocalHost("n1")
     (data / "link").symlink_to(data.parent / "theirs")
     (data / "disk").mkdir()
@@ -150,7 +144,6 @@ def test_directory_is_created_in_a_users_directory_but_not_via_a_link(data: Path
 
 
 def test_root_owned_folders_in_the_data_directory_are_moved_and_removed(data: Path) -> None:
-    """An operator has put one there, or the first release: it moves along, and goes with the rest."""
     (data / "backups").mkdir(mode=0o700)
     (data / "backups/a.db").touch()
     (data / "moved-aside.1/member").mkdir(parents=True)
@@ -165,7 +158,6 @@ def test_root_owned_folders_in_the_data_directory_are_moved_and_removed(data: Pa
 
 
 def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path) -> None:
-    """Written as he: a link that takes the place of our file leads nowhere."""
     host = mounted(data.parent)
     (data.parent / "bin/dd").write_text("#!/bin/sh\nid -u\n")
     (data.parent / "bin/dd").chmod(0o755)
@@ -179,7 +171,6 @@ def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path) -> None:
 
 @runs("data/move_aside", "files/remove", "files/write")
 def test_root_owned_link_to_the_data_directory_is_followed_and_kept(data: Path) -> None:
-    """Also a relative one that leads to another link. The work is done in the directory, as its owner."""
     host: Any = LocalHost("n1")
     link = data.parent / "link"
     (data.parent / "between").symlink_to(f"{data}/")

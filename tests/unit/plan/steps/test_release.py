@@ -73,7 +73,6 @@ def save(host: Any, into: Path, keep: int = 5) -> None:
 
 @pytest.mark.parametrize("size", [1, 31, 32, 33, 100, 5000])
 def test_a_snapshot_is_verified_in_pieces_of_any_size(tmp_path: Path, size: int) -> None:
-    """It lies where it should, for the operator alone, and git leaves it."""
     into = tmp_path / "snapshots" / "a.db"
     save(Streaming([SOUND[at : at + size] for at in range(0, len(SOUND), size)]), into)
     assert into.read_bytes() == SOUND
@@ -84,7 +83,6 @@ def test_a_snapshot_is_verified_in_pieces_of_any_size(tmp_path: Path, size: int)
 
 @pytest.mark.parametrize("content", [SOUND[:-1], SOUND[1:], b"", BODY, SOUND[:-1] + b"\0", b"x" + SOUND])
 def test_damaged_snapshot_fails_and_leaves_no_file(tmp_path: Path, content: bytes) -> None:
-    """Nothing is left of it."""
     into = tmp_path / "a.db"
     with pytest.raises(Failed, match="bytes received"):
         save(Streaming([content]), into)
@@ -107,7 +105,6 @@ class Endless(Streaming):
 def test_endless_snapshot_download_stops_at_a_size_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It ends at what the database can have become; and where nobody knows its size, before the disk is full."""
     monkeypatch.setattr(snapshot, "GROWTH", 5 << 20)
     host: Any = Endless([])
     step = SaveSnapshot("n1", ("etcdctl",), tmp_path / "a.db", size=10 << 20)
@@ -155,7 +152,6 @@ def test_snapshot_fails_if_the_host_lacks_disk_space(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("tool", ["etcdutl", "etcdctl"])
 def test_unreadable_snapshot_is_not_downloaded(tmp_path: Path, tool: str) -> None:
-    """With the words of the tool that looked: etcdutl where there is one, as before 3.5 etcdctl itself."""
     looks = 'case "$*" in "snapshot status "*) echo "Error: invalid database" >&2; exit 1 ;; esac\n'
     for name in {"etcdctl", tool}:
         script = tmp_path / name
@@ -178,7 +174,6 @@ def test_unreadable_snapshot_is_not_downloaded(tmp_path: Path, tool: str) -> Non
 def test_interrupted_download_leaves_no_partial_file(
     tmp_path: Path, end: BaseException, expected: type[BaseException]
 ) -> None:
-    """It holds what the database holds; and that of a run that was killed goes before the next one begins."""
     killed, mine = tmp_path / "a-etcd-3.5.33.db.part", tmp_path / "mine.part"
     killed.write_bytes(BODY)
     mine.write_bytes(BODY)
@@ -188,7 +183,6 @@ def test_interrupted_download_leaves_no_partial_file(
 
 
 def test_only_the_newest_snapshots_of_each_release_are_kept(tmp_path: Path) -> None:
-    """Of each release; and nothing else in that folder is touched."""
     (tmp_path / "mine.db").write_text("mine")
     for name in "abcd":
         save(Streaming([SOUND]), tmp_path / f"{name}-etcd-3.5.33.db", keep=2)
@@ -198,7 +192,6 @@ def test_only_the_newest_snapshots_of_each_release_are_kept(tmp_path: Path) -> N
 
 
 def test_unwritable_snapshot_folder_is_reported_as_a_failure(tmp_path: Path) -> None:
-    """Not a traceback."""
     (tmp_path / "snapshots").write_text("a file")
     with pytest.raises(Failed, match="nothing was stopped"):
         save(Streaming([SOUND]), tmp_path / "snapshots" / "a.db")
@@ -266,7 +259,6 @@ def test_a_downgrade_is_cancelled_if_there_is_one(tmp_path: Path, status: str, c
 
 @runs("releases/await_snapshot")
 def test_a_snapshot_beyond_an_index_is_awaited(tmp_path: Path) -> None:
-    """File names tell; one at that index is not enough."""
     place = tmp_path / "member" / "snap"
     place.mkdir(parents=True)
     (place / "0000000000000009-00000000000000fe.snap").touch()
@@ -278,7 +270,6 @@ def test_a_snapshot_beyond_an_index_is_awaited(tmp_path: Path) -> None:
 
 
 def test_most_relevant_line_of_etcd_output_is_picked() -> None:
-    """An error of the log, or the first plain line."""
     assert said('{"level":"info"}\n{"level":"warn","error":"unknown cipher"}\n') == "unknown cipher"
     no_route = '{"level":"info","msg":"failed to detect default host","error":"could not find default route"}'
     assert said(f'{no_route}\n{{"level":"fatal","error":"unknown cipher"}}\n') == "unknown cipher"

@@ -206,7 +206,6 @@ def inodes(disks: Disks) -> dict[str, int]:
 
 
 def test_undo_after_a_restore_brings_back_the_original_files(make: Make) -> None:
-    """All moves within the directories, which may be mount points; back again, it is what it was, and no more is lost."""
     disks = make()
     disks.live("before")
     before, places = disks.seen(), inodes(disks)
@@ -251,7 +250,6 @@ either = pytest.mark.parametrize("live", [True, False], ids=["a member", "blank"
 
 @either
 def test_restore_killed_at_any_rename_is_finished_by_a_rerun(make: Make, live: bool) -> None:
-    """At any rename: the next run ends it, and what was there first can still be put back."""
     for disks, _ in cuts(make, live, Disks.swap):
         disks.restore(f"{AGAIN}-unused")
         assert disks.seen().items() >= RESTORED.items()
@@ -261,7 +259,6 @@ def test_restore_killed_at_any_rename_is_finished_by_a_rerun(make: Make, live: b
 @either
 @pytest.mark.long
 def test_restore_killed_at_any_rename_can_be_undone(make: Make, live: bool) -> None:
-    """All that had been moved by then goes back."""
     for disks, _ in cuts(make, live, Disks.swap):
         disks.undo()
 
@@ -269,7 +266,6 @@ def test_restore_killed_at_any_rename_can_be_undone(make: Make, live: bool) -> N
 @either
 @pytest.mark.long
 def test_undo_killed_at_any_rename_is_finished_by_a_rerun(make: Make, live: bool) -> None:
-    """At any rename: the next one goes on."""
     for disks, _ in cuts(make, live, Disks.undo, restored=True):
         disks.undo(f"{AGAIN}-undone-again")
 
@@ -277,7 +273,6 @@ def test_undo_killed_at_any_rename_is_finished_by_a_rerun(make: Make, live: bool
 @pytest.mark.long
 @either
 def test_restore_after_a_killed_undo_keeps_the_original_data(make: Make, live: bool) -> None:
-    """It keeps what was there at first, not what lies half-way."""
     for disks, _ in cuts(make, live, Disks.undo, restored=True):
         disks.restore(f"{AGAIN}-unused")
         assert disks.seen().items() >= RESTORED.items()
@@ -287,7 +282,6 @@ def test_restore_after_a_killed_undo_keeps_the_original_data(make: Make, live: b
 @pytest.mark.parametrize("make", ["apart"], indirect=True)
 @pytest.mark.parametrize("lost", ["data/member", "log/wal"])
 def test_restore_and_undo_work_if_the_data_or_wal_disk_was_lost(make: Make, lost: str) -> None:
-    """Where one of two disks was lost: what the other has is kept, the restore can be done again, and undone."""
     disks = make()
     disks.live("before")
     shutil.rmtree(disks.place / lost)
@@ -303,7 +297,6 @@ def test_restore_and_undo_work_if_the_data_or_wal_disk_was_lost(make: Make, lost
 
 @pytest.mark.parametrize("at", [1, 2])
 def test_killed_preparation_leaves_the_data_and_is_redone_cleanly(make: Make, at: int) -> None:
-    """The member goes on; the next run begins anew, and nothing is left of the first."""
     disks = make()
     disks.live("before")
     before = disks.seen()
@@ -315,7 +308,6 @@ def test_killed_preparation_leaves_the_data_and_is_redone_cleanly(make: Make, at
 
 
 def test_bad_snapshot_or_full_disk_is_refused_and_changes_nothing(make: Make) -> None:
-    """A snapshot that etcd does not take, or no room: refused while the member goes on, and how much is missing."""
     disks = make()
     disks.live("before")
     before = disks.seen()
@@ -337,7 +329,6 @@ def test_bad_snapshot_or_full_disk_is_refused_and_changes_nothing(make: Make) ->
 
 @runs()
 def test_killed_restore_tool_is_reported_by_its_signal(make: Make) -> None:
-    """That blames no backup: nobody is sent to another one."""
     disks = make()
     disks.live("before")
     disks.program("etcdutl", "#!/bin/sh\nkill -9 $$\n")
@@ -365,7 +356,6 @@ def drill_there(host: Any, snapshot: Path) -> None:
 
 
 def test_data_is_not_swapped_while_etcd_runs_or_nothing_is_prepared(make: Make) -> None:
-    """Whether systemd runs it, or somebody by hand; nor where nothing was prepared."""
     disks = make()
     disks.live("before")
     before = disks.seen()
@@ -410,7 +400,6 @@ def test_root_owned_data_can_be_swapped_and_put_back(make: Make) -> None:
     "restore/swap_in.owner",
 )
 def test_undo_succeeds_on_a_host_that_lost_its_data_directory(make: Make) -> None:
-    """There is nothing to put back, and no reason to keep the others from it."""
     disks = make()
     disks.live("before")
     disks.restore()
@@ -459,7 +448,6 @@ def test_restore_made_by_the_first_release_can_be_undone(make: Make) -> None:
 @root
 @pytest.mark.parametrize("at", [1, 2])
 def test_interrupted_restore_of_the_first_release_is_finished(make: Make, at: int) -> None:
-    """A restore of it that was killed at a rename, with half of another that was being prepared."""
     disks = make()
     disks.live("before")
     before, log = disks.seen(), str(disks.log) if disks.apart else ""
@@ -486,7 +474,6 @@ def test_interrupted_restore_of_the_first_release_is_finished(make: Make, at: in
 
 @root
 def test_restore_does_not_chown_link_targets_or_unrelated_directories(make: Make) -> None:
-    """A link in its place gives nothing away, and no more does a directory that is somebody's own."""
     disks = make()
     disks.live("before")
     theirs = disks.place / "theirs"

@@ -26,7 +26,6 @@ esac
 
 
 def test_long_wait_for_a_backup_is_a_read_only_command() -> None:
-    """It may take hours, and is the node's own: what keeps the next run out is over at once."""
     host = CannedHost("n1", {"take a backup": command_result("it is the turn of n2\n")})
     result: Any = TakeBackup("n1").run(host, lambda done, total: None)  # type: ignore[arg-type]
     assert result == "it is the turn of n2"
@@ -37,7 +36,6 @@ def test_long_wait_for_a_backup_is_a_read_only_command() -> None:
 @pytest.mark.parametrize("result", ["success", "exit-code"])
 @runs("backups/start", "backups/await")
 def test_take_backup_waits_and_reports_the_last_log_line(tmp_path: Any, result: str) -> None:
-    """Its last line is the answer, or what went wrong."""
     for name, text in (
         ("systemctl", SYSTEMD.format(calls=tmp_path / "calls", result=result)),
         ("journalctl", '#!/bin/sh\n[ "$1" = --sync ] || echo so it is\n'),
@@ -64,7 +62,6 @@ exec /bin/rm "$@"
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
 @runs("backups/unschedule")
 def test_removal_keeps_backups_and_deletes_leftovers_as_their_owner(tmp_path: Path) -> None:
-    """Root removes what is root's; backups stay, and so does their folder."""
     for place in (tmp_path, *tmp_path.parents):
         if not place.stat().st_mode & 0o001:
             place.chmod(0o755)

@@ -50,7 +50,6 @@ REFUSED = '{"level":"warn","msg":"rejected connection","error":"tls: no cipher s
 def test_failed_trial_start_is_refused_with_etcds_message_and_a_hint(
     code: int, text: str, expected: str, hint: str
 ) -> None:
-    """With what it said, and what helps."""
     with pytest.raises(Refused) as caught:
         STEP.run(
             CannedHost("n1", {"check that etcd": command_result("", text, code)}), lambda done, total: None

@@ -56,7 +56,6 @@ def run(step: Any) -> None:
 
 @runs("data/defrag_room", "data/defrag_room.owner", "etcdctl/change")
 def test_defrag_denied_by_auth_names_the_missing_root_role(etcdctl: Program, tmp_path: Path) -> None:
-    """In etcd's own words, without its log; and the role that is missing is named."""
     denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
     log = f"""echo '{{"level":"warn","error":"{denial}"}}' >&2"""
     program = etcdctl(f"{log}; echo 'Failed to defragment etcd member[x] ({denial})' >&2; exit 1")
@@ -83,7 +82,6 @@ def copy(place: Path, name: str, size: int, age: float = 60) -> Path:
 
 @runs("data/remove_copies", "data/remove_copies.owner")
 def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> None:
-    """One that a process has open, or that was written a moment ago, is somebody's; an hour ahead is a moment ago."""
     place = data(tmp_path)
     old, older = copy(place, "1", 300), copy(place, "22", 40)
     fresh, open_ = copy(place, "333", 5000, age=-3600), copy(place, "4444", 5000)
@@ -106,7 +104,6 @@ def test_clean_directory_has_no_leftover_copies(tmp_path: Path) -> None:
 
 
 def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: Program) -> None:
-    """Of what is free on the disk at that moment."""
     place = str(data(tmp_path))
     free = database_copies.look(HERE, place).free
     with pytest.raises(Refused, match="the member was not defragmented"):
@@ -131,7 +128,6 @@ def test_a_directory_that_cannot_be_synced_fails_the_defragmentation(
 
 
 def test_defrag_needs_room_for_the_copy_and_one_wal_segment() -> None:
-    """For the copy and the next piece of the log; what goes first counts as free."""
     step = Defragment("n1", (), "/data", 900, 500, 1.0)
     step.refuse_full(database_copies.DatabaseCopies(LOG + 100, 400))
     with pytest.raises(Refused):
@@ -144,7 +140,6 @@ GONE = "echo 'Error: etcdserver: mvcc: required revision has been compacted' >&2
 @pytest.mark.parametrize("does", ["exit 0", GONE])
 @runs("etcdctl/compact")
 def test_a_compaction_waits_for_this_member(tmp_path: Path, etcdctl: Program, does: str) -> None:
-    """Whoever comes second is told that it is compacted: by then its own database is done, too."""
     run(Compact("n1", etcdctl(does), 42))
     assert calls(tmp_path) == ["--command-timeout=3600s compaction --physical 42"]
 
@@ -170,14 +165,12 @@ def test_etcdctl_error_is_reported_without_its_json_log(etcdctl: Program) -> Non
 def test_alarms_are_disarmed(
     tmp_path: Path, etcdctl: Program, raised: str, agreed: bool, disarmed: bool
 ) -> None:
-    """All at once; where none is raised nothing is asked for."""
     run(DisarmAlarms("n1", etcdctl(f'[ "$3" = disarm ] || printf "%s" "{raised}"'), agreed))
     assert calls(tmp_path) == ["alarm list", *(["alarm disarm"] if disarmed else [])]
 
 
 @runs("etcdctl/disarm")
 def test_disarm_is_refused_if_a_corrupt_alarm_was_raised_meanwhile(tmp_path: Path, etcdctl: Program) -> None:
-    """About data that differs, while the space was made: nobody has compared."""
     result = etcdctl("printf 'memberID:7 alarm:NOSPACE\nmemberID:8  alarm:CORRUPT \n'")
     with pytest.raises(Refused, match="CORRUPT was raised in the meantime; no alarm was disarmed"):
         run(DisarmAlarms("n1", result))
@@ -186,7 +179,6 @@ def test_disarm_is_refused_if_a_corrupt_alarm_was_raised_meanwhile(tmp_path: Pat
 
 @runs("etcdctl/try_write")
 def test_write_check_uses_a_transaction_that_never_writes(tmp_path: Path, etcdctl: Program) -> None:
-    """A transaction with a write in the branch that no key can take."""
     run(ProveWrites("n1", etcdctl(f"cat >{tmp_path}/txn")))
     assert (tmp_path / "txn").read_text() == 'mod("etcdctl-remote") < "0"\n\nput etcdctl-remote x\n\n\n'
     with pytest.raises(CommandFailed, match="database space exceeded"):
@@ -219,7 +211,6 @@ class Member:
 
 
 def test_corrupt_alarm_is_raised_for_a_member_by_its_id() -> None:
-    """By its id; where the member that is asked lets nobody speak so, there is a way by hand."""
     member: Any = Member()
     run(RaiseCorruptAlarm("n1", "n3", 7, lambda: member))
     body = {"action": 1, "memberID": "7", "alarm": 2}

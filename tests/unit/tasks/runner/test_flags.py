@@ -33,7 +33,6 @@ def raising(error: BaseException) -> Callable[..., None]:
     ("error", "code"), [(Failed("x"), 1), (UsageError("x"), 2), (Unreachable("x"), 3), (Refused("x"), 4)]
 )
 def test_problems_become_exit_codes(error: Problem, code: int, capsys: pytest.CaptureFixture[str]) -> None:
-    """Said on standard error, with the hint."""
     error.hint = "mend it"
     with pytest.raises(Exit) as caught:
         raising(error)(Context())
@@ -45,7 +44,6 @@ def test_problems_become_exit_codes(error: Problem, code: int, capsys: pytest.Ca
 
 
 def test_error_in_json_has_message_hint_and_hosts(capsys: pytest.CaptureFixture[str]) -> None:
-    """One document with every host."""
     with pytest.raises(Exit):
         raising(Unreachable("no", "try", {"n1": "gone"}))(Context(), output="json")
     printed = capsys.readouterr()
@@ -64,7 +62,6 @@ def test_error_in_json_has_message_hint_and_hosts(capsys: pytest.CaptureFixture[
 def test_interrupt_exits_130_and_changing_tasks_suggest_a_rerun(
     given: dict[str, bool], again: bool, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """130; and of a task that changes something, that the next run goes on."""
     with pytest.raises(Exit) as caught:
         raising(KeyboardInterrupt())(Context(), **given)
     assert caught.value.code == 130
@@ -72,14 +69,12 @@ def test_interrupt_exits_130_and_changing_tasks_suggest_a_rerun(
 
 
 def test_exit_code_raised_by_a_task_is_kept() -> None:
-    """A task's own exit code (5: changes) is kept."""
     with pytest.raises(Exit) as caught:
         raising(Exit(code=5))(Context())
     assert caught.value.code == 5
 
 
 def test_a_bug_is_not_hidden(capsys: pytest.CaptureFixture[str]) -> None:
-    """It comes with its traceback, and is a failure like any other: exit 1, one document."""
     with pytest.raises(Exit) as caught:
         raising(ZeroDivisionError("by zero"))(Context(), output="json")
     assert caught.value.code == 1
@@ -91,7 +86,6 @@ def test_a_bug_is_not_hidden(capsys: pytest.CaptureFixture[str]) -> None:
 
 @pytest.mark.parametrize("output", ["xml", "", "JSON", "text "])
 def test_unknown_output_format_is_a_usage_error(output: str, capsys: pytest.CaptureFixture[str]) -> None:
-    """Wrong usage, before the task does anything."""
     with pytest.raises(Exit) as caught:
         raising(AssertionError("it ran"))(Context(), output=output)
     assert caught.value.code == 2
@@ -101,7 +95,6 @@ def test_unknown_output_format_is_a_usage_error(output: str, capsys: pytest.Capt
 
 
 def test_invoke_dry_flag_sets_dry_run() -> None:
-    """`invoke --dry deploy` must not deploy."""
     seen: list[bool] = []
 
     @command
@@ -139,7 +132,6 @@ def test_values_that_look_like_flags_are_refused(value: object) -> None:
     "arguments", [{"node": "n-1"}, {"node": "-"}, {"command": "--version"}, {"lines": -5}, {"yes": True}]
 )
 def test_other_values_with_dashes_are_passed_unchanged(arguments: dict[str, object]) -> None:
-    """A dash inside, a single one, what goes to etcdctl, numbers and switches arrive as they were typed."""
     arrived: dict[str, object] = {}
 
     def body(context: Context, **given: object) -> None:
@@ -153,7 +145,6 @@ def test_other_values_with_dashes_are_passed_unchanged(arguments: dict[str, obje
 def test_inventory_comes_from_flag_then_environment_then_default(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The flag, the environment, inventory.yaml here; a missing one is said with the way out."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv(ENVIRONMENT, raising=False)
     with pytest.raises(UsageError, match=r"inventory\.yaml: no such file") as caught:

@@ -41,7 +41,6 @@ def refused(given: str = "") -> str:
     ],
 )
 def test_example_inventory_is_refused(old: str, new: str, here: Path) -> None:
-    """That of a checkout lies where a task looks first; a copy of which too little was changed is one, too."""
     text = (ROOT / "inventory.yaml").read_text("utf-8")
     assert old in text
     Path("inventory.yaml").write_text(text.replace(old, new) if old else text, "utf-8")
@@ -66,32 +65,27 @@ def test_example_inventory_is_refused(old: str, new: str, here: Path) -> None:
     ],
 )
 def test_inventory_that_is_not_the_example_is_accepted(text: str) -> None:
-    """Names in certificates may be any; what is wrong with it is told by who reads it."""
     Path("inventory.yaml").write_text(text)
     assert inventory_path("") == Path("inventory.yaml")
 
 
 def test_folder_given_as_inventory_is_refused(here: Path) -> None:
-    """The usual name of the file in it is given."""
     (here / "mine").mkdir()
     assert "mine is a folder\n  → give a file, for example -i mine/inventory.yaml" in refused("mine/")
 
 
 def test_missing_inventory_is_refused_with_a_hint() -> None:
-    """Both ways out are named."""
     assert "no such file\n  → go to the folder of your inventory, or give its path" in refused(
         "/nonexistent/inventory.yaml"
     )
 
 
 def test_unreadable_inventory_path_is_refused() -> None:
-    """One line, and no bug."""
     assert "cannot be read: File name too long" in refused("x" * 300)
     assert "~nobody-of-this-name" in refused("~nobody-of-this-name/x")
 
 
 def test_the_older_variable_goes_on_working(monkeypatch: pytest.MonkeyPatch, here: Path) -> None:
-    """Both may be set, to the same: which of two clusters was meant is not guessed."""
     for name in ("old", "new"):
         (here / name).write_text(OWN)
     monkeypatch.setenv("ETCDCTL_REMOTE_INVENTORY", "old")

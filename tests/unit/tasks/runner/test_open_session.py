@@ -53,7 +53,6 @@ def entries(path: Path) -> list[dict[str, Any]]:
 
 @pytest.mark.parametrize("mode", ["command", "change"])
 def test_unreachable_hosts_are_journaled(inventory: Path, mode: Mode) -> None:
-    """Who tried what, and how it ended; every host is named."""
     with (
         pytest.raises(Unreachable) as caught,
         session(inventory, Duties("deploy", mode), arguments={"yes": True}),
@@ -68,7 +67,6 @@ def test_unreachable_hosts_are_journaled(inventory: Path, mode: Mode) -> None:
 
 
 def test_reading_leaves_no_trace(inventory: Path) -> None:
-    """Neither a journal nor certificates."""
     before = {path.name for path in inventory.parent.iterdir()}
     with pytest.raises(Unreachable), session(inventory, Duties("plan", "read")):
         pytest.fail("no host is there")
@@ -125,7 +123,6 @@ class Lockable(CannedHost):
 def test_partial_change_leaves_out_hosts_that_cannot_be_locked(
     inventory: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It is named among the unreachable, no task asks it, and without `partial` it ends the task."""
     unhealthy = Lockable("n1", {"take the lock": LoginFailed("n1: sudo does not let ops")})
     connected = fleet(unhealthy, Lockable("n2"), Lockable("n3"))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
@@ -142,8 +139,6 @@ def test_partial_change_leaves_out_hosts_that_cannot_be_locked(
 def test_inventory_edited_before_the_lock_was_taken_is_refused(
     inventory: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """That run held the lock, and ended before this one took it; a comment is no change."""
-
     def connect(spec: ClusterSpec, **options: Any) -> Any:
         inventory.write_text(new)
         return fleet(*(Lockable(node.name) for node in spec.nodes)), {}
@@ -161,7 +156,6 @@ def test_inventory_edited_before_the_lock_was_taken_is_refused(
 
 
 def test_a_broken_inventory_is_not_journaled(tmp_path: Path) -> None:
-    """Nothing was begun."""
     path = tmp_path / "inventory.yaml"
     path.write_text("cluster: 7\n")
     with pytest.raises(UsageError), session(path, Duties("deploy")):
@@ -181,7 +175,6 @@ def test_a_broken_inventory_is_not_journaled(tmp_path: Path) -> None:
 def test_exception_is_journaled_with_exit_code_and_message(
     inventory: Path, error: BaseException, code: int, message: str
 ) -> None:
-    """Whatever it was; and it is raised all the same."""
     with pytest.raises(type(error)), recorded(inventory, "task", {}, UserInterface()):
         raise error
     _, end = entries(inventory)
@@ -189,7 +182,6 @@ def test_exception_is_journaled_with_exit_code_and_message(
 
 
 def test_success_is_journaled_with_exit_0_and_no_message(inventory: Path) -> None:
-    """Exit 0, without a message."""
     with recorded(inventory, "task", {}, UserInterface()):
         pass
     _, end = entries(inventory)
@@ -197,7 +189,6 @@ def test_success_is_journaled_with_exit_0_and_no_message(inventory: Path) -> Non
 
 
 def test_exit_code_set_without_an_exception_is_journaled(inventory: Path) -> None:
-    """A check that found failures shows them, and ends with 1."""
     with recorded(inventory, "task", {}, UserInterface()) as (_, journal):
         journal.exit = 1
     assert entries(inventory)[-1]["exit"] == 1
@@ -241,7 +232,6 @@ SINGLE = f"3: wg0    inet6 fd00::4/128 scope global {LASTS}"
 def test_interface_address_prefers_stable_ipv4(
     tmp_path: Path, lines: tuple[str, ...], found: list[str]
 ) -> None:
-    """IPv4 before IPv6, in the kernel's order; none that floats or passes while another stays."""
     assert candidates(listed(tmp_path, lines, "wg0")) == found
     assert candidates(listed(tmp_path, lines, "wg1")) == []
 
@@ -277,7 +267,6 @@ def prints(name: str, *lines: str) -> CannedHost:
 
 
 def test_only_nodes_with_an_interface_are_asked() -> None:
-    """The others have an address."""
     hosts = prints("n1", FIRST), CannedHost("n2")
     assert interface_addresses.read(by_interface("n1"), fleet(*hosts)) == ({"n1": "10.8.0.11"}, {})
     assert not hosts[1].asked
@@ -292,13 +281,11 @@ def test_only_nodes_with_an_interface_are_asked() -> None:
     ],
 )
 def test_interface_without_one_clear_address_is_an_error(lines: tuple[str, ...], message: str) -> None:
-    """Nothing is guessed: a member keeps its address for ever."""
     addresses, problems = interface_addresses.read(by_interface("n1"), fleet(prints("n1", *lines)))
     assert (addresses, type(problems["n1"]), problems["n1"].message) == ({}, UsageError, message)
 
 
 def test_hint_about_missing_interfaces_appears_once(inventory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A name that is wrong everywhere is one mistake."""
     inventory.write_text(re.sub(r"address: 10.0.0.[12]", "interface: wg0", INVENTORY))
     connected = fleet(prints("n1"), prints("n2"), CannedHost("n3"))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
@@ -327,7 +314,6 @@ def test_a_host_cannot_take_the_address_of_another(
 
 
 def test_a_node_without_its_interface_is_left_out(inventory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It is named among the unreachable, and no task asks it."""
     text = INVENTORY.replace("n2: {address: 10.0.0.2,", "n2: {interface: wg0,")
     inventory.write_text(text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,"))
     connected = fleet(CannedHost("n1"), prints("n2"), prints("n3", FIRST))

@@ -199,7 +199,6 @@ def test_other_text_stays_as_it_is(text):
     ],
 )
 def test_advice_names_any_inventory_but_the_default(tmp_path, words, env, flag):
-    """In the text, and in the JSON document."""
     for name in ("inventory.yaml", "my staging.yaml"):
         (tmp_path / name).write_text(INVENTORY)
     done = program.run("certs.restore", "-o", "json", *words, folder=tmp_path, env=env)

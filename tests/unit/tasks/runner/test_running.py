@@ -15,7 +15,6 @@ NOTE = "n2 is not started: /var/lib/etcd is absent"
 
 
 def test_a_member_that_was_left_out_is_a_failure(capsys: pytest.CaptureFixture[str]) -> None:
-    """Never "nothing to do": who, why, and exit 1."""
     with pytest.raises(Exit) as caught:
         finish(Output("text"), Plan("start demo", (), (NOTE,), ("n2",), incomplete=True), "all serve")
     assert caught.value.code == 1
@@ -25,7 +24,6 @@ def test_a_member_that_was_left_out_is_a_failure(capsys: pytest.CaptureFixture[s
 
 
 def test_incomplete_plan_exits_1_even_with_nothing_to_do(capsys: pytest.CaptureFixture[str]) -> None:
-    """Nothing to do, and a member that does not serve: neither says that all is well."""
     silent = Plan("deploy demo", (), ("n3 runs and does not serve",), incomplete=True)
     for form, expected in (
         ("text", "nothing to do, but not every member is healthy"),
@@ -40,7 +38,6 @@ def test_incomplete_plan_exits_1_even_with_nothing_to_do(capsys: pytest.CaptureF
 
 
 def test_an_unreachable_host_is_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
-    """It may well serve; JSON has the reason in its notes, and the same fields as ever."""
     finish(Output("json"), Plan("start demo", (), (NOTE,), ("n2",)), "all serve")
     said = capsys.readouterr()
     assert json.loads(said.out) == {
@@ -57,7 +54,6 @@ def test_an_unreachable_host_is_a_warning(capsys: pytest.CaptureFixture[str]) ->
 
 
 def test_informational_note_is_not_shown_as_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
-    """It is told all the same, and in JSON among the notes."""
     todo = Plan("move the leader of demo", notes=(Fact("n4 leads already"), NOTE))
     finish(Output("text"), todo, "it leads")
     said = capsys.readouterr()
@@ -68,6 +64,5 @@ def test_informational_note_is_not_shown_as_a_warning(capsys: pytest.CaptureFixt
 
 
 def test_empty_plan_prints_nothing_to_do(capsys: pytest.CaptureFixture[str]) -> None:
-    """With everybody where they should be."""
     finish(Output("text"), Plan("start demo"), "all serve")
     assert capsys.readouterr().out == "start demo: nothing to do\n"

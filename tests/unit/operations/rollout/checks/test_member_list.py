@@ -18,7 +18,6 @@ from tests.unit.operations.rollout.refusals import deploy_refusal
 
 
 def test_refuses_membership_differences(tmp_path: Path) -> None:
-    """A node that is no member, and a member that is in no inventory, name their tasks."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     fewer = replace(want.cluster, nodes=want.cluster.nodes[:2])
@@ -33,7 +32,6 @@ def test_refuses_membership_differences(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("running", [True, False])
 def test_member_with_a_changed_address_is_not_advised_for_removal(tmp_path: Path, running: bool) -> None:
-    """The inventory moved, the member did not: nobody is told to remove a healthy member."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     if not running:

@@ -53,7 +53,6 @@ def test_refuses_to_undo_an_upgrade_by_hand(tmp_path: Path, copied: str) -> None
 
 @pytest.mark.parametrize(("version", "named"), [("3.6.14", {"n1"}), ("3.7.1", {"n2", "n3"})])
 def test_refuses_half_an_upgrade_by_hand(tmp_path: Path, version: str, named: set[str]) -> None:
-    """Both releases are named, whichever the inventory wants."""
     want = desired_cluster(tmp_path)
     want = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
     now = deployed_world(desired_cluster(tmp_path)).observe()
@@ -70,7 +69,6 @@ def test_refuses_half_an_upgrade_by_hand(tmp_path: Path, version: str, named: se
 @pytest.mark.parametrize("running", [True, False])
 @pytest.mark.parametrize("place", [FILE, PathState("link", target="/root/etcd-v3.7.1/etcd")])
 def test_refuses_a_program_of_unknown_release(tmp_path: Path, running: bool, place: PathState) -> None:
-    """No etcd answers, and what lies there may be newer. Once it is moved away it is in nobody's way."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     if not running:
@@ -98,7 +96,6 @@ def test_etcd_running_under_qemu_is_not_taken_for_another_release(
 
 
 def test_replaced_binary_link_is_restored_without_a_restart(tmp_path: Path) -> None:
-    """Somebody put a file there and restarted nobody: the link comes back before it is ever started."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     todo = plan(want, replace(now, hosts={**now.hosts, "n1": with_bin(now.hosts["n1"], FILE)}))
@@ -114,7 +111,6 @@ def test_replaced_binary_link_is_restored_without_a_restart(tmp_path: Path) -> N
 def test_member_running_an_unofficial_version_is_refused(
     tmp_path: Path, odd: str, best: str, any_release: bool
 ) -> None:
-    """By whatever changes members, with what to do; one in the place of another, too."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     now = replace(now, hosts={**now.hosts, "n2": with_release(now.hosts["n2"], odd)})
@@ -134,7 +130,6 @@ def test_member_running_an_unofficial_version_is_refused(
 def test_lost_member_can_be_replaced_during_an_unfinished_upgrade(
     tmp_path: Path, running: str, named: str
 ) -> None:
-    """By one of the oldest line that the others run; with another release in the inventory that one is named."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
     world.stop("n3")

@@ -28,7 +28,6 @@ from tests.unit.operations.rollout.refusals import deploy_refusal, with_release
 
 @pytest.mark.parametrize("fresh", [True, False])
 def test_host_lost_after_connecting_ends_planning_as_unreachable(tmp_path: Path, fresh: bool) -> None:
-    """Exit 3 with its reason, once; nothing is planned around it."""
     want = desired_cluster(tmp_path)
     now = (blank_world(want) if fresh else deployed_world(want)).observe()
     left = {name: host for name, host in now.hosts.items() if name != "n2"}
@@ -38,7 +37,6 @@ def test_host_lost_after_connecting_ends_planning_as_unreachable(tmp_path: Path,
 
 
 def test_unreachable_hosts_are_refused_with_their_reasons() -> None:
-    """With everybody seen there is nothing to say; one host less, and it is named."""
     refuse_unreachable(ClusterState({}))
     with pytest.raises(Unreachable) as caught:
         refuse_unreachable(ClusterState({}, unreachable={"n2": "no route to host"}))
@@ -51,7 +49,6 @@ def test_unreachable_hosts_are_refused_with_their_reasons() -> None:
 
 @pytest.mark.parametrize("fresh", [True, False])
 def test_data_directory_of_unknown_state_is_refused(tmp_path: Path, fresh: bool) -> None:
-    """A host that did not tell what it holds bootstraps nothing."""
     want = desired_cluster(tmp_path)
     now = (blank_world(want) if fresh else deployed_world(want)).observe()
     unknown = replace(now.hosts["n2"], data=Data.UNKNOWN)
@@ -62,7 +59,6 @@ def test_data_directory_of_unknown_state_is_refused(tmp_path: Path, fresh: bool)
 
 
 def test_one_refusal_lists_the_problems_of_all_hosts(tmp_path: Path) -> None:
-    """One run shows all there is to mend."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     hosts = dict(now.hosts)
@@ -124,10 +120,6 @@ def test_log_directory_that_etcd_cannot_write_to_is_refused(
 def test_shared_directory_with_unsuitable_permissions_is_refused(
     tmp_path: Path, path: str, rights: tuple[int, str, str], fits: bool
 ) -> None:
-    """It stays as it is: root's files would not be safe in some, and etcd does not get at them in others.
-
-    On a host that is ours already it gets its owner and mode back: it had them once.
-    """
     want, there = desired_cluster(tmp_path), PathState("directory", *rights, others=("theirs",))
     ours, blank = deployed_world(want), blank_world(want)
     for world in (ours, blank):
@@ -140,7 +132,6 @@ def test_shared_directory_with_unsuitable_permissions_is_refused(
 
 
 def test_advice_for_a_reinstalled_host_moves_both_data_and_wal_aside(tmp_path: Path) -> None:
-    """Both directories are put aside; without a quorum of the others the data may be all there is, and stays."""
     want = desired_cluster(tmp_path)
     want = replace(want, cluster=replace(want.cluster, paths=Layout(wal="/srv/wal")))
     now = deployed_world(want).observe()
@@ -188,7 +179,6 @@ def test_lowering_the_quota_below_the_database_size_is_refused(
 
 
 def test_two_clusters_are_refused(tmp_path: Path) -> None:
-    """Where it is known which is the inventory's, only who is in the other one has something to do."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     other = now.hosts["n3"]
@@ -269,7 +259,6 @@ def test_blank_hosts_do_not_bootstrap_beside_unidentified_data(tmp_path: Path) -
 
 
 def test_recorded_cluster_id_does_not_block_ordinary_plans(tmp_path: Path) -> None:
-    """A standing cluster, a stopped one, and one without a quorum are planned for as ever."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     assert not plan(served(want), world.observe())
@@ -283,7 +272,6 @@ def test_recorded_cluster_id_does_not_block_ordinary_plans(tmp_path: Path) -> No
 
 
 def test_refuses_a_wiped_member(tmp_path: Path) -> None:
-    """A member whose data is gone is never started again."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.machines["n2"].log = None
@@ -316,7 +304,6 @@ def test_without_a_quorum_the_advice_is_to_regain_the_quorum_first(
 
 @pytest.mark.parametrize("answers", [True, False])
 def test_a_wiped_member_that_runs_must_not_be_restarted(tmp_path: Path, answers: bool) -> None:
-    """It serves what it holds open: the refusal says what `status` does."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     host = replace(now.hosts["n2"], data=Data.EMPTY)
@@ -397,7 +384,6 @@ def test_cleared_unit_key_is_refused_only_if_it_guards_the_members_data(
 
 @pytest.mark.parametrize("fresh", [True, False])
 def test_refuses_a_masked_unit(tmp_path: Path, fresh: bool) -> None:
-    """Somebody's deliberate act: it is named, not undone."""
     want = desired_cluster(tmp_path)
     now = (blank_world(want) if fresh else deployed_world(want)).observe()
     unit = replace(now.hosts["n2"].unit, enabled="masked")
@@ -409,7 +395,6 @@ def test_refuses_a_masked_unit(tmp_path: Path, fresh: bool) -> None:
 
 
 def test_refuses_foreign_data(tmp_path: Path) -> None:
-    """A data directory with other files is never touched, and every host is named at once."""
     want = desired_cluster(tmp_path)
     world = blank_world(want)
     world.machines["n1"].foreign = world.machines["n3"].foreign = True
@@ -433,7 +418,6 @@ def test_refuses_leftover_files_of_another_etcd(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("data", [Data.NO_LOG, Data.EMPTY])
 def test_former_member_without_usable_data_is_not_bootstrapped_again(tmp_path: Path, data: Data) -> None:
-    """Its marker says so, whatever its directory looks like."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     left = {**now.hosts, "n2": replace(now.hosts["n2"], data=data)}
@@ -444,7 +428,6 @@ def test_former_member_without_usable_data_is_not_bootstrapped_again(tmp_path: P
 
 
 def test_refuses_data_of_another_etcd(tmp_path: Path) -> None:
-    """etcd data without our marker or our unit is not ours."""
     want = desired_cluster(tmp_path)
     world = blank_world(want)
     world.machines["n2"].log = ["somebody's"]
@@ -452,7 +435,6 @@ def test_refuses_data_of_another_etcd(tmp_path: Path) -> None:
 
 
 def test_refuses_another_version(tmp_path: Path) -> None:
-    """A version difference is upgrade's task."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     newer = replace(want.cluster, version=replace(want.cluster.version, patch=15))
@@ -473,7 +455,6 @@ def test_refuses_to_change_a_members_paths_or_user(tmp_path: Path, change: str) 
 
 
 def test_refuses_a_lost_quorum(tmp_path: Path) -> None:
-    """Two of three stopped: deploy says what it saw and whose task that is."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     world.stop("n2")
@@ -496,7 +477,6 @@ def test_refuses_when_the_certificates_are_gone_from_the_laptop(tmp_path: Path) 
 
 
 def test_renamed_cluster_is_refused_with_its_old_name(tmp_path: Path) -> None:
-    """No folder of the new name was ever there: nobody is sent to look for it."""
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
     fresh = Store(tmp_path / "other").prepare(want.cluster, datetime(2026, 11, 21, tzinfo=UTC))
@@ -507,7 +487,6 @@ def test_renamed_cluster_is_refused_with_its_old_name(tmp_path: Path) -> None:
 
 
 def test_wrong_cluster_id_in_one_marker_is_tolerated_but_not_in_all(tmp_path: Path) -> None:
-    """All answer as the cluster that the others' notes name: nobody's data is moved for that, `deploy` writes it anew."""
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
     host = now.hosts["n3"]

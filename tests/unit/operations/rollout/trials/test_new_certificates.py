@@ -49,14 +49,12 @@ def clocked(deployment: Deployment, node: str, ahead: timedelta) -> ClusterState
 
 
 def test_freshly_issued_certificates_pass_the_check(make_deployment: DeploymentFactory) -> None:
-    """On every node, by a clock that nobody asked for as well."""
     deployment = make_deployment()
     assert misfits(deployment, deployment.held) == {}
     assert misfits(deployment, deployment.held, clocked(deployment, "n2", timedelta(minutes=4))) == {}
 
 
 def test_another_nodes_certificate_is_detected(make_deployment: DeploymentFactory) -> None:
-    """Names that are dialled and not covered are listed."""
     deployment = make_deployment()
     held = deployment.held
     wrong = swapped(held, "n1", Kind.SERVER, held.credential("n2", Kind.SERVER))
@@ -65,7 +63,6 @@ def test_another_nodes_certificate_is_detected(make_deployment: DeploymentFactor
 
 
 def test_names_added_to_the_inventory_are_reported_as_missing(make_deployment: DeploymentFactory) -> None:
-    """On all nodes and in both leaves at once."""
     deployment = make_deployment()
     deployment.cluster = replace(deployment.cluster, pki=PkiSpec(names=("x.example",)))
     seen = misfits(deployment, deployment.held)
@@ -105,7 +102,6 @@ def test_validity_is_checked_against_the_nodes_clock(
 
 
 def test_leaf_of_a_ca_outside_the_bundle_is_detected(make_deployment: DeploymentFactory) -> None:
-    """The peer CA signs no server certificate, nor does another cluster's."""
     other, deployment = make_deployment(), make_deployment()
     strange = swapped(deployment.held, "n3", Kind.CLIENT, other.held.client("n3"))
     assert misfits(deployment, strange) == {
@@ -116,7 +112,6 @@ def test_leaf_of_a_ca_outside_the_bundle_is_detected(make_deployment: Deployment
 
 
 def test_one_refusal_lists_the_invalid_certificates_of_all_nodes(make_deployment: DeploymentFactory) -> None:
-    """Of every node, in one refusal, with the way out."""
     other, deployment = make_deployment(), make_deployment()
     wrong = swapped(deployment.held, "n1", Kind.CLIENT, other.held.client("n1"))
     wrong = swapped(wrong, "n3", Kind.PEER, wrong.credential("n2", Kind.PEER))

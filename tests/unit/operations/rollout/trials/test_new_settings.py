@@ -42,7 +42,6 @@ def test_trial_unit_tolerates_directories_not_yet_created(make_deployment: Calla
 def test_trial_start_does_not_write_to_a_data_directory_owned_by_root(
     make_deployment: Callable[..., Deployment],
 ) -> None:
-    """Its root directory is root's: a trial before that would find nothing to write to, and refuse."""
     deployment = make_deployment()
     want, now = (
         DesiredState(deployment.cluster, deployment.session().certs.prepare(), {}),

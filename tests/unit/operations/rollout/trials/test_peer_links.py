@@ -37,7 +37,6 @@ def running(active: str = "active", pid: int = 5) -> HostState:
 
 @pytest.mark.parametrize("active", ["active", "activating"])
 def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> None:
-    """Ready once and now alone, or never ready since it was restarted alone."""
     refusal = judge(cluster(running(active)), CLOSED, cluster(running(active)))
     assert refusal is not None
     assert refusal.exit_code == 4
@@ -52,12 +51,10 @@ def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> No
     ids=["restarted", "gone", "being stopped", "serves by now"],
 )
 def test_port_closed_by_a_restart_is_not_taken_for_a_firewall(after: HostState | None) -> None:
-    """What a former run's restart, or a crash, looks like for a moment."""
     assert judge(cluster(running()), CLOSED, cluster(*([after] if after else []))) is None
 
 
 def test_no_links_are_probed_while_all_running_members_are_healthy() -> None:
-    """A deploy of a healthy cluster, or of one with a member down, costs no probe."""
     host = CannedHost("n1")
     for state in (cluster(), cluster(running(pid=0)), cluster(running("deactivating"))):
         refuse_partitioned(fake_session(host), certificates(), state)
