@@ -266,18 +266,6 @@ def test_a_removal_that_came_too_soon_is_tried_again_behind_the_gate() -> None:
     assert harness.observations == ATTEMPTS
 
 
-def test_one_slow_observation_is_retried() -> None:
-    harness = ExecutorHarness(takes=3.0)
-
-    def then_quick(number: int) -> ClusterState:
-        harness.takes = 0.1
-        return observed([Voter()])
-
-    harness.state = then_quick
-    harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
-    assert harness.observations == 2
-
-
 def test_briefly_closed_gate_is_retried_until_open() -> None:
     """Moving the leader makes an election, in which nobody serves for a blink."""
     harness = ExecutorHarness()

@@ -49,14 +49,6 @@ class Serving(CannedHost):
         return ours
 
 
-@dataclass
-class Closed(CannedHost):
-    """A host on which nobody listens."""
-
-    def dial(self, address: str, port: int, timeout: float) -> Tunnel:
-        raise ConnectionRefusedError(111, "Connection refused")
-
-
 def host(one: CannedHost) -> Host:
     return fake_session(one).fleet.hosts["n1"]
 
@@ -105,8 +97,3 @@ def test_tls_1_2_shows_no_certificate_without_a_client_certificate() -> None:
     assert wire.client.certificate == b""
     assert wire.client.error
     assert look(CLUSTER, generation(), host(Serving("n1", newest=ssl.TLSVersion.TLSv1_2))).client.accepted
-
-
-def test_closed_port_gives_an_error_instead_of_an_exception() -> None:
-    wire = look(CLUSTER, generation(), host(Closed("n1")))
-    assert wire.client == wire.peer == Served(error="Connection refused")

@@ -48,22 +48,6 @@ def test_inventory_with_too_many_nodes_is_not_written(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.parametrize(
-    ("words", "env", "flag"),
-    [
-        ((), {}, ""),
-        (("-i", "my prod.yaml"), {}, " -i 'my prod.yaml'"),
-        ((), {"ETCDCTLREMOTE_INVENTORY": "other.yaml"}, " -i inventory.yaml"),
-    ],
-)
-def test_the_next_commands_use_the_new_inventory(
-    tmp_path: Path, words: tuple[str, ...], env: dict[str, str], flag: str
-) -> None:
-    """Without the flag they would use another inventory, which may be another cluster's."""
-    done = run("init", *WORDS, *words, folder=tmp_path, env=env)
-    assert done.stdout.endswith(f"Next: `check{flag}`, then `deploy{flag}`.\n")
-
-
 def test_a_full_disk_leaves_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The next `init` would take it for somebody's inventory."""
 

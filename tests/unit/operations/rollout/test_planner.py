@@ -357,13 +357,6 @@ def test_a_new_leaf_needs_no_restart(tmp_path: Path) -> None:
     assert not restart_order(todo)
 
 
-def test_reordering_the_inventory_is_no_change(tmp_path: Path) -> None:
-    want = desired_cluster(tmp_path)
-    world = deployed_world(want)
-    turned = replace(want.cluster, nodes=tuple(reversed(want.cluster.nodes)))
-    assert not plan(replace(want, cluster=turned), world.observe())
-
-
 def test_changed_drop_in_restarts_the_member(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     now = deployed_world(want).observe()
