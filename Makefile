@@ -47,7 +47,7 @@ ready:
 	@scripts/setup test
 
 contract-beside-unit: ready
-	$(PYTEST) tests/contract
+	$(PYTEST) -m "not long" tests/contract
 
 lint:
 	@scripts/setup tools
@@ -65,7 +65,7 @@ unit:
 # Half of their time they wait.
 contract:
 	@scripts/setup tools
-	$(BIN)/pytest -n $$((2 * $(WORKERS))) tests/contract
+	$(BIN)/pytest -n $$((2 * $(WORKERS))) -m "not long" tests/contract
 
 journeys: ready
 	$(PYTEST) $(JOURNEYS)
@@ -101,8 +101,8 @@ matrix-gate:
 	$(BIN)/pytest tests/matrix/gate
 
 matrix-plans:
-	@scripts/setup tools
-	$(PYTEST) -m long tests/unit
+	@scripts/setup matrix
+	$(PYTEST) -m long tests/unit tests/contract
 
 bench:
 	@scripts/setup test

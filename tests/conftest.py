@@ -26,7 +26,7 @@ from tests import released, shells
 from tests.cluster import matrix, preinstalled, secrets
 from tests.cluster.version_pairs import PAIRS
 from tests.lab import faults, owners
-from tests.lab.fixture_types import NEWEST, LabFactory, LabOptions, Release
+from tests.lab.fixture_types import MATRIX_ONLY, NEWEST, LabFactory, LabOptions, Release
 from tests.reporting import SUMMARY_LINE
 
 # Failed assertions in helper modules show their values, as those in tests do.
@@ -45,6 +45,12 @@ Pool = Callable[[labs.Shape, int], labs.Lab]
 def pytest_configure() -> None:
     """Let Ctrl-C reach the programs that tests start: whatever a background job starts would ignore it."""
     signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_itemcollected(item: pytest.Function) -> None:
+    """Leave the cases with further versions of etcd to the matrix."""
+    if "programs" in item.fixturenames and any(version in item.name for version in MATRIX_ONLY):
+        item.add_marker("long")
 
 
 def pytest_collection_finish() -> None:

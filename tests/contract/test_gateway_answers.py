@@ -90,9 +90,9 @@ def test_without_the_gateway_grpc_gives_the_same_answers(
 
 
 @pytest.mark.usefixtures("long_timeouts")
-def test_with_auth_on_the_certificate_names_the_user(programs: Release, tmp_path: Path) -> None:
+@pytest.mark.parametrize("version", ["3.4.23", "3.6.18"])
+def test_with_auth_on_the_certificate_names_the_user(version: str, programs: Release, tmp_path: Path) -> None:
     """Without that user there is no answer."""
-    version = FOR_TESTS[-1]
     with running_member(programs(version), tmp_path, version) as etcd:
         asked, port = lines(etcd), etcd.cluster.ports.client
         for words in ("user add root:x", "user grant-role root root", "auth enable"):

@@ -28,7 +28,7 @@ def quiet(done: int, total: int) -> None:
     """Tell nobody."""
 
 
-@pytest.mark.parametrize("version", ["3.4.23", "3.7.5"])
+@pytest.mark.parametrize("version", ["3.4.23", "3.6.18", "3.7.5"])
 def test_restore_and_undo_work_with_a_wal_on_a_separate_disk(
     version: str, programs: Release, tmp_path: Path
 ) -> None:

@@ -76,6 +76,7 @@ def no_progress(done: int, total: int) -> None:
     """Nobody watches."""
 
 
+@pytest.mark.long
 def test_v2_data_is_found_by_etcds_own_tool(begin: Callable[..., Alone], programs: Release) -> None:
     member = begin("3.4.23", "n1", "--enable-v2=true", "--snapshot-count=5")
     etcdutl = str(programs("3.5.37") / "etcdutl")

@@ -10,6 +10,8 @@ from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab import releases
 
 NEWEST = releases.FOR_TESTS[0]
+UPGRADE, MATRIX_ONLY = releases.FOR_TESTS[:2], releases.FOR_TESTS[2:]
+"""`make test` builds only the two versions that an upgrade needs."""
 Release = Callable[[str], Path]
 
 

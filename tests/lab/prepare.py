@@ -14,6 +14,7 @@ from etcdctl_remote.errors import Failed, Problem
 from etcdctl_remote.lab import engine, image, releases
 from etcdctl_remote.lab.machine import Say, arch, need
 from tests.lab.emulation import emulate
+from tests.lab.fixture_types import MATRIX_ONLY, UPGRADE
 
 
 def demo(say: Say) -> None:
@@ -33,14 +34,16 @@ def test(say: Say) -> None:
     engine.connect(say)
     with ThreadPoolExecutor(1) as beside:
         ready = beside.submit(image.ensure, "debian12", say)
-        for version in releases.FOR_TESTS:
+        for version in UPGRADE:
             _try(partial(releases.ensure, version, say=say), say)
         ready.result()
 
 
 def matrix(say: Say) -> None:
-    """The same, each Debian, a node of another architecture, and PostgreSQL as an application."""
+    """The same, the other releases, each Debian, a node of another architecture, and PostgreSQL as an application."""
     test(say)
+    for version in MATRIX_ONLY:
+        _try(partial(releases.ensure, version, say=say), say)
     _try(partial(need, "pg_ctlcluster", "postgresql", "python3-venv", say=say), say)
     for os_name in image.SUITES:
         image.ensure(os_name, say)
