@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 from dataclasses import dataclass, field
 from io import BufferedRandom
 from pathlib import Path
 
+from ..desired.inventory import places
+from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed
 from ..local import durable, gitignore
 from .local_files import PIECE, explain_errors, failed, piece_writer, sweep, taken, writing
@@ -104,3 +107,17 @@ def _sum_on_disk(file: BufferedRandom) -> bytes:
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     file.seek(0)
     return hashlib.file_digest(file, "sha256").digest()
+
+
+def folder_of(text: str, inventory: Path) -> Folder:
+    """Open a folder as an inventory names it: a relative one is relative to that file."""
+    return Folder(Path(os.path.normpath(inventory.absolute().parent / Path(text).expanduser())))
+
+
+def local_names(cluster: ClusterSpec) -> list[str]:
+    """Name the cluster's backups in the folders on this computer, newest first. Nothing is verified."""
+    folders = (folder_of(text, cluster.source) for text in cluster.backup.to if not places.is_address(text))
+    pattern = re.compile(rf"{re.escape(cluster.name)}-[0-9]{{8}}T[0-9]{{6}}Z\.db(\.age)?")
+    return sorted(
+        {name for folder in folders for name in folder.sizes() if pattern.fullmatch(name)}, reverse=True
+    )

@@ -24,7 +24,20 @@ from ..desired.inventory.words import NAME
 from ..errors import Failed
 from ..values.untrusted import RELEASE, SHA256, line, number
 from .agreement import Agreement
-from .fields import SAID, Count, Hex, Message, NodeName, Seconds, Sha256, Time, having, matching, written
+from .fields import (
+    SAID,
+    Count,
+    Hex,
+    Message,
+    NodeName,
+    Seconds,
+    Sha256,
+    Time,
+    having,
+    matching,
+    with_keys,
+    written,
+)
 
 PLAIN, WITH_SIGNATURE, FORMAT = 1, 2, 3
 LARGEST = 1 << 20
@@ -171,11 +184,7 @@ class Manifest:
         try:
             if len(text) > LARGEST:
                 raise ValueError("it is too large")
-            found = _parsed(text)
-            if not isinstance(found, dict):
-                raise ValueError("it is not a JSON object")
-            if missing := [key for key in ("format", *_KEPT) if key not in found]:
-                raise ValueError(f"it has no {' and no '.join(missing)}")
+            found = with_keys(_parsed(text), "format", *_KEPT)
             if number(found.pop("format")) > FORMAT:
                 raise NoManifest(
                     f"{where} was written by a newer version of etcdctl-remote", "use that version"

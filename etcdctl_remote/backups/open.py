@@ -1,9 +1,7 @@
-"""Open the stores for an inventory's backup locations. Each kind's library is imported on first use."""
+"""Open the stores for an inventory's backup locations."""
 
 from __future__ import annotations
 
-import os
-import re
 from collections.abc import Callable
 from pathlib import Path
 
@@ -12,7 +10,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..errors import UsageError, collecting, refuse_mistakes
 from ..values.secret import Secret
 from .cloud import Bucket
-from .folder import Folder
+from .folder import folder_of
 from .sftp import SftpFolder
 from .store import BackupStore
 
@@ -36,7 +34,7 @@ def opened(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[BackupStore, .
 def store_of(text: str, inventory: Path, ask: Ask | None = None) -> BackupStore:
     """Open one location: an address, or a folder. A relative folder is relative to the inventory."""
     if not places.is_address(text):
-        return Folder(Path(os.path.normpath(inventory.absolute().parent / Path(text).expanduser())))
+        return folder_of(text, inventory)
     try:
         place = places.parse(text)
     except ValueError as error:
@@ -53,12 +51,3 @@ def file_of(text: str, inventory: Path, ask: Ask | None = None) -> tuple[BackupS
     if not name:
         raise UsageError(f"{text} has no file name", "`backup.list` shows the available backups")
     return store_of(f"{folder or slash or '.'}{mark}{options}", inventory, ask), name
-
-
-def local_names(cluster: ClusterSpec) -> list[str]:
-    """Name the cluster's backups in the folders on this computer, newest first. Nothing is verified."""
-    folders = (store_of(text, cluster.source) for text in cluster.backup.to if not places.is_address(text))
-    pattern = re.compile(rf"{re.escape(cluster.name)}-[0-9]{{8}}T[0-9]{{6}}Z\.db(\.age)?")
-    return sorted(
-        {name for folder in folders for name in folder.sizes() if pattern.fullmatch(name)}, reverse=True
-    )

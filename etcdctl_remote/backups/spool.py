@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import fcntl
-import os
 import shutil
 import tempfile
 from collections.abc import Iterator
@@ -11,6 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from ..errors import Failed
+from ..local import disk
 from ..values.quantities import size
 
 PREFIX = "run."
@@ -63,6 +63,5 @@ def refuse_full(folder: Path, need: int) -> None:
 
 def write(path: Path, content: bytes) -> Path:
     """Write a small file for its owner only."""
-    with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-        file.write(content)
+    disk.file(path, content)
     return path

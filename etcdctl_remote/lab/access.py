@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from ..errors import Refused
-from ..local import gitignore
+from ..local import disk, gitignore
 from . import releases
 from .hosts import execute, write
 from .model import Lab, LabNode, each
@@ -35,7 +35,7 @@ def make_key(folder: Path) -> None:
     key = Ed25519PrivateKey.generate()
     private = key.private_bytes(ser.Encoding.PEM, ser.PrivateFormat.OpenSSH, ser.NoEncryption())
     public = key.public_key().public_bytes(ser.Encoding.OpenSSH, ser.PublicFormat.OpenSSH)
-    _keep(folder / "id_ed25519", private)
+    disk.put(folder / "id_ed25519", private)
     (folder / "id_ed25519.pub").write_bytes(public + b" etcdctl-remote-lab\n")
 
 
@@ -48,14 +48,8 @@ def give_password(lab: Lab) -> str:
         execute(node, 'chpasswd <"$1"; failed=$?; rm -f "$1"; exit $failed', GIVEN)
 
     each(lab.hosts, tell)
-    _keep(lab.password, f"{password}\n".encode())
+    disk.put(lab.password, f"{password}\n".encode())
     return password
-
-
-def _keep(path: Path, secret: bytes) -> None:
-    path.unlink(missing_ok=True)
-    with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-        file.write(secret)
 
 
 def write_known_hosts(lab: Lab, keys: Mapping[LabNode, str]) -> None:

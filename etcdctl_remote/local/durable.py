@@ -7,7 +7,7 @@ import fcntl
 import os
 import secrets
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from io import BufferedRandom
 from pathlib import Path
 
@@ -25,15 +25,18 @@ def atomic(
 ) -> Iterator[BufferedRandom]:
     """Open a file under the name `partial`. If the block succeeds, sync it, rename it to `path`, and sync its folder."""
     partial = partial or path.with_name(f".{path.name}.{secrets.token_hex(4)}{PART}")
-    try:
+    with ExitStack() as cleanup:
         with new_file(partial, mode) as file:
+            cleanup.callback(_discard, partial)
             yield file
         rename(partial, path)
-    finally:
-        with suppress(OSError):
-            partial.unlink()
     with suppress(PermissionError):  # a folder may accept files, but not be readable
         sync_folder(path.parent)
+
+
+def _discard(partial: Path) -> None:
+    with suppress(OSError):
+        partial.unlink()
 
 
 @contextmanager

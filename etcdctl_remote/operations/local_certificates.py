@@ -8,9 +8,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from ..desired.inventory.model import ClusterSpec
-from ..errors import (
-    Problem,
-)
+from ..errors import Problem
 from ..observed.change_record import Author
 from ..observed.state import ClusterState, HostState
 from ..pki.generation import EXPIRED, Due, Formed, Generation

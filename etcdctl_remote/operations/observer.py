@@ -9,15 +9,7 @@ from ssl import SSLContext
 
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
-from ..errors import (
-    Failed,
-    HostKeyRefused,
-    LoginFailed,
-    NotOurs,
-    Problem,
-    answered,
-    bare,
-)
+from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, answered, bare
 from ..local.background import started
 from ..observed.answers import MemberConnections
 from ..observed.certificates.on_node import NodeCertificates, read

@@ -9,12 +9,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ..desired.inventory.model import ClusterSpec
-from ..errors import (
-    Failed,
-    Problem,
-    UsageError,
-    none_reached,
-)
+from ..errors import Failed, Problem, UsageError, none_reached
 from ..observed.change_record import Records
 from ..observed.state import ClusterState
 from ..plan.confirmed import ConfirmedPlan

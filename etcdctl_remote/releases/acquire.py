@@ -220,7 +220,7 @@ def _fetched_sum(sums: Download, path: Path) -> str:
 def _download(archive: Download, path: Path, sha256: str) -> Archive:
     """Download to a temporary file and rename it once the checksum is right, so parallel runs do not collide."""
     archive.say(f"downloading {archive.url}")
-    with disk.writing("the archive", path.parent, NO_ROOM), durable.atomic(path, 0o644) as file:
+    with disk.writing("the archive", path.parent, NO_ROOM), durable.atomic(path) as file:
         archive.into(file)
         file.seek(0)
         found = Archive(path, hashlib.file_digest(file, "sha256").hexdigest(), file.tell())
@@ -242,5 +242,5 @@ def _hashed(path: Path) -> Archive:
 
 
 def _replace(path: Path, content: bytes) -> None:
-    with durable.atomic(path, 0o644) as file:
+    with durable.atomic(path) as file:
         file.write(content)

@@ -8,10 +8,11 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, BinaryIO
+from typing import BinaryIO
 
 from .. import scripts
 from ..errors import CommandFailed, ConnectionLost, Failed, LoginFailed, Refused, SudoFailed, TimedOut
+from .connection import Link
 from .exchange import Channel, Feed, Late, feed, hang_up
 from .host import Command, Held, Listener, Result, Tunnel
 from .privilege import NO_MORE, NOT_ALLOWED, Mode, SudoPassword, line, piece, refused, script, streaming
@@ -19,9 +20,6 @@ from .resolver import Resolver
 from .running_command import RunningCommand
 from .sudo_log import LOOK, recording
 from .tunnels import SshListener, SshTunnel
-
-if TYPE_CHECKING:
-    from .connection import Link
 
 GRACE = 3.0
 """Seconds for the host to report that it killed a command that timed out."""

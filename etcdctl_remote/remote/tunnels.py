@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import queue
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
+from .connection import Link
 from .exchange import hang_up
 from .host import Tunnel
-
-if TYPE_CHECKING:
-    from .connection import Link
 
 
 class TunnelChannel(Protocol):

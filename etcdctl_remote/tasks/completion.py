@@ -92,7 +92,7 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
         return [FILES]
     cluster = load(inventory_path(inventory))
     if backup:
-        from ..backups.open import local_names
+        from ..backups.folder import local_names
 
         return ["latest", *local_names(cluster)] if task == "restore" else list(local_names(cluster))
     if flag == "to" and task in ("upgrade", "downgrade"):

@@ -12,7 +12,6 @@ from invoke.collection import Collection
 from invoke.context import Context
 
 from ..errors import UsageError
-from ..local.extras import adding
 from .runner.flags import command, helps
 from .runner.running import changing_without_question, screen
 
@@ -90,6 +89,8 @@ def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
 def _lab_nodes() -> ModuleType:
     """Import the lab, which is an extra: an operator of real hosts does not need it."""
     if find_spec("docker") is None:
+        from ..local.extras import adding
+
         raise UsageError("the lab needs the docker package", adding("lab"))
     from ..lab import nodes
 

@@ -21,10 +21,7 @@ from ..etcd import settings
 from ..etcd.owned import OWNED
 from . import ansible, checks, node_forms, paste_errors, schema, yamltree
 from .encoding import decoded, whole
-from .model import (
-    ClusterSpec,
-    Version,
-)
+from .model import ClusterSpec, Version
 from .specs import cluster_spec
 from .suggest import meant
 from .yamltree import Mistake, Tree

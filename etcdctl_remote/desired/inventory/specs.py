@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from ..etcd import settings, versions
 from ..host import service
 from ..layout import Layout
-from . import places, words
+from . import places, schema, words
 from .clients import PATRONI_PREFIX
 from .durations import parse_duration
 from .model import (
@@ -29,9 +28,6 @@ from .model import (
     TlsSpec,
 )
 from .words import OWN_ADDRESS
-
-if TYPE_CHECKING:
-    from . import schema
 
 
 def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...]) -> ClusterSpec:

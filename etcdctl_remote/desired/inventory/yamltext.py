@@ -9,12 +9,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+
+from yaml.nodes import MappingNode, Node, ScalarNode
 
 from .init import quoted
-
-if TYPE_CHECKING:
-    from yaml.nodes import MappingNode, Node, ScalarNode
 
 _COMMA = re.compile(r"[ \t]*,[ \t]*")
 

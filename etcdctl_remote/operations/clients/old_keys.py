@@ -26,7 +26,7 @@ NAMED = 5
 
 @dataclass(frozen=True)
 class OldKeys:
-    """What a database holds. Without a `revision` it could not be read, which holds up no repair."""
+    """What a database holds. Without a `revision` it could not be read."""
 
     revision: int | None = None
     """Of its last write."""

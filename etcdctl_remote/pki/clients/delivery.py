@@ -14,19 +14,16 @@ from dataclasses import dataclass
 from datetime import datetime
 from os.path import isdir
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from cryptography.hazmat.primitives import hashes
 
 from ...errors import UsageError
 from ...local import safe_write
 from .. import chain, reading
+from ..generation import Generation
+from ..store import Store
 from .applications import stem
 from .issued import Issued, issued
-
-if TYPE_CHECKING:
-    from ..generation import Generation
-    from ..store import Store
 
 FORMAT = 1
 FOLDER = "given"

@@ -7,7 +7,10 @@
 place() {
   [ ! "$1" -ef "$inventory_data" ] || set -- "$inventory_data" "$2"
   [ ! "$2" -ef "$inventory_wal" ] || set -- "$1" "$inventory_wal"
-  [ -n "$places" ] || data=$1 wal=$2
+  if [ -z "$places" ]; then
+    data=$1
+    wal=$2
+  fi
   case "$nl$places$nl" in
     *"$nl$1|$2$nl"*) ;;
     *) places=$places${places:+$nl}$1\|$2 ;;
