@@ -8,6 +8,9 @@ import stat
 from collections.abc import Mapping
 from pathlib import Path
 
+from cryptography.hazmat.primitives import serialization as ser
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
 from ..errors import Refused
 from ..local import disk, gitignore
 from . import releases
@@ -20,9 +23,6 @@ GIVEN = "/root/.password"
 
 def make_key(folder: Path) -> None:
     """Make a fresh ed25519 key pair; the folder is the owner's alone."""
-    from cryptography.hazmat.primitives import serialization as ser
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-
     folder.mkdir(parents=True, exist_ok=True)
     found = folder.lstat()
     if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid():

@@ -8,13 +8,14 @@ import subprocess
 import time
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+import docker
+from docker import DockerClient
+from docker.errors import DockerException
+from requests.exceptions import RequestException
 
 from ..errors import Failed
 from .machine import Say, need, quiet, sh
-
-if TYPE_CHECKING:
-    from docker import DockerClient
 
 LOG = Path("/var/log/etcdctl-remote-engine.log")
 START_SECONDS = 60.0
@@ -33,9 +34,6 @@ def connect(say: Say = quiet) -> DockerClient:
 
 def answering() -> DockerClient | None:
     """Give a client if an engine answers where the environment says (DOCKER_HOST), else None."""
-    from docker.errors import DockerException
-    from requests.exceptions import RequestException
-
     with contextlib.suppress(DockerException, RequestException):
         client = _client()
         client.ping()
@@ -45,8 +43,6 @@ def answering() -> DockerClient | None:
 
 @cache
 def _client() -> DockerClient:
-    import docker
-
     return docker.from_env(timeout=120)
 
 

@@ -14,7 +14,12 @@ import tarfile
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path, PurePosixPath
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+from docker import APIClient, DockerClient
+from docker.errors import APIError, NotFound
+from docker.models.networks import Network
+from docker.types import IPAMConfig, IPAMPool, Ulimit
 
 from ..errors import Failed, TimedOut
 from . import image
@@ -22,10 +27,6 @@ from .engine import connect
 from .machine import open_files
 from .model import LabNode, Shape, each
 from .scripts import script
-
-if TYPE_CHECKING:
-    from docker import APIClient, DockerClient
-    from docker.models.networks import Network
 
 LABEL = "etcdctl-remote.lab"
 STATE = f"{LABEL}.state"
@@ -75,8 +76,6 @@ def _endpoint(client: DockerClient, network: str, address: str, address6: str) -
 
 def _host_config(client: DockerClient, shape: Shape) -> dict[str, Any]:
     """The proven recipe for a container that is a host, without --privileged."""
-    from docker.types import Ulimit
-
     tmpfs = {"/run": "", "/run/lock": "", "/tmp": "exec"}  # noqa: S108 - inside the node
     tmpfs |= {path: f"exec,mode=755,size={size}m" for path, size in shape.disks.items()}
     files = open_files()
@@ -109,9 +108,6 @@ def _network(
     client: DockerClient, name: str, labels: Mapping[str, str]
 ) -> tuple[str, ipaddress.IPv4Network, ipaddress.IPv6Network | None]:
     """Make a bridge with fixed subnets, so that addresses survive reboots; dual-stack if it may be."""
-    from docker.errors import APIError
-    from docker.types import IPAMConfig, IPAMPool
-
     seed = hashlib.sha256(name.encode()).digest()
     network = f"etcdctl-remote-{name}-{secrets.token_hex(3)}"
     last: Exception | None = None
@@ -142,8 +138,6 @@ def remove_network(network: Network) -> bool:
     When many containers end at once, engine 20.10 can lose count of a network's endpoints and
     keeps it, empty, until the engine itself restarts. It costs nothing but its subnet.
     """
-    from docker.errors import APIError, NotFound
-
     for _ in range(NETWORK_TRIES):
         try:
             network.remove()
@@ -228,8 +222,6 @@ def _entered(node: LabNode, words: Sequence[str]) -> tuple[str, str, int] | None
 
 def _asked(node: LabNode, words: Sequence[str]) -> tuple[str, str, int]:
     """Have the engine run it."""
-    from docker.errors import APIError
-
     api = connect().api
     try:
         ran = api.exec_create(node.container, list(words))["Id"]

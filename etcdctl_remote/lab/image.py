@@ -10,6 +10,8 @@ import hashlib
 import tempfile
 from pathlib import Path
 
+from docker.errors import APIError, BuildError, ImageNotFound
+
 from ..errors import Failed, UsageError
 from .engine import connect
 from .machine import Say, debian_mirror, need, quiet, sh
@@ -38,8 +40,6 @@ OPS_UID, ADMIN_UID = 1000, 1001
 
 def ensure(os_name: str, say: Say = quiet) -> str:
     """Give the tag of the image for `debian12` or `debian13`, making it if it is not there."""
-    from docker.errors import ImageNotFound
-
     suite = suite_of(os_name)
     tag = f"{REPOSITORY}:{os_name}-{recipe_digest(suite)}"
     client = connect(say)
@@ -95,8 +95,6 @@ def _bootstrap(suite: str, tag: str, work: Path, say: Say) -> None:
 
 def _build(suite: str, tag: str, work: Path, first: Failed) -> None:
     """Build the image on top of a registry's image, for when mmdebstrap fails."""
-    from docker.errors import APIError, BuildError
-
     lines = [
         f"FROM debian:{suite}-slim",
         "RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y"

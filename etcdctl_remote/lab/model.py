@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal, TypeVar
+from typing import Literal, TypeVar
+
+from docker.models.containers import Container
 
 from ..local.background import in_parallel
 from .engine import connect
-
-if TYPE_CHECKING:
-    from docker.models.containers import Container
 
 T = TypeVar("T")
 R = TypeVar("R")

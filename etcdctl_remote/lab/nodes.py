@@ -10,7 +10,9 @@ import re
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+from docker.errors import NotFound
+from docker.models.containers import Container
 
 from ..errors import Failed, Refused, UsageError
 from ..values.quantities import counted
@@ -20,9 +22,6 @@ from .hosts import LABEL, STATE, await_boot, execute, remove_network, start_all
 from .machine import Say, make_room, quiet
 from .model import Lab, LabNode, Shape, each
 from .scripts import script
-
-if TYPE_CHECKING:
-    from docker.models.containers import Container
 
 __all__ = ["Lab", "LabNode", "Shape", "down", "find", "list_labs", "up"]
 
@@ -110,8 +109,6 @@ def down(name: str, say: Say = quiet, *, state: Path = DEFAULT_STATE) -> bool:
 
 def _remove(container: Container) -> None:
     """Remove a container; another run may have swept it away just now."""
-    from docker.errors import NotFound
-
     with contextlib.suppress(NotFound):
         container.remove(force=True, v=True)
 

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import os
+from contextlib import AbstractContextManager
 from pathlib import Path
+
+from ..backups.spool import spool
 
 
 def cache_dir() -> Path:
@@ -14,3 +17,8 @@ def cache_dir() -> Path:
 def spool_dir() -> Path:
     """Return the folder on this laptop for snapshots that are being worked on."""
     return cache_dir().with_name("spool")
+
+
+def work_folder() -> AbstractContextManager[Path]:
+    """Create a private folder for snapshots, which is deleted after the block."""
+    return spool(spool_dir())

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..errors import Failed, UsageError
+from ..operations.cache import work_folder
 from ..operations.duties import Duties
 from .certificate_store import passphrase_from
 from .runner.flags import helps
@@ -115,13 +116,11 @@ def _end(asked: ChangeFlags, *, undo: bool) -> None:
 def _backup(session: Session) -> None:
     """Take the backup that comes before the first restart, as `backup` does."""
     from ..backups.open import opened
-    from ..backups.spool import spool
     from ..console.backup_results import saved
     from ..operations.backups.save import backup, refuse_locked_out
-    from ..operations.cache import spool_dir
 
     refuse_locked_out(session.cluster)
-    with spool(spool_dir()) as folder:
+    with work_folder() as folder:
         found = backup(session, opened(session.cluster, session.ui.password), folder)
     session.ui.tell(saved(found))
     if found.problems:

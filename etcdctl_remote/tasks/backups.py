@@ -9,6 +9,7 @@ from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..operations.cache import work_folder
 from ..operations.duties import looking
 from .runner.flags import command, helps, inventory_path
 from .runner.running import changing_without_question, screen, user_interface
@@ -40,13 +41,11 @@ def backup_save(
     Example: `etcdctl-remote backup`
     """
     from ..backups.open import opened as stores_of
-    from ..backups.spool import spool
     from ..console.backup_results import saved, saved_document
     from ..console.progress import progress
     from ..desired.inventory.reader import load
     from ..operations.backups.save import backup as operation
     from ..operations.backups.save import refuse_locked_out, sealed_pki
-    from ..operations.cache import spool_dir
     from ..operations.members import arguments
     from .runner.open_session import catch_up, session
 
@@ -59,7 +58,7 @@ def backup_save(
         catch_up(path, user_interface(out))
     pki = sealed_pki(cluster) if with_pki else b""
     noted = {"node": node, "drill": drill, "with_pki": with_pki}
-    with progress(out) as listen, spool(spool_dir()) as folder:
+    with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
         with session(path, looking("backup", "command"), ui=ui, arguments=noted) as opened:
             found = operation(opened, stores, folder, drill=drill, node=node, pki=pki)
@@ -88,16 +87,14 @@ def backup_verify(
     Example: `etcdctl-remote backup.verify --all`
     """
     from ..backups.open import opened as stores_of
-    from ..backups.spool import spool
     from ..console.backup_results import verified, verified_document
     from ..console.progress import progress
     from ..operations.backups.verify import verify as operation
-    from ..operations.cache import spool_dir
     from .runner.open_session import session
 
     out, path = screen(output), inventory_path(inventory)
     noted = {"name": name, "all": all_}
-    with progress(out) as listen, spool(spool_dir()) as folder:
+    with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
         with session(path, looking("backup.verify", "command"), ui=ui, arguments=noted) as opened:
             found = operation(opened, stores_of(opened.cluster, ui.password), folder, name, everything=all_)

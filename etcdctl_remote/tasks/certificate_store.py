@@ -11,13 +11,13 @@ from invoke.context import Context
 
 from ..errors import UsageError
 from ..operations.duties import StoreUse, looking
+from ..operations.user_interface import UserInterface
 from ..values.quantities import counted
 from .runner.flags import helps, inventory_path
 from .runner.running import changing_without_question, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.output import Output
-    from ..operations.user_interface import UserInterface
     from ..pki.keyring import Ask, Passphrase
 
 RESTORE = looking("certs.restore", "command", StoreUse.REPLACES)

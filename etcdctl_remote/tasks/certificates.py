@@ -11,8 +11,10 @@ from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError, collecting, refuse_mistakes
 from ..operations.duties import Duties, StoreUse, looking
+from ..operations.user_interface import UserInterface
 from .certificate_store import certs_backup, certs_init, certs_restore
 from .runner.flags import command, helps, inventory_path
 from .runner.running import (
@@ -29,7 +31,6 @@ from .runner.running import (
 if TYPE_CHECKING:
     from ..desired.inventory.model import ClusterSpec
     from ..operations.certificates.issue import Issuance
-    from ..operations.user_interface import UserInterface
 
 
 # -- look --------------------------------------------------------------------------------------
@@ -77,7 +78,6 @@ def _monitoring(
     within: str | None, fail_within: str | None, metrics: str
 ) -> tuple[timedelta | None, timedelta | None, Path | None]:
     """Parse the flags of `certs`, and report all mistakes at once."""
-    from ..desired.inventory.durations import parse_duration
     from ..operations.prometheus import writable
 
     file = Path(metrics).expanduser() if metrics else None

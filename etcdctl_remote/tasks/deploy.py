@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError
 from ..operations.duties import Duties, Job, StoreUse, looking, rebuilding, upkeep
 from .runner.deferred import Deferred
@@ -250,7 +251,6 @@ def reboot(
 
     Example: `etcdctl-remote reboot --run 'apt-get -y upgrade' --if-needed`
     """
-    from ..desired.inventory.durations import parse_duration
     from ..desired.inventory.reader import load, refuse_unknown
     from ..operations.upkeep.reboot import RebootRequest
     from ..operations.upkeep.reboot import reboot as operation

@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..desired.inventory.durations import parse_duration
 from ..errors import Problem, UsageError
+from ..operations.cache import work_folder
 from ..operations.duties import looking
 from .recovery import fetched
 from .runner.flags import command, helps, inventory_path
@@ -33,7 +35,6 @@ def diagnose(context: Context, inventory: str = "", output: str = "text", since:
     Example: `etcdctl-remote diagnose --since 30m`
     """
     from ..console.diagnosis import DiagnosisView, document
-    from ..desired.inventory.durations import parse_duration
     from ..operations.diagnose.diagnose import diagnose as operation
 
     seconds = max(1, int(parse_duration(since, "--since").total_seconds()))
@@ -69,16 +70,14 @@ def usage(
     """
     from dataclasses import replace
 
-    from ..backups.spool import spool
     from ..console.usage import UsageView, document
-    from ..operations.cache import spool_dir
     from ..operations.diagnose.usage import usage as operation
     from ..values.untrusted import typed_key
 
     if from_ and node:
         raise UsageError("--node cannot be used with --from", "leave out one of the two")
     out = screen(output)
-    with spool(spool_dir()) as folder:
+    with work_folder() as folder:
         if from_:
             backup = fetched(inventory, out, from_, folder, foreign=True)
             title, path, wal = backup.name, backup.path, None

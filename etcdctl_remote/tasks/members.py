@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..operations.cache import work_folder
 from ..operations.duties import Duties, Job, upkeep
 from .runner.flags import command, helps, inventory_path
 from .runner.running import ChangeFlags, change, changing, look, screen
@@ -164,8 +165,6 @@ def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str
 
     Example: `etcdctl-remote readdress --name n2 --address 10.0.1.12`
     """
-    from ..backups.spool import spool
-    from ..operations.cache import spool_dir
     from ..operations.members import arguments as mistakes
     from ..operations.recovery.rebuild import hint_on_lost_host
 
@@ -177,7 +176,7 @@ def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str
 
         if address and opened.cluster.node(name).advertised != address:
             return readdress_one(opened, consent, name, address)
-        with spool(spool_dir()) as folder:
+        with work_folder() as folder:
             return readdress_rolling(opened, consent, folder, name)
 
     noted = {"name": name, "address": address}

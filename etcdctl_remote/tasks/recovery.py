@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..errors import UsageError
+from ..operations.cache import work_folder
 from ..operations.duties import rebuilding, upkeep
 from .runner.flags import helps, inventory_path
 from .runner.running import ChangeFlags, change, changing, consent_on, screen, user_interface
@@ -84,12 +85,10 @@ def restore(
 
 
 def _restore(asked: ChangeFlags, source: str, *, foreign: bool, outdated: bool) -> None:
-    from ..backups.spool import spool
-    from ..operations.cache import spool_dir
     from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.recovery.restore import restore as operation
 
-    with spool(spool_dir()) as folder:
+    with work_folder() as folder:
         backup = _accepted(asked, source, folder, foreign=foreign)
         run = functools.partial(operation, backup=backup, folder=folder)
         duties = rebuilding("restore", outdated=outdated, backup=backup.record)
@@ -107,14 +106,12 @@ def _restore_keys(
     foreign: bool,
     overwrite: bool,
 ) -> None:
-    from ..backups.spool import spool
     from ..observed.keys import Selection
-    from ..operations.cache import spool_dir
     from ..operations.recovery.restore_keys import KeyRequest, restore_keys
     from ..values.untrusted import typed_key
 
     selection = Selection(tuple(map(typed_key, prefixes)), tuple(map(typed_key, keys)))
-    with spool(spool_dir()) as folder:
+    with work_folder() as folder:
         fetch = functools.partial(fetched, asked.inventory, screen(asked.output), foreign=foreign)
         request = KeyRequest(
             selection, source if isinstance(source, int) else fetch(source, folder), overwrite
@@ -162,13 +159,11 @@ def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -
 
 
 def _undo(asked: ChangeFlags, *, outdated: bool) -> None:
-    from ..backups.spool import spool
-    from ..operations.cache import spool_dir
     from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.recovery.undo import undo as operation
 
     done = "the cluster runs with the data from before the restore. Next: `health`, `backup`"
-    with spool(spool_dir()) as folder, hint_on_lost_host("restore --undo"):
+    with work_folder() as folder, hint_on_lost_host("restore --undo"):
         run = functools.partial(operation, folder=folder)
         change(rebuilding("restore", outdated=outdated), run, asked, done, noted={"undo": True})
 
@@ -187,15 +182,13 @@ def recover(context: Context, asked: ChangeFlags, node: str = "", outdated: bool
 
     Example: `etcdctl-remote recover --dry-run`
     """
-    from ..backups.spool import spool
-    from ..operations.cache import spool_dir
     from ..operations.members import arguments
     from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.recovery.recover import recover as operation
 
     path = inventory_path(asked.inventory)
     arguments.known(path, node)
-    with spool(spool_dir()) as folder, hint_on_lost_host("recover"):
+    with work_folder() as folder, hint_on_lost_host("recover"):
         run = functools.partial(operation, folder=folder, node=node)
         duties = replace(rebuilding("recover", outdated=outdated), needs_all_hosts=not asked.dry_run)
         done = "every member is healthy. Next: `health`, `backup`"

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
+from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError, collecting, refuse_mistakes
 from ..operations.duties import Duties, Job
 from .runner.deferred import Deferred
@@ -112,7 +113,6 @@ def _renewal(due: Due, *, back: bool) -> Operation:
 
 def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due:
     """Return which node certificates count as due."""
-    from ..desired.inventory.durations import parse_duration
     from ..pki.generation import Due
     from ..pki.profiles import Kind
 
@@ -137,7 +137,6 @@ def _words(only: str) -> list[str]:
 
 
 def _wrong_values(only: str, within: str | None, ca_only: str) -> list[UsageError]:
-    from ..desired.inventory.durations import parse_duration
     from ..pki.profiles import Kind
 
     wrong: list[UsageError] = []

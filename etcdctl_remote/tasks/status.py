@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError
 from ..operations.duties import StoreUse, looking
 from .runner.deferred import Deferred
@@ -183,7 +184,6 @@ def logs(
 
     Example: `etcdctl-remote logs --level warn --since 1h`
     """
-    from ..desired.inventory.durations import parse_duration
     from ..observed.log_entry import LEVELS
     from ..operations.status.logs import SEARCHED, LogFilter, elsewhere, streams
     from .runner.open_session import session

@@ -8,6 +8,7 @@ from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError
 from ..operations.duties import upkeep
 from .runner.flags import command, helps, inventory_path
@@ -69,7 +70,6 @@ def compact(context: Context, asked: ChangeFlags, revision: int = 0, older_than:
 
     Example: `etcdctl-remote compact --older-than 24h`
     """
-    from ..desired.inventory.durations import parse_duration
     from ..operations.upkeep.compact import CompactRequest
     from ..operations.upkeep.compact import compact as operation
 

@@ -7,7 +7,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ...backups.spool import spool
 from ...errors import Damaged, Failed
 from ...etcd_files.revisions import Revisions
 from ...etcd_files.stored_cluster import StoredCluster, stored_cluster
@@ -18,7 +17,7 @@ from ...plan.step import Fact
 from ...plan.steps.snapshot import fetch_file
 from ...values import untrusted
 from ...values.quantities import counted
-from ..cache import spool_dir
+from ..cache import work_folder
 from ..session import Session
 
 NAMED = 5
@@ -87,7 +86,7 @@ def newest(session: Session, directories: Mapping[str, Sequence[str]]) -> OldKey
 def on_host(session: Session, node: str, *directories: str) -> OldKeys:
     """Read the database file in the first of these data directories that has one."""
     for data in directories:
-        with suppress(Failed), spool(spool_dir()) as folder:
+        with suppress(Failed), work_folder() as folder:
             fetch_file(session.fleet.hosts[node], data, folder / "db", lambda size: None)
             return in_file(folder / "db")
     return OldKeys()

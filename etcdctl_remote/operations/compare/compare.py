@@ -6,9 +6,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from ...backups.spool import spool
 from ...observed.state import ClusterState, Data, HostState
-from ..cache import spool_dir
+from ..cache import work_folder
 from ..rollout.membership import gate_name, nodes_by_id
 from ..session import Session
 from .comparison import Comparison
@@ -20,7 +19,7 @@ def compare(session: Session, now: ClusterState) -> Comparison:
     """Compare every member that has data, running or not, and find the first keys that differ."""
     found, stopped = compare_hashes(session, now), _stopped(now)
     if found.differs or stopped or not found.serving.isdisjoint(found.skipped):
-        with spool(spool_dir()) as folder:
+        with work_folder() as folder:
             return Databases(session, now, folder, {}).complete(found, stopped)
     return found
 
@@ -32,7 +31,7 @@ def compare_serving(
     found = compare_hashes(session, now)
     if found.serving.isdisjoint(found.skipped):
         return found
-    with spool(spool_dir()) as folder:
+    with work_folder() as folder:
         return Databases(session, now, folder, saved or {}).complete(found, ())
 
 
@@ -42,7 +41,7 @@ def compare_files(session: Session, now: ClusterState, names: Collection[str]) -
     if len(names) < 2:
         return found
     files = ClusterState({name: HostState(name, installed=now.installed[name]) for name in names})
-    with spool(spool_dir()) as folder:
+    with work_folder() as folder:
         return Databases(session, files, folder, {}).complete(found, sorted(names))
 
 

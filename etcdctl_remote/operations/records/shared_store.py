@@ -34,7 +34,7 @@ from ...pki.clients.issued import issued
 from ...pki.history import Stamp
 from ...pki.keyring import decrypt, encrypt
 from ...pki.store import Store
-from ..cache import spool_dir
+from ..cache import work_folder
 from ..certificates.backup import staged, swap_in
 from ..duties import Duties
 from ..session import Session
@@ -61,7 +61,7 @@ def publish(session: Session, record: Record, number: int) -> SharedCopy | None:
         packed = archive.pack(archive.StoreArchive(session.cluster.name, _files(store.root)))
         content = _content(store.root)
     sealed = encrypt(packed, list(recipients.values()))
-    with spool.spool(spool_dir()) as folder:
+    with work_folder() as folder:
         location.put(name, spool.write(folder / name, sealed), lambda size: None)
     session.ui.tell(f"the certificate store is shared as {name} in {location.url}")
     return SharedCopy(name, hashlib.sha256(sealed).hexdigest(), number, content, tuple(sorted(recipients)))
@@ -152,7 +152,7 @@ def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
     spec, location = _location(session)
     if copy.name not in location.sizes():
         raise unchanged(Failed(f"{location.url} has no {copy.name}", "if that folder is in git, pull it"))
-    with spool.spool(spool_dir()) as folder:
+    with work_folder() as folder:
         location.get(copy.name, folder / copy.name, at_most(archive.LARGEST, copy.name, lambda size: None))
         sealed = (folder / copy.name).read_bytes()
     if hashlib.sha256(sealed).hexdigest() != copy.sha256:

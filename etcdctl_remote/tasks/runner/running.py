@@ -16,6 +16,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ...operations.duties import Duties, StoreUse, looking
+from ...operations.user_interface import UserInterface
 from .deferred import Deferred
 from .flags import ShortFlagTask, command, inventory_path
 from .printed_commands import commands
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
     from ...console.output import Output
     from ...operations.consent import Consent
     from ...operations.session import Session
-    from ...operations.user_interface import UserInterface
     from ...plan.canary import CanaryReport
     from ...plan.events import Event, Listener
     from ...plan.journal import Journal
@@ -235,7 +235,6 @@ def tell_notes(out: Output, notes: Iterable[str]) -> None:
 def user_interface(out: Output, listen: Listener | None = None) -> UserInterface:
     """Connect an operation to the screen. It can ask for a password only if there is a terminal."""
     from ...console.ask import TerminalAsker
-    from ...operations.user_interface import UserInterface
 
     asker = TerminalAsker(out)
     password = asker.password if asker.present else None
