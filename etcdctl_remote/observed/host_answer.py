@@ -215,7 +215,7 @@ def _emptied(line: str) -> ClearedKey:
 
 def _dropins(lines: Iterable[str]) -> str:
     listing = "\n".join(sorted(set(lines)))
-    return hashlib.sha256(listing.encode()).hexdigest() if listing else ""
+    return hashlib.sha256(listing.encode(errors="replace")).hexdigest() if listing else ""
 
 
 def _marker(text: str) -> Marker | None:

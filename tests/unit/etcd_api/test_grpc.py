@@ -8,9 +8,8 @@ import hpack
 import pytest
 from hyperframe import frame
 
-from etcdctl_remote.etcd_api import grpc, protobuf
+from etcdctl_remote.etcd_api import grpc, protobuf, stream
 from etcdctl_remote.etcd_api.gateway import Closing
-from etcdctl_remote.observed.certificates import tls
 from etcdctl_remote.observed.keys import text
 
 RANGE = "/v3/kv/range"
@@ -44,7 +43,7 @@ class Line:
 def member(monkeypatch):
     def connect(pieces, seconds=0, **options):
         line = Line(pieces, seconds)
-        for module in (grpc, tls):
+        for module in (grpc, stream):
             monkeypatch.setattr(module, "time", line)
         return grpc.Grpc(line, None, "etcd", 10, **options)
 

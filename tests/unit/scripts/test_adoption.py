@@ -44,7 +44,7 @@ def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(f"old {path.name}")
     before = tree(root)
-    elsewhere = {f" {top}/systemd/": f" {tmp_path}{top}/" for top in ("/run", "/usr/lib")}
+    elsewhere = {f"{top}/systemd/": f"{tmp_path}{top}/" for top in ("/run", "/usr/lib")}
 
     def twice(script, *words, **more):
         assert [host.run(f"adoption/{script}", record, *words, **more) for _ in range(2)] == [(0, "", "")] * 2

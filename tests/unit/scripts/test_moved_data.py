@@ -15,7 +15,7 @@ def member(place):
     return place
 
 
-@runs("data/moved", "data/move_back", "data/move_back.owner")
+@runs("data/moved", "data/move_back")
 @pytest.mark.parametrize("aside", [f"etcd.{DATE}", f"etcd/moved-aside.{DATE}"])
 def test_data_comes_back_once_and_that_of_a_restore_is_not_listed(host, tmp_path, aside):
     host.add("systemctl", "echo inactive")
@@ -28,6 +28,16 @@ def test_data_comes_back_once_and_that_of_a_restore_is_not_listed(host, tmp_path
     assert (data / "member/wal").is_dir()
     assert not (tmp_path / aside).exists()
     assert host.run("data/moved", data, "")[1] == ""
+
+
+@runs("data/move_back.owner")
+def test_another_file_of_the_same_name_stays_aside(host, tmp_path):
+    aside = member(tmp_path / f"etcd/moved-aside.{DATE}")
+    (aside / "notes").write_text("old")
+    (aside.parent / "notes").write_text("new")
+    assert host.run("data/move_back.owner", aside)[0] == 0
+    assert (aside.parent / "member/wal").is_dir()
+    assert [(folder / "notes").read_text() for folder in (aside, aside.parent)] == ["old", "new"]
 
 
 @runs("data/move_back")

@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 
 import pytest
 
+from etcdctl_remote.etcd_api.responses import LIMIT
 from etcdctl_remote.observed.certificates import wire
 from etcdctl_remote.observed.certificates.tls import contexts
 from etcdctl_remote.observed.certificates.wire import active_peers, look, shown
@@ -81,7 +82,7 @@ def compressed(body: bytes) -> bytes:
 def test_a_compressed_answer_is_unpacked_up_to_the_limit() -> None:
     """A few kilobytes from a member must not fill the memory."""
     assert dialled(server(), compressed(gzip.compress(METRICS.encode())))[1] == METRICS
-    assert len(dialled(server(), compressed(gzip.compress(b"x" * 2 * wire.LIMIT)))[1]) == wire.LIMIT
+    assert len(dialled(server(), compressed(gzip.compress(b"x" * 2 * LIMIT)))[1]) == LIMIT
 
 
 def test_a_damaged_compressed_answer_is_an_error() -> None:

@@ -13,6 +13,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.consent import Consent, Declined
+from etcdctl_remote.operations.local_certificates import LocalCertificates
 from etcdctl_remote.operations.members.leave import from_inventory
 from etcdctl_remote.operations.members.readdress_one import readdress_one
 from etcdctl_remote.operations.members.remove import remove_node
@@ -48,6 +49,15 @@ class InventorySession(SimulatedSession):
     ) -> ClusterState:
         self.dialled.append(tuple(dials))
         return super().observe(paths, dials)
+
+    @property
+    def certs(self):
+        return HeldCertificates(**vars(super().certs), generation=self.generation)
+
+
+@dataclass(frozen=True)
+class HeldCertificates(LocalCertificates):
+    generation: Generation
 
     def held(self) -> Generation:
         return self.generation

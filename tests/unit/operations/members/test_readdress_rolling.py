@@ -12,6 +12,7 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.deploy.start_stop import plan_start
+from etcdctl_remote.operations.local_certificates import StoreAccess
 from etcdctl_remote.operations.members import readdress_one, readdress_rolling, ssh_address
 from etcdctl_remote.operations.members.readdress_rolling import staying
 from etcdctl_remote.operations.recovery.recover import refuse_startable
@@ -188,7 +189,9 @@ def test_readdress_advises_replace_node_for_a_blank_host(
     shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
     lose_data(world, "n3", all_of_it=True)
     fleet = Fleet({name: NamedHost(name) for name in world.machines})  # type: ignore[misc]
-    session = SimulatedSession(want.cluster, fleet, None, UserInterface(), proven=True, world=world)
+    session = SimulatedSession(
+        want.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
+    )
     with pytest.raises(Refused) as caught:
         readdress_rolling.readdress_rolling(session, unattended_consent([]), tmp_path, name)
     assert "`replace-node --name n3`" in str(caught.value), str(caught.value)
@@ -209,7 +212,9 @@ def test_certificates_name_the_old_address_until_all_is_done(
     shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
     shown: list[Plan] = []
     fleet = Fleet({name: NamedHost(name) for name in world.machines})  # type: ignore[misc]
-    session = SimulatedSession(want.cluster, fleet, None, UserInterface(), proven=True, world=world)
+    session = SimulatedSession(
+        want.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
+    )
     todo = readdress_rolling.readdress_rolling(session, unattended_consent(shown), tmp_path, "")
     assert [todo.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
     assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
@@ -289,4 +294,6 @@ def deployed_on_disk(folder: Path) -> tuple[SimulatedSession, MembershipWorld]:
     shutil.copytree(folder / "kept", Store.beside(want.cluster).root, symlinks=True)
     world = membership_world(want)
     fleet = Fleet({name: NamedHost(name) for name in world.machines})
-    return SimulatedSession(want.cluster, fleet, None, UserInterface(), proven=True, world=world), world
+    return SimulatedSession(
+        want.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
+    ), world

@@ -38,7 +38,7 @@ def test_a_restart_from_the_old_copy_does_not_make_it_current(first, old):
         session.guards.record_change()
     assert_outdated(old)
     assert first.session().records.last.by.task == "restart"
-    assert old.session(looking("status")).held() is None
+    assert old.session(looking("status")).certs.held() is None
 
 
 def test_after_a_rollback_the_copy_with_the_later_certificates_is_outdated(first, old):
