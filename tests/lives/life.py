@@ -92,7 +92,8 @@ class Life:
     def attempt(self, line, program=None):
         """Run a task to any end. Say yes, type the cluster's name if asked, and catch up if the store is outdated."""
         words = shlex.split(line)
-        asks = any(flag.name == "yes" for flag in namespace[words[0]].get_arguments())
+        flags = {flag.name for flag in namespace[words[0]].get_arguments()}
+        asks = "yes" in flags and words[0] != "backup"  # it never asks, and 0.1.0 refuses the flag
         done = drive.run(self.here, *words, *(["-y"] if asks else []), program=program or self.program)
         self.log(f"$ {line}\n{done}")
         if done.code == 2 and f"to confirm, give {self.confirm}" in done.err:
