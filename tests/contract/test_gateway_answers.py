@@ -90,7 +90,7 @@ def test_without_the_gateway_grpc_gives_the_same_answers(
 
 
 @pytest.mark.usefixtures("long_timeouts")
-@pytest.mark.parametrize("version", ["3.4.23", "3.6.18"])
+@pytest.mark.parametrize("version", ["3.4.23"])  # 3.6 gives its status to any certificate
 def test_with_auth_on_the_certificate_names_the_user(version: str, programs: Release, tmp_path: Path) -> None:
     """Without that user there is no answer."""
     with running_member(programs(version), tmp_path, version) as etcd:

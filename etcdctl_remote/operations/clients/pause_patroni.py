@@ -57,7 +57,10 @@ class Pause:
             if members is not None:
                 values[CONFIG] = json.dumps({**scope.config, "pause": OUR_PAUSE}).encode()
                 yield request("put", RECORD + scope.prefix, b"\n".join(sorted(members)))
-            yield from (request("del", *ends) for ends in selection(scope.prefix).ranges)
+            # Not as ranges: etcdctl 3.6 waits two seconds before it deletes one.
+            keys = selection(scope.prefix)
+            yield from (request("del --prefix", prefix) for prefix in keys.prefixes)
+            yield from (request("del", key) for key in keys.keys)
             yield from (request("put", scope.prefix + name, value) for name, value in values.items())
 
     def notes(self) -> Iterator[str]:
