@@ -169,6 +169,7 @@ def test_transfers_survive_dropped_connections(
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
 
 
+@pytest.mark.long
 @EACH
 def test_store_outage_leaves_no_partial_file_and_a_retry_succeeds(
     server: int, bucket: Open, source: Path, tmp_path: Path
@@ -208,6 +209,7 @@ print(next(line.split()[1] for line in open("/proc/self/status") if line.startsw
 """Prints the most memory that was in use, in KiB."""
 
 
+@pytest.mark.long
 def test_transfer_of_200_mib_uses_less_than_150_mib_of_memory(
     server: int, bucket: Open, tmp_path: Path
 ) -> None:

@@ -264,6 +264,7 @@ fleet.close()
 """
 
 
+@pytest.mark.long
 def test_memory_is_flat_for_200_megabytes(server: Sshd, tmp_path: Path) -> None:
     local = tmp_path / "local"
     with local.open("wb") as file:

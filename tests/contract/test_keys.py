@@ -96,6 +96,7 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         assert measured.free > LARGEST
 
 
+@pytest.mark.long
 def test_a_damaged_file_is_refused_or_read_but_raises_nothing_else(programs, tmp_path):
     with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0]) as etcd:
         connect = partial(admin.as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)

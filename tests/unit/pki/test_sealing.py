@@ -297,6 +297,7 @@ def test_certs_init_changes_key_protection_and_keeps_the_cas(cluster: ClusterSpe
     )
 
 
+@pytest.mark.long
 def test_sealing_killed_anywhere_loses_no_key(cluster: ClusterSpec, age: CaKeySpec) -> None:
     sealed = kept(cluster, age)
     for change in itertools.count():

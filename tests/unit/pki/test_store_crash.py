@@ -56,6 +56,7 @@ def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: Clust
     assert change > 40
 
 
+@pytest.mark.long
 def test_a_later_save_killed_anywhere_leaves_the_old_state_or_the_new(cluster: ClusterSpec) -> None:
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))

@@ -47,6 +47,7 @@ def test_arbitrary_fact_lines_do_not_crash_the_checks(text: str) -> None:
         judged(found)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "text", [*untrusted_input.DEEP, *untrusted_input.PIECES[:14], "9" * 20], ids=lambda text: repr(text)[:8]
 )

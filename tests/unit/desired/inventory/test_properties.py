@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 from hypothesis import example, given
 from hypothesis import strategies as st
@@ -80,6 +81,7 @@ def test_random_yaml_is_accepted_or_refused_with_a_location(tree: Any) -> None:
     assert placed(answer) or understood(answer), answer
 
 
+@pytest.mark.long
 @given(st.data())
 def test_damaged_example_is_accepted_or_refused_with_a_location(data: st.DataObject) -> None:
     tree = yaml.safe_load((Path(__file__).parents[4] / "inventory.yaml").read_text("utf-8"))

@@ -71,6 +71,7 @@ def test_members_that_are_down_are_started(make_deployment: DeploymentFactory) -
     deployment.assert_converged()
 
 
+@pytest.mark.long
 def test_replacement_killed_at_any_step_can_be_finished(make_deployment: DeploymentFactory) -> None:
     total = expired(make_deployment).rotate(dry_run=True).changes
     for cut in range(total):

@@ -96,6 +96,7 @@ def test_a_dry_run_changes_nothing(make_deployment: DeploymentFactory) -> None:
     assert (deployment.held.seen, deployment.shows(), deployment.shown) == (before, shown, [])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("size", [1, 3, 5])
 def test_killed_after_any_step_the_next_run_finishes(make_deployment: DeploymentFactory, size: int) -> None:
     for cut in range(size):

@@ -52,6 +52,7 @@ def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, en
     assert {name: world.machines[name].starts for name in before} == before
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("start", "end"), [(1, 3), (3, 5)])
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int, end: int) -> None:
     want, world = growing_cluster(tmp_path, start, end)

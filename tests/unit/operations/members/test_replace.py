@@ -110,6 +110,7 @@ def test_replace_is_refused_before_removal_if_another_learner_exists(tmp_path: P
     settled(want, world)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("name", "by", "lost"), CASES)
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, name: str, by: str, lost: str) -> None:
     want, world = begun(tmp_path, by, lost)

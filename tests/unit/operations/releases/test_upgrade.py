@@ -78,6 +78,7 @@ def test_a_dry_run_changes_nothing(deploy_release: DeploymentFactory) -> None:
     assert (deployment.world.done, deployment.cluster.source.read_bytes()) == ([], before)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("start", "target"), [("3.4.23", NEWEST), ("3.6.18", EARLY)], ids=str)
 def test_upgrade_killed_after_any_step_is_finished_by_a_rerun(
     deploy_release: DeploymentFactory, start: str, target: Version
