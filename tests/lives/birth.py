@@ -70,6 +70,10 @@ def born(life, birth, program):
             key = {"recipients": [life.recipient], "identity": f"{life.place}/identity"}
             life.edit(pki={"shared": {"at": f"{life.place}/shared", **key}})
         life.run("deploy")
+        if birth.origin == "0.1.0" and "shared" in birth.options:
+            life.run(
+                "backup"
+            )  # as docs/backups.md says: sharing made a key, so the unsigned one no longer counts
         life.folders = {"a": life.here, "b": folders.copy(life.here, life.place / "b")}
         life.model.facts = birth.facts
         yield
