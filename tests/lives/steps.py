@@ -146,7 +146,7 @@ def replace_ca(life, number):
         if done.code == 0:
             return
         checks.clients(life)
-        if life.advised(follow_advice.error_lines(done)) == "deploy":
+        if any("run `deploy`" in line for line in follow_advice.error_lines(done)):
             life.run("deploy")
     life.run(f"rotate-certs --ca {life.confirm}")
 

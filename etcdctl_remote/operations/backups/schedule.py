@@ -144,8 +144,9 @@ def plan(cluster: ClusterSpec, seen: ScheduleState, wanted: ScheduleRequest) -> 
     install = tuple(
         step for name, host in able.items() for step in _installing(cluster, desired, host, seen.kept[name])
     )
-    # An unreachable node may have the newest backup, and it may be its turn.
-    late = is_late(seen.kept, desired, seen.at) and not seen.now.unreachable.keys() & set(desired.nodes)
+    # An unreachable node may have the newest backup, and it may be its turn. A removed node's backups do not count.
+    staying = {name: seen.kept[name] for name in able}
+    late = is_late(staying, desired, seen.at) and not seen.now.unreachable.keys() & set(desired.nodes)
     serving = [name for name, host in able.items() if host.health.serves_reads]
     due = late or any(seen.kept[name].failed for name in serving)
     take = tuple(TakeBackup(name) for name in serving if due)

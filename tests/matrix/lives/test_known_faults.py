@@ -15,6 +15,7 @@ LIVES = {
     "schedule": "kubespray,3.5.37,schedule,auth user-etcd add-node",
     "downgrade": "deployed,3.6.18 downgrade-3.5",
     "new-node-with-encrypted-ca": "deployed,3.6.18 encrypt-ca add-node",
+    "lost-laptop-with-a-password": "deployed,3.6.18,auth,clients lost-laptop",
     "undo-after-downgrade": "deployed,3.6.18 restore downgrade-3.5 undo",
     "undo-after-new-address": "deployed,3.4.23 restore readdress undo",
     "undo-with-lost-password": "percona,3.5.37,auth restore replace-ca lost-laptop undo",
