@@ -81,9 +81,11 @@ def reading_tasks(life):
 
 
 def schedule(life):
-    """A scheduled backup succeeds, and every member has its turns. Without a schedule, none has a timer."""
-    if "schedule" not in life.model.facts:
-        assert not any(each(life.members, lambda node: execute(node, _TIMERS).strip()))
+    """A scheduled backup succeeds, and every member has its turns. No other host has a timer."""
+    scheduled = life.members if "schedule" in life.model.facts else ()
+    others = [node for node in life.here.nodes if node not in scheduled]
+    assert not any(each(others, lambda node: execute(node, _TIMERS).strip()))
+    if not scheduled:
         return
     said = each(life.members, lambda node: execute(node, _TAKE_TURN))
     assert "FAILED" not in str(said), said

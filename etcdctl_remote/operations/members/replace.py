@@ -61,7 +61,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     if old != new:
         editing.refuse_uneditable(editing.drop_node, session.cluster.source, old)
     want = new_hosts.desired(session, [new])
-    now = apply.observe(session, want, links=True)
+    now = apply.observe(session, want, links=True, leaving="" if old == new else old)
 
     membership.refuse_no_quorum(want.cluster, now)
     leaver = Leaver(want.cluster, held, replaced_member.find_old(session, now, old, new), datetime.now(UTC))

@@ -28,20 +28,29 @@ from .switch_certificates import refuse_lost_revocations, restarting, switching
 from .trials.new_certificates import refuse_rejected_leaves
 from .trials.new_settings import refuse_unstartable
 from .trials.peer_links import refuse_partitioned
+from .uninstall import installed
 from .verify import converged, paths, refuse_stalled
 
 
 def observe(
-    session: Session, want: DesiredState, before: DesiredState | None = None, *, links: bool = False
+    session: Session,
+    want: DesiredState,
+    before: DesiredState | None = None,
+    *,
+    links: bool = False,
+    leaving: str = "",
 ) -> ClusterState:
     """Observe the hosts and all paths that matter to a plan, once their state is stable.
 
     Pass `before` to also observe the paths of an earlier desired state. With `links` the members' links are
-    observed too, so that the plan can show the risks that a gate would find in them.
+    observed too, so that the plan can show the risks that a gate would find in them. On the node that is `leaving`,
+    all that must be uninstalled is observed.
     """
     asked = paths(want)
     if before:
         asked = {name: tuple(dict.fromkeys((*asked[name], *more))) for name, more in paths(before).items()}
+    if leaving in asked:
+        asked[leaving] = tuple(dict.fromkeys((*asked[leaving], *installed(want.cluster)[leaving])))
     dials = AllLinks(session.fleet.hosts) if links else ()
     return session.observer.examined(settled(session, asked, dials))
 

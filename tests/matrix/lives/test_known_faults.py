@@ -16,6 +16,7 @@ LIVES = {
     "downgrade": "deployed,3.6.18 downgrade-3.5",
     "new-node-with-encrypted-ca": "deployed,3.6.18 encrypt-ca add-node",
     "lost-laptop-with-a-password": "deployed,3.6.18,auth,clients lost-laptop",
+    "timer-of-a-replaced-host": "deployed,3.6.18,schedule replace-host:a:2",
     "undo-after-downgrade": "deployed,3.6.18 restore downgrade-3.5 undo",
     "undo-after-new-address": "deployed,3.4.23 restore readdress undo",
     "undo-with-lost-password": "percona,3.5.37,auth restore replace-ca lost-laptop undo",

@@ -147,6 +147,14 @@ def test_new_node_gets_the_schedule_of_the_other_nodes(tmp_path: Path) -> None:
     assert had(want, world) == {Schedule(("n1", "n2", "n3"), HOUR)}
 
 
+def test_a_backup_is_taken_if_only_a_removed_node_has_a_recent_one(tmp_path):
+    want = desired_cluster(tmp_path)
+    state = seen(want, scheduled(want))
+    hosts = {**state.now.hosts, "n3": replace(state.now.hosts["n3"], installed=None)}
+    todo = plan(want.cluster, replace(state, now=replace(state.now, hosts=hosts)), NOTHING)
+    assert todo.stages[-1].steps == (TakeBackup("n1"), TakeBackup("n2"))
+
+
 def test_a_failed_run_is_repeated_although_a_backup_is_recent(tmp_path):
     want = desired_cluster(tmp_path)
     state = seen(want, scheduled(want))
