@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import socket
 import ssl
 import threading
@@ -76,6 +77,8 @@ def test_closed_connection_fails_the_handshake() -> None:
 
 @pytest.mark.parametrize("memory", [True, False])
 def test_no_key_files_are_left_on_disk(memory: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    if memory and not hasattr(os, "memfd_create"):
+        pytest.skip("this build of Python has no files in memory")
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "none" if memory else tmp_path))
     if not memory:
         monkeypatch.delattr("os.memfd_create", raising=False)
