@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
+from tests.cluster import drive
 
 from . import access
 from .life import PREFIX
@@ -75,6 +76,8 @@ def status(life):
 def reading_tasks(life):
     """Together they take longer than a step. So they take turns, and all of them run after the last step."""
     lines = READING[life.steps_left % TURNS :: TURNS] if life.steps_left else READING
+    if life.program != drive.PROGRAM:  # no released version has this task
+        lines = [line for line in lines if line != "compare"]
     ends = {line: life.attempt(line.format(node=life.member(0).name, place=life.place)) for line in lines}
     failed = [f"{line}: {done}" for line, done in ends.items() if done.code]
     assert not failed, "\n".join(failed)
