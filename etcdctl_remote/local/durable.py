@@ -22,15 +22,19 @@ def atomic(
     *,
     partial: Path | None = None,
     rename: Callable[[Path, Path], object] = Path.replace,
+    lasting: bool = True,
 ) -> Iterator[BufferedRandom]:
-    """Open a file under the name `partial`. If the block succeeds, sync it, rename it to `path`, and sync its folder."""
+    """Open a file under the name `partial`. If the block succeeds, sync it and rename it to `path`.
+
+    If it is `lasting`, its folder is synced too, and so must be readable.
+    """
     partial = partial or path.with_name(f".{path.name}.{secrets.token_hex(4)}{PART}")
     with ExitStack() as cleanup:
         with new_file(partial, mode) as file:
             cleanup.callback(_discard, partial)
             yield file
         rename(partial, path)
-    with suppress(PermissionError):  # a folder may accept files, but not be readable
+    if lasting:
         sync_folder(path.parent)
 
 

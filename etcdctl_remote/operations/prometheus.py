@@ -33,7 +33,7 @@ def writable(path: Path) -> None:
 def write(path: Path, text: str) -> None:
     """Replace the file atomically, so a collector sees either the old or the new one."""
     try:
-        with durable.atomic(path, MODE) as file:
+        with durable.atomic(path, MODE, lasting=False) as file:
             file.write(text.encode())
     except OSError as error:
         raise _unwritable(path, error.strerror or str(error)) from error

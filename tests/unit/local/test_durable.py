@@ -35,3 +35,15 @@ def test_sync_uses_f_fullfsync_on_macos_and_falls_back_to_fsync(answer, calls, m
     with pytest.raises(OSError, match="Input/output") if answer == errno.EIO else nullcontext():
         durable.sync(7)
     assert seen == calls
+
+
+def test_a_folder_that_cannot_be_synced_fails_only_a_lasting_write(tmp_path, monkeypatch):
+    def denied(folder):
+        raise PermissionError
+
+    monkeypatch.setattr(durable, "sync_folder", denied)
+    with pytest.raises(PermissionError), durable.atomic(tmp_path / "backup") as file:
+        file.write(b"data")
+    with durable.atomic(tmp_path / "metrics", lasting=False) as file:
+        file.write(b"up 1")
+    assert (tmp_path / "metrics").read_bytes() == b"up 1"
