@@ -22,7 +22,7 @@ LIVES = {
     "undo-with-lost-password": "percona,3.5.37,auth restore replace-ca lost-laptop undo",
 }
 FOUND_IN_0_3_0 = {
-    "restored-database": ("reading_tasks", "damaged"),
+    "restored-database": ("a step", "is not a sound database of etcd: a revision has no key"),
     "lost-laptop": ("a step", "rotate-certs --ca"),
     "schedule": ("schedule", "FAILED"),
     "downgrade": ("backups", "was saved by etcd 3.6.18"),
