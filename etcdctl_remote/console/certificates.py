@@ -37,6 +37,8 @@ _SHOWN = {Validity.OPEN_KEY: "exposed key"}
 """Verdicts that the table words differently. JSON has the verdict itself."""
 _HEAD = ("NODE", "ROLE", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
 _AUTHORITIES = ("CA", "FOR", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
+_OPTIONAL = ("SHA256", "EXPIRES")
+_LEGEND = "laptop: in your certs folder; disk: on the host; wire: served by etcd now"
 
 
 @dataclass(frozen=True)
@@ -57,8 +59,11 @@ class CertificatesView:
         authorities = tuple(row for row in report.rows if row.authority)
         leaves = tuple(row for row in report.rows if not row.authority)
         everywhere = frozenset(row.node for row in leaves if row.role != APPLICATION)
-        above = Table(_AUTHORITIES, _authority_rows(authorities, everywhere), before=notes)
-        below = Table(_HEAD, _leaf_rows(leaves), after=(*_fixes(report.rows), *self._closing()))
+        above = Table(
+            _AUTHORITIES, _authority_rows(authorities, everywhere), before=notes, optional=_OPTIONAL
+        )
+        after = (*([Cell(_LEGEND, "dim")] if width else []), *_fixes(report.rows), *self._closing())
+        below = Table(_HEAD, _leaf_rows(leaves), after=after, optional=_OPTIONAL)
         return f"{above.text(paint, width)}\n\n{below.text(paint, width)}"
 
     def _closing(self) -> Iterable[Cell]:

@@ -18,6 +18,8 @@ from .tables import GAP, NARROWEST, Cell
 
 HEADINGS = ("INVENTORY", "STATE   ", "MEMBERS", "VERSION", "QUOTA", "CERT DAYS", "BACKUP")
 """Each is as wide as its column, which cannot wait for the last row."""
+FIGURES = 56
+"""Cells for all columns after the first, with the longest age of a backup."""
 
 
 @dataclass(frozen=True)
@@ -28,16 +30,20 @@ class OverviewRow:
     summary: Summary | None = None
 
     def text(self, paint: Paint, width: int | None = None) -> str:
-        """Render. The advice goes below the row if there is no room beside it."""
-        widths = [
-            max(len(HEADINGS[0]), *(len(str(each)) for each in self.inventories)),
-            *map(len, HEADINGS[1:]),
-        ]
-        cells = _cells(self.summary) if self.summary else [Cell(each, "bold") for each in HEADINGS]
+        """Render. A long path goes above the row, and the advice below it, if there is no room beside it."""
+        name, *cells = _cells(self.summary) if self.summary else [Cell(each, "bold") for each in HEADINGS]
         row = GAP.join(
-            paint(one_line(cell.text).ljust(wide), cell.style)
-            for cell, wide in zip(cells, widths, strict=True)
+            paint(one_line(cell.text).ljust(len(heading)), cell.style)
+            for cell, heading in zip(cells, HEADINGS[1:], strict=True)
         )
+        longest = max(len(HEADINGS[0]), *(len(str(each)) for each in self.inventories))
+        if width and longest + len(GAP) + FIGURES > width:
+            return f"{paint(one_line(name.text), name.style)}\n{self._with_advice(GAP + row, paint, width)}"
+        return self._with_advice(
+            paint(one_line(name.text).ljust(longest), name.style) + GAP + row, paint, width
+        )
+
+    def _with_advice(self, row: str, paint: Paint, width: int | None) -> str:
         advice = one_line(_advice(self.summary)) if self.summary else ""
         if advice and width and width - visible(row) < max(NARROWEST, len(advice) + len(GAP)):
             return "\n".join([row, *(paint(line, "yellow") for line in wrapped(f"  → {advice}", width, 4))])

@@ -11,7 +11,7 @@ from ..observed.health import EndpointHealth, StatusRow
 from ..observed.report import HealthReport, Status
 from ..values.codes import code_of
 from ..values.quantities import counted, go_duration, size
-from .tables import Cell, Table
+from .tables import GAP, Cell, Table
 
 if TYPE_CHECKING:
     from ..observed.change_record import Record
@@ -33,6 +33,8 @@ HEADINGS = (
 
 _ROLES = {"leader": "green", "unstarted": "yellow", "not a member": "yellow", "unknown": "yellow"}
 STATE_COLOURS = {"healthy": "green", "degraded": "yellow", "down": "red", "unknown": "yellow"}
+HOST_HEADINGS = 60
+"""Cells that the grid of checks has for the names of hosts."""
 _MARKS = {Grade.PASS: "✓", Grade.WARN: "warn", Grade.FAIL: "FAIL"}
 _RESULTS = {Grade.PASS: "green", Grade.WARN: "yellow", Grade.FAIL: "red"}
 
@@ -206,7 +208,16 @@ def findings_grid(findings: Iterable[Finding]) -> Table:
             *map(Cell, lines),
         )
     ]
-    return Table(("CHECK", *nodes), rows, after=(Cell(""), *said, _summary(found)))
+    headings, legend = _host_headings(nodes)
+    return Table(("CHECK", *headings), rows, legend, after=(Cell(""), *said, _summary(found)))
+
+
+def _host_headings(nodes: list[str]) -> tuple[list[str], tuple[Cell, ...]]:
+    """Return the hosts' names; or, if these are too long to stand side by side, numbers and their legend."""
+    if len(GAP.join(nodes)) <= HOST_HEADINGS:
+        return nodes, ()
+    numbered = {f"#{number}": node for number, node in enumerate(nodes, 1)}
+    return list(numbered), tuple(Cell(f"{number} is {node}") for number, node in numbered.items())
 
 
 def _summary(found: tuple[Finding, ...]) -> Cell:

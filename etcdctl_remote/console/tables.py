@@ -1,9 +1,14 @@
-"""Aligned tables: as wide as they need to be, the last column wrapped on a terminal."""
+"""Aligned tables. On a terminal, no row is wider than the screen.
+
+The last column wraps within itself. If that is not enough, optional columns are left out, and then the widest
+columns move below their rows.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cached_property
 
 from .clean import one_line
 from .lines import wrapped
@@ -11,7 +16,7 @@ from .style import Paint
 
 GAP = "  "
 NARROWEST = 24
-"""Cells; a last column with less room than this is better broken by the terminal."""
+"""The last column is never wrapped at fewer cells than this."""
 
 
 @dataclass(frozen=True)
@@ -36,21 +41,42 @@ class Table:
 
     def text(self, paint: Paint, width: int | None = None) -> str:
         """Render; a column in which every cell is empty is left out."""
-        rows = [tuple(_cell(cell) for cell in row) for row in self.rows]
-        kept = [i for i in range(len(self.headings)) if any(row[i].text for row in rows)]
-        wide = {i: max(len(self.headings[i].lstrip(">")), *(len(row[i].text) for row in rows)) for i in kept}
-        wide[len(self.headings) - 1] = min(wide.get(len(self.headings) - 1, 0), NARROWEST)
-        for heading in self.optional:
-            if width and sum(wide[i] + len(GAP) for i in kept) > width + len(GAP):
-                kept = [i for i in kept if self.headings[i] != heading]
-        right = [self.headings[i].startswith(">") for i in kept]
-        head = tuple(Cell(self.headings[i].removeprefix(">"), "bold") for i in kept)
-        body = [tuple(row[i] for i in kept) for row in rows]
         lines = [paint(one_line(line.text), line.style) for line in self.before]
-        if kept:
-            lines += _aligned([head, *body], right, paint, width)
+        if columns := list(self._columns()):
+            lines += _lines(*self._arranged(columns, width), paint, width)
         lines += [paint(_indented(line.text), line.style) for line in self.after]
         return "\n".join(lines)
+
+    def _columns(self) -> Iterator[_Column]:
+        for number, heading in enumerate(self.headings):
+            cells = tuple(_cell(row[number]) for row in self.rows)
+            if any(cell.text for cell in cells):
+                yield _Column(heading, (Cell(one_line(heading.removeprefix(">")), "bold"), *cells))
+
+    def _arranged(self, columns: list[_Column], width: int | None) -> tuple[list[_Column], list[_Column]]:
+        """Return the columns that stand side by side, and those that go below each row."""
+        for heading in self.optional:
+            if not _fit(columns, width):
+                columns = [column for column in columns if column.heading != heading]
+        beside = list(columns)
+        while len(beside) > 1 and not _fit(beside, width):
+            beside.remove(max(beside[1:], key=lambda column: column.width))
+        return beside, [column for column in columns if column not in beside]
+
+
+@dataclass(frozen=True, eq=False)
+class _Column:
+    heading: str
+    cells: tuple[Cell, ...]
+    """The heading's cell, then one for each row."""
+
+    @cached_property
+    def width(self) -> int:
+        return max(len(cell.text) for cell in self.cells)
+
+    def padded(self, cell: Cell, paint: Paint) -> str:
+        blank, text = " " * (self.width - len(cell.text)), paint(cell.text, cell.style)
+        return blank + text if self.heading.startswith(">") else text + blank
 
 
 def _indented(text: str) -> str:
@@ -62,29 +88,35 @@ def _cell(cell: Cell | str) -> Cell:
     return Cell(one_line(cell)) if isinstance(cell, str) else Cell(one_line(cell.text), cell.style)
 
 
-def _aligned(
-    rows: list[tuple[Cell, ...]], right: list[bool], paint: Paint, width: int | None
-) -> Iterator[str]:
-    widths = [max(len(row[i].text) for row in rows) for i in range(len(right))]
-    room = _room(widths, width)
-    for row in rows:
-        last = wrapped(row[-1].text, room, 0) if room else [row[-1].text]
-        first = [_pad(cell, widths[i], right[i], paint) for i, cell in enumerate(row[:-1])]
-        for number, part in enumerate(last or [""]):
-            shown = first if number == 0 else [" " * wide for wide in widths[:-1]]
-            tail = _pad(Cell(part, row[-1].style), widths[-1] if right[-1] else 0, right[-1], paint)
-            yield GAP.join([*shown, tail]).rstrip()
+def _start_of_last(columns: list[_Column]) -> int:
+    return sum(column.width + len(GAP) for column in columns[:-1])
 
 
-def _room(widths: list[int], width: int | None) -> int | None:
-    """Return the width at which to wrap the last column; None for no wrapping."""
-    if width is None:
-        return None
-    left = width - sum(widths[:-1]) - len(GAP) * (len(widths) - 1)
-    return left if NARROWEST <= left < widths[-1] else None
+def _fit(columns: list[_Column], width: int | None) -> bool:
+    return width is None or _start_of_last(columns) + min(columns[-1].width, NARROWEST) <= width
 
 
-def _pad(cell: Cell, width: int, right: bool, paint: Paint) -> str:
-    blank = " " * (width - len(cell.text))
-    text = paint(cell.text, cell.style)
-    return blank + text if right else text + blank
+def _lines(beside: list[_Column], below: list[_Column], paint: Paint, width: int | None) -> Iterator[str]:
+    yield from _row(beside, 0, paint, width)
+    for row in range(1, len(beside[0].cells)):
+        yield from _row(beside, row, paint, width)
+        yield from (_below(column, row, paint) for column in below if column.cells[row].text)
+
+
+def _row(columns: list[_Column], row: int, paint: Paint, width: int | None) -> Iterator[str]:
+    """Wrap the last cell within its column. If one word or command is too long for that, the cell goes below."""
+    *first, last = columns
+    cell, indent = last.cells[row], _start_of_last(columns)
+    start = "".join(column.padded(column.cells[row], paint) + GAP for column in first)
+    parts = wrapped(cell.text, width - indent, 0) if width else [cell.text]
+    if width and first and indent + max(map(len, parts)) > width:
+        yield from (start.rstrip(), _below(last, row, paint))
+        return
+    for part in parts:
+        yield (start + last.padded(Cell(part, cell.style), paint)).rstrip()
+        start = " " * indent
+
+
+def _below(column: _Column, row: int, paint: Paint) -> str:
+    name, cell = column.cells[0].text.lower(), column.cells[row]
+    return GAP + paint(f"{name}: " if name else "", "dim") + paint(cell.text, cell.style)

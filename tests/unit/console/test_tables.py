@@ -29,7 +29,31 @@ def test_the_last_column_wraps_on_a_narrow_terminal() -> None:
     assert table.text(plain, 32) == (
         "NODE  MESSAGE\nn1    one two three four five\n      six seven\nn2    short"
     )
-    assert table.text(plain, 12) == "NODE  MESSAGE\nn1    one two three four five six seven\nn2    short"
+    assert (
+        table.text(plain, 12)
+        == "NODE\nn1\n  message: one two three four five six seven\nn2\n  message: short"
+    )
+
+
+def test_the_widest_column_moves_below_its_row():
+    table = Table(("NODE", "URL", ">SIZE"), (("n1", "https://" + "x" * 20, "5"), ("n2", "", "7")))
+    assert table.text(plain, 36).splitlines() == [
+        "NODE  SIZE",
+        "n1       5",
+        "  url: https://" + "x" * 20,
+        "n2       7",
+    ]
+
+
+def test_a_command_that_is_too_long_for_its_column_goes_below_in_one_piece():
+    table = Table(
+        ("NODE", "DO"), (("node-number-one", "`replace-node --name node-number-one`"), ("n2", "wait"))
+    )
+    assert table.text(plain, 44).splitlines()[1:] == [
+        "node-number-one",
+        "  do: `replace-node --name node-number-one`",
+        "n2               wait",
+    ]
 
 
 def test_table_without_rows_has_no_headings() -> None:
