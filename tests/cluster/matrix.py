@@ -363,7 +363,10 @@ CELLS = tuple(product(TASKS, FAULTS))
 
 INTRODUCTION = """# The fault matrix
 
-Each task in the table runs under every fault, while applications write to the cluster.
+This page shows what happens when something fails in the middle of a task. For example, if SSH is cut during
+`restart`, the task stops and the cluster keeps serving. You then run `restart` again.
+
+A test runs each task in the table under every fault, while applications write to the cluster.
 Two results are allowed:
 
 - **done**: the task completed despite the fault.
@@ -371,8 +374,8 @@ Two results are allowed:
   completed.
 
 In both cases every acknowledged write is there, all members hold the same data, and no member was restarted more often
-than the task needs. "Struck after each step" is several runs. In each, `kill -9`, a cut link or a reboot strikes after
-another step; **stop** means that at least one of them stopped.
+than the task needs. "Struck after each step" stands for several runs. Each run is interrupted after a different step,
+by `kill -9`, a cut link or a reboot. In that column, **stop** means that at least one run stopped.
 
 `make matrix PART=faults` writes this page (etcd {version}, Debian 12).
 """
