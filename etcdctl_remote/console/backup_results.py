@@ -32,6 +32,8 @@ def saved(found: Saved) -> str:
         lines.append(_agreed(one.agreement))
     if drill and drill.ok and drill.said:
         lines.append(drill.said)
+    if one.pki:
+        lines.append(f"the certificate store is included, as {one.pki}")
     places = [f"stored in {place}" for place in found.stored] or ["not stored: there is no new backup"]
     new = [
         f"created the folder {place}; if you expected a disk or share there, it is not mounted"

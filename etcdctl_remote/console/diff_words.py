@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+
+from ..plan.step import Step
+from ..plan.steps.node import InstallUnit
 
 _SETTING = re.compile(r'([+-]) *"?(?:--)?([A-Za-z][\w-]*)=(.*?)"?(?: \\)?')
 _INTERNAL = ("ETCDCTL_REMOTE_", "etcdctl-remote.first-start")
@@ -15,7 +18,12 @@ LONG = 60
 """Characters of a value. Of a longer one, the items that come and go are shown."""
 
 
-def in_words(diff: str) -> Iterator[str]:
+def step_in_words(step: Step) -> Iterator[str]:
+    """Name the settings that a step changes, and what else makes its member restart."""
+    return in_words(step.diff, step.loads if isinstance(step, InstallUnit) else ())
+
+
+def in_words(diff: str, loads: Sequence[str] = ()) -> Iterator[str]:
     """Name each flag or option that changes in a file that exists, with both values."""
     values: dict[str, dict[str, str]] = {}
     existing = restarts = False
@@ -31,8 +39,10 @@ def in_words(diff: str) -> Iterator[str]:
     yield from said[:SHOWN]
     if len(said) > SHOWN:
         yield f"and {len(said) - SHOWN} more; --diff shows all"
-    if restarts and not said:
-        yield "no setting changes, but a drop-in, the trusted CAs or etcd's program does"
+    if restarts and loads:
+        yield f"the restart loads {' and '.join(loads)}"
+    elif restarts and not said:
+        yield "the restart loads a changed file, such as a drop-in"
 
 
 def _change(name: str, sides: dict[str, str]) -> str:

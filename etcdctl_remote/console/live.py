@@ -169,11 +169,9 @@ class Live:
             stage, self._stage = self._stage, None
             nodes, self._nodes, self._reason = tuple(self._nodes), {}, ""
             took = self._monotonic() - self._began
-        if stage:
-            line = f"[{stage.number}/{stage.total}] {one_line(stage.title)}"
-            self._console.print(
-                Text.assemble(("✓ ", "green"), f"{line} ({' '.join(nodes)}, {seconds(took)})")
-            )
+        if stage and nodes:
+            line = f"{_heading(stage)} ({' '.join(nodes)}, {seconds(took)})"
+            self._console.print(Text.assemble(("✓ ", "green"), line))
 
     def _above(self, text: str) -> None:
         self._console.print(Text.from_ansi(text), soft_wrap=True)
@@ -184,9 +182,8 @@ class Live:
             if self._stage is None:
                 return Text("")
             now = self._monotonic()
-            title = f"[{self._stage.number}/{self._stage.total}] {one_line(self._stage.title)}"
             parts: list[RenderableType] = [
-                Text.assemble((title, "bold"), (f"  {seconds(now - self._began)}", "dim"))
+                Text.assemble((_heading(self._stage), "bold"), (f"  {seconds(now - self._began)}", "dim"))
             ]
             parts.append(self._table(now))
             if self._reason:
@@ -196,13 +193,24 @@ class Live:
     def _table(self, now: float) -> Table:
         moving = any(_lasts(node, now) for node in self._nodes.values())
         table = Table.grid(padding=(0, 1))
-        for width in (1, None, None, *((BAR,) if moving else ()), None):
-            table.add_column(width=width, no_wrap=True, overflow="ellipsis")
+        # rich narrows only the columns that may wrap, so a long step never pushes out its host.
+        table.add_column(width=1, no_wrap=True)
+        table.add_column(no_wrap=True)
+        table.add_column()
+        if moving:
+            table.add_column(width=BAR, no_wrap=True)
+        table.add_column(no_wrap=True)
         for node in self._nodes.values():
             mark = self._spinner if node.state == "running" else Text(*_MARKS[node.state])
+            step = Text(node.step, no_wrap=True, overflow="ellipsis")
             bar = (_bar(node, now),) if moving else ()
-            table.add_row(mark, Text(node.name, "cyan"), Text(node.step), *bar, _figures(node, now))
+            table.add_row(mark, Text(node.name, "cyan"), step, *bar, _figures(node, now))
         return table
+
+
+def _heading(stage: StageStarted) -> str:
+    count = f"[{stage.number}/{stage.total}] " if stage.total else ""
+    return count + one_line(stage.title)
 
 
 def _lasts(node: NodeProgress, now: float) -> bool:

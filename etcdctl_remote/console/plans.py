@@ -6,11 +6,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ..plan.permit import dangers, risks
-from ..plan.step import PlainLines, Plan, Stage
+from ..plan.step import Detail, PlainLines, Plan, Stage, as_shown
 from ..values.quantities import counted
 from .clean import clean, one_line
-from .diff_words import in_words
+from .diff_words import step_in_words
 from .lines import wrapped
+from .plan_repeats import repeats
 from .style import Paint, plain
 
 SHORT = 12
@@ -18,6 +19,9 @@ SHORT = 12
 
 LISTED = 30
 """The question shows this many lines of a step's list, such as keys."""
+
+UNFOLDED = 6
+"""With more stages than this, a terminal shows a repeated stage as one line."""
 
 _STYLES = {"+": "green", "-": "red", "@": "cyan"}
 
@@ -31,13 +35,25 @@ class PlanView:
 
     def text(self, paint: Paint = plain, width: int | None = None) -> str:
         """Render it all. On a terminal the notes come last, where they cannot scroll away."""
-        notes = [paint(f"note: {one_line(note)}", "yellow") for note in (*self.plan.notes, *costs(self.plan))]
+        brief = bool(width) and not self.diffs
+        notes = list(self._notes(paint, brief))
         lines = [paint(one_line(self.plan.title), "bold"), *([] if width else notes)]
         stages = [stage for stage in self.plan.stages if stage.steps]
+        repeated = repeats(stages) if brief and len(stages) > UNFOLDED else {}
         for number, stage in enumerate(stages, 1):
-            lines += ["", paint(f"{number}. {one_line(stage.title)}", "bold")]
-            lines += self._stage(stage, paint, width)
+            heading = paint(f"{number}. {one_line(stage.title)}", "bold")
+            if number in repeated:
+                lines.append(f"{heading} {paint(f'(like {repeated[number]})', 'dim')}")
+            else:
+                lines += ["", heading, *self._stage(stage, paint, width)]
         return "\n".join([*lines, *([""] if stages else []), summary(self.plan), *(notes if width else [])])
+
+    def _notes(self, paint: Paint, brief: bool) -> Iterator[str]:
+        notes = (*self.plan.notes, *costs(self.plan))
+        shown = [note for note in notes if not (brief and isinstance(note, Detail))]
+        yield from (paint(f"note: {one_line(as_shown(note))}", "yellow") for note in shown)
+        if hidden := len(notes) - len(shown):
+            yield paint(f"--diff shows every step, and {counted(hidden, 'more note')}", "dim")
 
     def _stage(self, stage: Stage, paint: Paint, width: int | None) -> Iterator[str]:
         """Render equal steps of several hosts as one line, in the order of their first mention.
@@ -51,14 +67,18 @@ class PlanView:
             if isinstance(step.diff, PlainLines):
                 size, shown = "", step.diff if self.diffs else _beginning(step.diff.splitlines())
             elif width and not self.diffs:
-                words = "\n".join(in_words(step.diff))
+                words = "\n".join(step_in_words(step))
                 size, shown = ("", words) if words else (size, "")
             hosts.setdefault((one_line(str(step)), size, clean(shown)), []).append(step.host)
         names = {change: " ".join(dict.fromkeys(same)) for change, same in hosts.items()}
         column = max(map(len, names.values()))
         for (title, size, diff), where in names.items():
-            row = f"   {paint(where.ljust(column), 'cyan')}  {title}  {paint(size, 'dim')}".rstrip()
-            yield from wrapped(row, width, column + 5) if width else [row]
+            what = f"{title}  {paint(size, 'dim')}".rstrip()
+            if width and column > width // 3:  # long names get a line of their own
+                yield from (f"   {paint(where, 'cyan')}", *wrapped(f"     {what}", width, 5))
+            else:
+                row = f"   {paint(where.ljust(column), 'cyan')}  {what}"
+                yield from wrapped(row, width, column + 5) if width else [row]
             yield from (f"       {paint(line, _STYLES.get(line[:1], 'dim'))}" for line in diff.splitlines())
 
 
@@ -81,7 +101,7 @@ def summary(plan: Plan) -> str:
     if not plan and plan.incomplete:
         return "nothing to do, but not every member is healthy"
     if not plan:
-        return "nothing to do: every host matches the inventory"
+        return f"nothing to do: {plan.if_empty}" if plan.if_empty else "nothing to do"
     return f"{counted(plan.changes, 'change')} on {counted(len(plan.hosts), 'host')}"
 
 

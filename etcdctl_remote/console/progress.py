@@ -47,7 +47,8 @@ class Lines:
             case StageStarted(number, total, title, hosts):
                 with self._lock:
                     self._reason, self._began = "", self._monotonic()
-                self._line(f"stage {number} of {total}: {title} ({' '.join(hosts)})")
+                count = f" {number} of {total}" if total else ""
+                self._line(f"stage{count}: {title} ({' '.join(hosts)})")
             case StepDone(host, step, took):
                 self._line(f"{host} | {step} … done ({seconds(took)})")
             case Said(host, text):

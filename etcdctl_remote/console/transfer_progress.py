@@ -22,7 +22,7 @@ def transfer_progress(output: Output, what: str) -> Iterator[Callable[[int], Non
         return
     began = time.monotonic()
     with progress(output) as listen:
-        listen(StageStarted(1, 1, what.capitalize(), (HERE,)))
+        listen(StageStarted(0, 0, what.capitalize(), (HERE,)))
         listen(StepStarted(HERE, what))
         yield adding_up(lambda done, total: listen(Transferred(HERE, done, total)), 0)
         listen(StepDone(HERE, what, time.monotonic() - began))

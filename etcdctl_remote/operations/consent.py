@@ -9,7 +9,7 @@ from typing import Protocol
 from ..errors import Refused, UsageError
 from ..observed.state import clock
 from ..plan.permit import dangers
-from ..plan.step import Plan
+from ..plan.step import Plan, as_shown
 
 STALE = 300.0
 """Seconds after which a plan is too old to confirm. Long enough to read one; gates observe again in any case."""
@@ -56,10 +56,9 @@ class Consent:
         if self.confirm:
             _refuse_other_name(self.confirm, self.cluster)
         elif found := dangers(plan):
-            self._ask(lambda: self.asker.typed(self.cluster, "; ".join(found)))
+            self._ask(lambda: self.asker.typed(self.cluster, "; ".join(map(as_shown, found))))
         elif not self.yes:
-            steps = "this step" if plan.changes == 1 else f"these {plan.changes} steps"
-            question = f"Run {steps}?" if plan else "Continue as the notes describe?"
+            question = "Run this plan?" if plan else "Continue as the notes describe?"
             self._ask(lambda: self.asker.confirm(question))
         return True
 

@@ -11,7 +11,7 @@ from .step import StageKind
 
 @dataclass(frozen=True)
 class StageStarted:
-    """Stage `number` of `total` begins on `hosts`."""
+    """Stage `number` of `total` begins on `hosts`. Both are 0 if the stage is shown without a number."""
 
     number: int
     total: int

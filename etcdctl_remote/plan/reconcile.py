@@ -15,7 +15,7 @@ from .steps.node import InstallUnit, LoadUnit, WriteFiles, titles
 from .steps.timer import InstallTimer
 
 
-def files(want: HostSpec, now: HostState) -> list[Step]:
+def files(want: HostSpec, now: HostState, loads: Iterable[str] = ()) -> list[Step]:
     """Return the steps that bring directories, files, links and the unit to the desired state.
 
     The unit goes last: it must never name a file that is not there yet.
@@ -25,7 +25,7 @@ def files(want: HostSpec, now: HostState) -> list[Step]:
     steps: list[Step] = [*writing(want.node, now, plain, want.dirs, want.links)]
     if unit:
         diff = _diffs(unit, (), (), now)
-        return [*steps, InstallUnit(want.node, unit[0], diff, lint=not want.stock)]
+        return [*steps, InstallUnit(want.node, unit[0], diff, lint=not want.stock, loads=tuple(loads))]
     if now.unit.needs_reload or now.unit.enabled != "enabled":
         steps.append(LoadUnit(want.node))
     return steps

@@ -112,6 +112,16 @@ class Fact(str):
     """A note that confirms what was asked for. It is not a warning."""
 
 
+class Detail(str):
+    """A note that no decision depends on. A terminal shows it only with --diff."""
+
+
+def as_shown(note: str) -> str:
+    """Word an outage as the plan's doing. JSON keeps the released sentence, because scripts compare it."""
+    planned = "the cluster will be unavailable, because this plan interrupts members that the quorum needs"
+    return planned if code_of(note) == "outage" else note
+
+
 @dataclass(frozen=True)
 class Plan:
     """Stages in order, computed before anything is touched. Falsy when nothing is to do."""
@@ -127,6 +137,8 @@ class Plan:
     unhealthy."""
     dangers: tuple[Coded, ...] = ()
     """What may be lost. A plan with dangers must be confirmed with the cluster's name: see `permit.dangers`."""
+    if_empty: str = ""
+    """Why there is nothing to do, if the plan has no steps."""
 
     def __bool__(self) -> bool:
         return bool(self.steps)
@@ -149,6 +161,7 @@ class Plan:
             (*self.left_out, *other.left_out),
             self.incomplete or other.incomplete,
             (*self.dangers, *other.dangers),
+            self.if_empty,
         )
 
     @property

@@ -77,15 +77,16 @@ class Fleet:
         tell: Callable[[str], None] = lambda line: None,
         patience: Timeouts | None = None,
         meanwhile: Callable[[], object] = lambda: None,
+        called: str = "host",
     ) -> tuple[Fleet, dict[str, Problem]]:
         """Connect to all nodes at once; the fleet, and why the others are not in it.
 
         With `require_all` one unreachable host is an error that names every one of them.
         `password` is called for sudo's password and for passphrases, at most once each, for
         all hosts; without it there are no prompts. `patience` is for tests. `meanwhile` is called while the
-        logins wait for the network.
+        logins wait for the network. `called` is the word for these hosts on the screen.
         """
-        tell(f"connecting to {counted(len(cluster.nodes), 'host')}")
+        tell(f"connecting to {counted(len(cluster.nodes), called)}")
         connector = _Connector(cluster, read_only, password, patience, tell)
         fleet = cls({}, [connector.close], reconnect=connector.reconnect)
         try:

@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 JOURNAL = "journalctl --sync; journalctl -q -o cat"
 """All that was logged by now, as it was told."""
 KEY, SUDO = r"passphrase of \S+: ", r"sudo password[^:\n]*: "
-QUESTION = r"Run these \d+ steps\? \[y/N\]: "
+QUESTION = r"Run this plan\? \[y/N\]: "
 
 
 def test_passwords_are_asked_for_once_and_never_shown_or_stored(lab3: Lab) -> None:

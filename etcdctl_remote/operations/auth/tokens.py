@@ -41,7 +41,10 @@ def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterato
     """Warn before a restore, a recovery or an undo. `in_backup` is the state of auth there, if it is known."""
     on, wanted = seen_on(session), session.cluster.auth
     if wanted is not None:
-        yield f"afterwards etcd's auth is {'on, with the users of the inventory' if wanted else 'off'}"
+        users = "The inventory's clients keep today's passwords. Users that you made by hand come from the restored data"
+        yield f"afterwards etcd's auth is on. {users}" if wanted else "afterwards etcd's auth is off"
+    elif in_backup:
+        yield "etcd auth is enabled in the backup: users and passwords go back to the time of the backup"
     elif on and in_backup is False:
         yield (
             "etcd's auth is on now, but off in the backup, so every client will have access to all keys. To keep it "

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
 
 from ...backups import drill
@@ -20,6 +20,7 @@ from ...observed.state import ClusterState, HostState
 from ...values.quantities import counted
 from ..cache import cache_dir, spool_dir
 from ..compare.hashes import may_hash
+from ..progress import LAPTOP
 from ..session import Session
 
 
@@ -32,12 +33,24 @@ class DrillSite:
     version: Version
     """The etcd version to restore with."""
 
+    @property
+    def place(self) -> str:
+        """Where the test is tried first."""
+        return next(iter(self._places), LAPTOP)
+
+    @property
+    def possible(self) -> bool:
+        """Whether some place has this version."""
+        return bool(self._places)
+
     def restore(self, snapshot: Path, sent: Sent, compact: int = 0) -> Restored:
         """Restore it in the first place that has the binaries and enough free space."""
         problems: list[NoRoom] = []
-        for place in self._places(snapshot, sent):
+        for name, restore in self._places.items():
+            if problems:
+                self.session.ui.tell(f"{problems[-1].message}; the test restore moves to {name}")
             try:
-                return place(compact)
+                return restore(snapshot, sent, compact)
             except NoRoom as problem:
                 problems.append(problem)
         if problems:
@@ -49,12 +62,18 @@ class DrillSite:
             "`backup --no-drill` takes a backup without the test",
         )
 
-    def _places(self, snapshot: Path, sent: Sent) -> Iterator[Callable[[int], Restored]]:
-        if programs := local(self.session.cluster.release, self.version, cache_dir()):
-            yield partial(drill.drill_locally, programs, snapshot, spool_dir())
-        for name in self._nodes():
-            host, there = self.session.fleet.hosts[name], Layout.release(self.version)
-            yield partial(drill.drill_on_node, host, there, snapshot, sent=sent)
+    @cached_property
+    def _places(self) -> dict[str, Callable[[Path, Sent, int], Restored]]:
+        programs = local(self.session.cluster.release, self.version, cache_dir())
+        here = {LAPTOP: partial(self._here, programs)} if programs else {}
+        return {**here, **{name: partial(self._on_node, name) for name in self._nodes()}}
+
+    def _here(self, programs: Path, snapshot: Path, sent: Sent, compact: int) -> Restored:
+        return drill.drill_locally(programs, snapshot, spool_dir(), compact)
+
+    def _on_node(self, name: str, snapshot: Path, sent: Sent, compact: int) -> Restored:
+        host, programs = self.session.fleet.hosts[name], Layout.release(self.version)
+        return drill.drill_on_node(host, programs, snapshot, compact, sent=sent)
 
     def _nodes(self) -> list[str]:
         """List the nodes that have this version, the leader last."""

@@ -40,7 +40,7 @@ from ...pki.store import Store
 from ...values.codes import Coded, coded
 from ...values.quantities import age
 from ...values.secret import Secret
-from ..progress import LAPTOP, StageReporter
+from ..progress import StageReporter
 from ..rollout.stability import settled
 from ..session import Session
 from .drill import DrillSite, compared
@@ -145,11 +145,11 @@ def _drill(
     """Test-restore it and say what is wrong. It is stored whatever the result: it may be the last snapshot ever."""
     at = DrillSite(doing.session, now, Version.leading(found.version))
     try:
-        with doing.stage("test restore and compare", size=found.size) as sent:
+        with doing.stage("test restore and compare", at.place, found.size) as sent:
             restored, result = compared(at, now.hosts[found.node], path, sent)
     except Unrestorable as problem:
         failed = Drill(
-            datetime.now(UTC).replace(microsecond=0), LAPTOP, ok=False, seconds=0.0, said=problem.message
+            datetime.now(UTC).replace(microsecond=0), at.place, ok=False, seconds=0.0, said=problem.message
         )
         said = f"the snapshot is stored, but is not a usable backup: {problem.message}"
         return found.after(failed), (Coded("backup-damaged", said),)

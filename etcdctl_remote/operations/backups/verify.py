@@ -118,10 +118,11 @@ class _Run:
         """Test-restore one backup. Damage is recorded in its manifest; any other failure is only reported."""
         at = datetime.now(UTC).replace(microsecond=0)
         try:
+            site = self._site(Version.leading(known.version))
             with doing.stage(
-                f"test restore of {known.name} from {store.url}", size=known.stored_size
+                f"test restore of {known.name} from {store.url}", site.place, known.stored_size
             ) as sent:
-                restored = self._fetch_and_restore(known, store, sent)
+                restored = self._fetch_and_restore(site, known, store, sent)
         except (Damaged, Unrestorable) as error:
             drill = Drill(at, LAPTOP, ok=False, seconds=0.0, said=error.message)
             return Verified(known.after(drill), store.url, Coded("backup-damaged", error.message))
@@ -147,22 +148,19 @@ class _Run:
             )
         return replace(found, manifest=known)
 
-    def _restore(self, saved_by: Version, path: Path) -> Restored:
+    def _site(self, saved_by: Version) -> DrillSite:
         """Restore with the version that saved it, or with the cluster's if that version is gone."""
-        newer = max(saved_by, self.session.cluster.version)
-        try:
-            return DrillSite(self.session, self.now, saved_by).restore(path, lambda size: None)
-        except Refused:
-            if newer == saved_by:
-                raise
-            return DrillSite(self.session, self.now, newer).restore(path, lambda size: None)
+        site = DrillSite(self.session, self.now, saved_by)
+        return site if site.possible else replace(site, version=max(saved_by, self.session.cluster.version))
 
-    def _fetch_and_restore(self, known: Manifest, store: BackupStore, sent: Sent) -> Restored:
+    def _fetch_and_restore(
+        self, site: DrillSite, known: Manifest, store: BackupStore, sent: Sent
+    ) -> Restored:
         with TemporaryDirectory(dir=self.folder) as own:
             source = Fetcher(self.session.cluster, (store,), Path(own), sent).take(known.name)
             if source.manifest != known:  # otherwise the result would be signed into a different manifest
                 raise Refused("its manifest changed during the check; run the task again")
-            found = self._restore(Version.leading(known.version), source.path)
+            found = site.restore(source.path, lambda size: None)
         if known.content and known.content != found.content:
             raise Damaged(f"it holds {describe(found.content)}, but should hold {describe(known.content)}")
         return found

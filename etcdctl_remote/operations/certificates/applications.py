@@ -122,8 +122,9 @@ class Applications:
         if rotation.of(first).state is State.TRUST_BOTH:
             yield (
                 f"clients must trust both the new CA and {old.common_name!r} before the members get new "
-                "certificates (--pause-before-leaves stops before that step). `certs.export` writes a file "
-                "with both CAs. Restart clients that read it only at startup, such as kube-apiserver"
+                "certificates (--pause-before-leaves stops before that step). For applications outside `clients`, "
+                "`certs.export` writes a file with both CAs. "
+                "Restart those that read it only at startup, such as kube-apiserver"
             )
         pause = (
             "" if rotation.of(first).state is State.TRUST_NEW else " (--pause-before-drop stops before that)"
@@ -147,13 +148,13 @@ class Applications:
         if rotation.of(here).state is State.TRUST_BOTH:
             return Lockout(
                 (f"every application that does not trust the CA {new!r}",),
-                f"{lost} replace the CA file of every application with {self.store / 'current' / CA} "
+                f"{lost} replace the CA file of every application outside `clients` with {self.store / 'current' / CA} "
                 f"({'; '.join(READS.values())}). When all have it, "
                 f"run `rotate-certs --ca --pause-before-drop --confirm {self.cluster}`",
             )
         return Lockout(
             (f"every application with a certificate from {old!r}",),
-            f"{lost} give every application a new certificate (`certs.issue --name NAME --out FOLDER`). "
+            f"{lost} give every application outside `clients` a new certificate (`certs.issue --name NAME --out FOLDER`). "
             "When all have "
             f"one, run `rotate-certs --ca --confirm {self.cluster}`",
         )

@@ -80,7 +80,7 @@ def plan(want: DesiredState, now: ClusterState) -> Plan:
     """Write all files, then restart members with an old configuration and start those that are down."""
     refuse_non_members(want, now)
     specs = {name: want.spec(want.cluster.node(name), host, formed=True) for name, host in now.hosts.items()}
-    write = [step for name, spec in specs.items() for step in files(spec, now.hosts[name])]
+    write = [step for name, spec in specs.items() for step in files(spec, now.hosts[name], ["the new CAs"])]
     begin: list[Step] = []
     for name, spec in specs.items():
         host = now.hosts[name]

@@ -27,7 +27,7 @@ from ...pki import rotation
 from ...pki.generation import Generation, State
 from ...pki.renewal import renewed
 from ...pki.rotation import Which
-from ...plan.step import Plan, Stage
+from ...plan.step import Detail, Plan, Stage
 from ..auth import node_users
 from ..carry_out import carry_out
 from ..clients import ca_replacement
@@ -105,7 +105,7 @@ def _enter(session: Session, state: Generation) -> Generation:
     want = apply.signed(session, DesiredState(session.cluster, state))
     now = apply.observe(session, want)
     _refuse(session, want, now)
-    todo = planner.plan(want, now)
+    todo = _plan_state(want, now)
     apply.check_leaves(session, want, now, todo)
     apply.execute(session, want, now, todo)
     _verify(session, want)
@@ -169,16 +169,24 @@ def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ..
     )
 
 
+def _plan_state(want: DesiredState, now: ClusterState) -> Plan:
+    """Plan one state, with its name in the title of each stage."""
+    todo, name = planner.plan(want, now), rotation.reached(want.generation).replace("state", "State", 1)
+    return replace(todo, stages=tuple(replace(each, title=f"{name}: {each.title}") for each in todo.stages))
+
+
 def _plan(cluster: ClusterSpec, route: Transition, now: ClusterState) -> Plan:
     """Plan all states: the first from what is seen, each further one as if those before were done."""
     stages: list[Stage] = []
     notes = [*cluster.warnings]
     for state in route.states:
-        want, named = DesiredState(cluster, state), rotation.reached(state).replace("state", "State", 1)
-        stages += (replace(each, title=f"{named}: {each.title}") for each in planner.plan(want, now).stages)
-        notes += state.news
+        want = DesiredState(cluster, state)
+        stages += _plan_state(want, now).stages
+        notes += map(Detail, state.news)
         now = as_deployed(want, now)
-    notes.append("the leader restarts last; which member is the leader is checked again in each state")
+    notes.append(
+        Detail("the leader restarts last; which member is the leader is checked again in each state")
+    )
     last = route.states[-1]
     end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.reached(last)}"
     todo = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))

@@ -151,7 +151,9 @@ def plan(
     ]
     if risky := [key for key in changed if key in patronis]:
         notes.append(f"keys of Patroni that could change PostgreSQL's primary are left out: {_named(risky)}")
-    todo = Plan(f"restore keys from {request.origin}", (Stage("Write the keys", steps),), tuple(notes))
+    why = "the notes say which keys were left out" if changed else "no key is missing"
+    stage = Stage("Write the keys", steps)
+    todo = Plan(f"restore keys from {request.origin}", (stage,), tuple(notes), if_empty=why)
     return todo.with_dangers(_dangers(request, len(work["overwrite"])) if todo else ())
 
 

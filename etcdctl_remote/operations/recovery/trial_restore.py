@@ -20,7 +20,9 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> R
     session, version, known = site.session, site.version, source.manifest
     size = source.path.stat().st_size
     try:
-        with StageReporter(session, 1).stage("test restore, before anything is changed", size=size) as sent:
+        with StageReporter(session, 1).stage(
+            "test restore, before anything is changed", site.place, size
+        ) as sent:
             found = site.restore(source.path, sent)
     except (NoRoom, Refused):
         if not dry_run and any(host.unit.running for host in site.now.hosts.values()):
@@ -50,5 +52,3 @@ def trial_notes(source: FetchedBackup, trial: Restored | None) -> Iterator[str]:
     yield from (
         f"the backup contains an alarm: {alarm}; run `alarms.resolve` afterwards" for alarm in trial.alarms
     )
-    if trial.auth:
-        yield "etcd auth is enabled in the backup: users and passwords go back to the time of the backup"

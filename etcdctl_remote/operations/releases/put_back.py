@@ -126,7 +126,9 @@ def plan(change: ReleaseChange, back: Fallback, now: ClusterState) -> Plan:
     node = back.node
     stayed = data_stayed(change.desired(back.old), now, [node])
     restarted = conditions.restarted(node, lambda unit: unit.digest != back.spec.digest)
-    stages = restart_stages(node, now, files(back.spec, now.hosts[node]), stayed, restarted)
+    stages = restart_stages(
+        node, now, files(back.spec, now.hosts[node], ["the former version of etcd"]), stayed, restarted
+    )
     return Plan(f"roll {node} back to etcd {back.old}", tuple(stage for stage in stages if stage.steps))
 
 

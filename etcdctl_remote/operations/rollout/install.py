@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from ...desired.host.spec import HostSpec
 from ...observed.state import HostState
@@ -13,6 +13,7 @@ from ...plan.steps.node import CreateUser, RestartEtcd, StartEtcd
 from ...releases.acquire import Archive
 from ...values.quantities import counted
 from .desired_state import DesiredState, stale
+from .switch_certificates import other_bundle
 
 
 def installing(want: DesiredState, spec: HostSpec, host: HostState) -> list[Step]:
@@ -20,7 +21,15 @@ def installing(want: DesiredState, spec: HostSpec, host: HostState) -> list[Step
     steps: list[Step] = []
     if not host.user_exists:
         steps.append(CreateUser(spec.node, want.cluster.user, want.cluster.paths.data))
-    return steps + release_steps(want, host) + files(spec, host)
+    return steps + release_steps(want, host) + files(spec, host, _new_at_start(want, host))
+
+
+def _new_at_start(want: DesiredState, host: HostState) -> Iterator[str]:
+    version = str(want.cluster.version)
+    if release_steps(want, host) or (host.endpoint and str(host.endpoint.version) != version):
+        yield f"etcd {version}"
+    if other_bundle(want, host.node, host):
+        yield "the new list of trusted CAs"
 
 
 def release_steps(want: DesiredState, host: HostState) -> list[Step]:
@@ -43,4 +52,5 @@ def start_or_restart(spec: HostSpec, host: HostState) -> list[Step]:
 def deploy_plan(want: DesiredState, stages: Iterable[Stage], notes: tuple[str, ...]) -> Plan:
     """Make a plan of the stages that have steps."""
     title = f"deploy {want.cluster.name}: etcd {want.cluster.version} on {counted(len(want.cluster.nodes), 'node')}"
-    return Plan(title, tuple(stage for stage in stages if stage.steps), notes)
+    busy = tuple(stage for stage in stages if stage.steps)
+    return Plan(title, busy, notes, if_empty="every host matches the inventory")

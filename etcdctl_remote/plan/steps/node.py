@@ -68,6 +68,8 @@ class InstallUnit:
     diff: str = ""
     lint: bool = True
     """False for a unit that has only our defaults."""
+    loads: tuple[str, ...] = ()
+    """What else is known to be new at etcd's next start. The diff shows it only as a digest."""
 
     def __str__(self) -> str:
         return f"write {self.unit.path}"

@@ -91,6 +91,7 @@ def _client_hosts(
         require_all=False,
         password=ui.password,
         tell=ui.tell,
+        called="client host",
     )
     with closing(fleet):
         yield fleet, unreachable

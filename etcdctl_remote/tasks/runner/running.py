@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from ...operations.session import Session
     from ...plan.canary import CanaryReport
     from ...plan.events import Event, Listener
-    from ...plan.journal import Journal
     from ...plan.step import Plan
 
     Operation = Callable[[Session, Consent], Plan]
@@ -142,22 +141,23 @@ def change(
     With `quiet`, print nothing if there is nothing to do (for cron).
     """
     from ...console.progress import progress
+    from ...console.stage_numbers import StageNumbers
     from ...plan.events import broadcast
     from .open_session import session
 
     out = screen(asked.output)
     path = inventory_path(asked.inventory)
     with progress(out) as listen, canary_listener(out) as seen:
-        ui = replace(user_interface(out, broadcast(listen, seen)), canary=asked.canary)
+        numbers = StageNumbers(listen)
+        ui = replace(user_interface(out, broadcast(numbers, seen)), canary=asked.canary)
         if quiet:
             ui = replace(ui, tell=lambda line: None)
         duties = replace(duties, mode="read") if asked.dry_run else duties
         arguments = {**asked.noted, **(noted or {})}
         with session(path, duties, ui=ui, arguments=arguments, needs=[operation, _perform]) as opened:
+            followers = [numbers.follow, *([opened.journal.plan] if opened.journal else [])]
             consent = replace(
-                consent_on(
-                    out, yes=asked.yes, dry_run=asked.dry_run, journal=opened.journal, diffs=asked.diff
-                ),
+                consent_on(out, yes=asked.yes, dry_run=asked.dry_run, followers=followers, diffs=asked.diff),
                 cluster=opened.cluster.name,
                 confirm=asked.confirm,
                 unedited=opened.guards.unedited,
@@ -244,17 +244,22 @@ def user_interface(out: Output, listen: Listener | None = None) -> UserInterface
 
 
 def consent_on(
-    out: Output, *, yes: bool, dry_run: bool, journal: Journal | None = None, diffs: bool = False
+    out: Output,
+    *,
+    yes: bool,
+    dry_run: bool,
+    followers: Collection[Callable[[Plan], None]] = (),
+    diffs: bool = False,
 ) -> Consent:
-    """Show the plan and record it before asking, so that the journal also has declined plans."""
+    """Show the plan and give it to the `followers` before asking, so that the journal also has declined plans."""
     from ...console.ask import TerminalAsker
     from ...console.plans import PlanView
     from ...operations.consent import Consent
 
     def show(todo: Plan) -> None:
         out.inform(PlanView(todo, diffs))
-        if journal:
-            journal.plan(todo)
+        for follow in followers:
+            follow(todo)
 
     return Consent(show, TerminalAsker(out), yes=yes, dry_run=dry_run)
 

@@ -26,8 +26,8 @@ def asker(answer: str) -> tuple[TerminalAsker, Terminal]:
 )
 def test_only_an_explicit_yes_confirms(answer: str, agreed: bool) -> None:
     asked, err = asker(answer)
-    assert asked.confirm("Run these 14 steps?") is agreed
-    assert err.getvalue().startswith("Run these 14 steps? [y/N]: ")
+    assert asked.confirm("Run this plan?") is agreed
+    assert err.getvalue().startswith("Run this plan? [y/N]: ")
 
 
 def test_ctrl_c_at_a_question_says_that_nothing_happened(capsys: pytest.CaptureFixture[str]) -> None:
@@ -72,13 +72,13 @@ def test_without_a_terminal_the_flag_is_named(blind: str) -> None:
     stdin = io.StringIO("y\n") if blind == "stdin" else Terminal("y\n")
     asked = TerminalAsker(output, stdin, lambda prompt: pytest.fail("asked for a password"))
     with pytest.raises(UsageError) as yes:
-        asked.confirm("Run these 14 steps?")
+        asked.confirm("Run this plan?")
     with pytest.raises(UsageError) as name:
         asked.typed("demo", "data is lost")
     with pytest.raises(UsageError) as password:
         asked.password("sudo password")
     assert "--yes" in yes.value.hint
-    assert yes.value.message == "Run these 14 steps? Cannot ask without a terminal"
+    assert yes.value.message == "Run this plan? Cannot ask without a terminal"
     assert name.value.message == (
         "this plan needs your confirmation, and there is no terminal; nothing was changed. The risk: data is lost"
     )

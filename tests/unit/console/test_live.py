@@ -293,3 +293,12 @@ def test_progress_of_items_shows_a_count_without_a_speed() -> None:
         live(Transferred("laptop", 12, 30, things=True))
         lines = picture(live)
     assert re.fullmatch(r"\S laptop look at the hosts +━+╸? *━* *12 of 30", lines[1])
+
+
+def test_a_long_step_does_not_push_out_its_host():
+    with display(Clock()) as (live, _, _):
+        live(StageStarted(0, 0, "Install", ("n1",)))
+        live(StepDone("n1", "write " + "/etc/etcd/file, " * 20, 0.8))
+        heading, row = picture(live)
+    assert heading == "Install  0.0 s"
+    assert re.fullmatch(r"✓ n1 write .*… 0.8 s", row)

@@ -88,7 +88,9 @@ def test_long_changes_are_counted_in_the_question() -> None:
 
 
 def test_empty_plan_prints_nothing_to_do() -> None:
-    assert shown(Plan("deploy demo")) == ("deploy demo\nnothing to do: every host matches the inventory")
+    assert shown(Plan("deploy demo")) == "deploy demo\nnothing to do"
+    keys = Plan("restore", if_empty="no key is missing").then(Plan(""))
+    assert shown(keys) == "restore\nnothing to do: no key is missing"
     waits = Plan("recover demo", left_out=("n2", "n3"), incomplete=True)
     assert shown(waits) == "recover demo\nnothing can be done yet; left out: n2 n3"
 
@@ -160,3 +162,20 @@ def test_each_risk_has_its_code_beside_its_released_sentence() -> None:
         "no spare member left: one more failure stops the cluster",
         "the cluster will be unavailable: too few members remain for a quorum",
     ]
+
+
+def test_an_outage_is_shown_as_caused_by_the_plan():
+    gate = Permit((Intent(Act.STOP, "n1"),), frozenset({Risk.OUTAGE}))
+    text = shown(Plan("p", (Stage("Stop n1", (Do("n1", "stop etcd"),), gate=gate),)))
+    assert "will be unavailable, because this plan interrupts members" in text
+
+
+def test_only_stages_that_read_the_same_are_folded_and_only_on_a_terminal():
+    steps = [Do(f"n{number}", "move data aside" if number == 5 else "write a file") for number in range(1, 8)]
+    plan = Plan("p", tuple(Stage(f"Prepare {step.host}", (step,)) for step in steps))
+    text = plans.PlanView(plan, diffs=False).text(width=80)
+    assert "4. Prepare n4 (like 1)\n\n5. Prepare n5\n   n5  move data aside\n6. Prepare n6 (like 1)" in text
+    assert (
+        "like"
+        not in plans.PlanView(plan, diffs=True).text(width=80) + plans.PlanView(plan, diffs=False).text()
+    )

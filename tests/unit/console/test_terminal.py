@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.console.diff_words import in_words
 from etcdctl_remote.console.lines import clipped, fitted, visible
-from etcdctl_remote.console.logs import LogLine, show_readable
+from etcdctl_remote.console.logs import LogLine, ReadableLog
 from etcdctl_remote.console.plans import PlanView
 from etcdctl_remote.console.reports import findings_grid
 from etcdctl_remote.console.style import ansi, plain
@@ -63,7 +63,7 @@ DIGEST = "@@ -9,3 +9,3 @@\n-Environment=ETCDCTL_REMOTE_DIGEST=a\n+Environment=ET
             f"{DIGEST}-  --snapshot-count=1 \\\n+  --snapshot-count=2 \\\n+Nice=5\n-  --initial-cluster=a \\",
             ["snapshot-count: 1 → 2", "Nice: not set → 5"],
         ),
-        (DIGEST, ["no setting changes, but a drop-in, the trusted CAs or etcd's program does"]),
+        (DIGEST, ["the restart loads a changed file, such as a drop-in"]),
         (f"{DIGEST}-  --urls={'a' * 60},b\n+  --urls={'a' * 60},c", ["urls: +c −b"]),
         ("@@ -0,0 +1,2 @@\n+Nice=5", []),
     ],
@@ -102,13 +102,13 @@ def test_the_log_shows_what_matters_and_counts_repeats():
 
     output, out, _ = terminals(environ={"NO_COLOR": "1"})
     slow = [line("warn", "slow", took=f"{number}.5ms") for number in range(3)]
-    show_readable(
-        output, [*slow, line("fatal", "\x1b[2Jcannot start", path="/a", error="disk full")], ("n1",)
+    ReadableLog(output, ("n1",)).show(
+        [*slow, line("fatal", "\x1b[2Jcannot start", path="/a", error="disk full")]
     )
     assert out.getvalue().splitlines() == [
         "1970-01-01, UTC",
         "00:00:00.000 n1 warn  slow  took=0.5ms",
-        "             n1       2 more times: slow",
+        "00:00:00.000 n1 2 more times: slow (see 00:00:00.000)",
         "00:00:00.000 n1 fatal cannot start  error=disk full path=/a",
     ]
 
@@ -117,8 +117,8 @@ def test_the_log_names_members_that_have_logged_their_id():
     own = {"level": "info", "msg": "ready", "local-member-id": "bed3466fd43340b"}
     other = {"level": "info", "msg": "bed3466fd43340b leads", "peer-id": "4d451d34bd30806d"}
     output, out, _ = terminals(environ={"NO_COLOR": "1"})
-    show_readable(
-        output, [LogLine(0, "n1", json.dumps(own)), LogLine(0, "n2", json.dumps(other))], ("n1", "n2")
+    ReadableLog(output, ("n1", "n2")).show(
+        [LogLine(0, "n1", json.dumps(own)), LogLine(0, "n2", json.dumps(other))]
     )
     assert out.getvalue().endswith("n2 info  n1 leads  peer-id=4d451d34bd30806d\n")
 

@@ -38,7 +38,7 @@ def consent(somebody: Somebody, shown: list[Plan], **flags) -> Consent:
 def test_plan_is_shown_and_then_confirmed_with_one_question() -> None:
     somebody, shown = Somebody(), list[Plan]()
     assert consent(somebody, shown).given(PLAN)
-    assert (somebody.asked, shown) == (["Run these 2 steps?"], [PLAN])
+    assert (somebody.asked, shown) == (["Run this plan?"], [PLAN])
 
 
 def test_answering_no_exits_4() -> None:

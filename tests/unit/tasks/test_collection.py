@@ -19,10 +19,12 @@ from etcdctl_remote.errors import Unreachable, UsageError
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.remote.units import journal
 from etcdctl_remote.tasks.lab import lab_up
 from etcdctl_remote.tasks.runner.flags import HELP, SHORT
 from etcdctl_remote.tasks.runner.running import consent_on
 from tests.simulation.fake_hosts import CannedHost, fake_session
+from tests.unit.console.streams import files, terminals
 from tests.unit.tasks.all_tasks import TASKS
 
 CHANGING = {
@@ -209,7 +211,29 @@ def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 def test_plan_is_journaled_even_without_confirmation(tmp_path: Path) -> None:
     path = tmp_path / "i.journal.jsonl"
-    consent = consent_on(Output(stderr=StringIO()), yes=False, dry_run=False, journal=Journal(path))
+    consent = consent_on(Output(stderr=StringIO()), yes=False, dry_run=False, followers=[Journal(path).plan])
     with pytest.raises(UsageError):  # nobody to ask
         consent.given(Plan("deploy demo", ()))
     assert '"event": "plan"' in path.read_text()
+
+
+@pytest.mark.parametrize(
+    ("terminal", "flags", "lines"),
+    [
+        (True, {}, 10),
+        (False, {}, 100),
+        (True, {"output": "json"}, 100),
+        (True, {"raw": True}, 100),
+        (True, {"lines": 7}, 7),
+        (True, {"since": "1h"}, 20000),
+    ],
+)
+def test_logs_is_short_only_on_a_terminal_and_says_so(terminal, flags, lines, tmp_path, monkeypatch):
+    host = CannedHost("n1")
+    out, _, err = (terminals if terminal else files)(flags.get("output", "text"))
+    monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.session", opening(fake_session(host), []))
+    monkeypatch.setattr("etcdctl_remote.tasks.status.screen", lambda _: out)
+    (tmp_path / "i.yaml").touch()
+    TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"), **flags)
+    assert host.asked == [journal(lines, since=3600 * ("since" in flags))]
+    assert ("For more" in err.getvalue()) == (lines == 10)

@@ -126,3 +126,11 @@ def test_drill_passes_with_a_note_when_the_member_cannot_be_compared(
     _, drill = compare(why)
     assert drill.ok
     assert expected in drill.said
+
+
+def test_without_a_local_etcd_the_place_of_the_drill_is_a_node(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    session = fake_session(Member(iter(())))
+    version = session.cluster.version
+    now = ClusterState({"n1": replace(SOURCE, releases=frozenset({str(version)}))})
+    assert DrillSite(session, now, version).place == "n1"

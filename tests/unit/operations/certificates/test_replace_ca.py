@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.console.plans import PlanView
 from etcdctl_remote.desired.inventory.model import ExternalSpec
 from etcdctl_remote.errors import Refused, Unreachable, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
@@ -74,6 +75,13 @@ def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: Deployme
     done = deployment.replace_ca()
     assert [stage.title for stage in done.stages] == [stage.title for stage in todo.stages]
     assert len(deployment.world.done) == todo.changes
+
+
+def test_the_plan_on_a_terminal_is_short_and_says_why_members_restart(make_deployment):
+    text = PlanView(make_deployment().replace_ca(dry_run=True), diffs=False).text(width=80)
+    assert text.count("the restart loads the new list of trusted CAs") == 2
+    assert (text.count("(like "), text.count("note: ")) == (10, 4)
+    assert len(text.splitlines()) < 50
 
 
 def test_the_plan_names_each_new_leaf(make_deployment: DeploymentFactory) -> None:

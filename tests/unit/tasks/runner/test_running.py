@@ -33,7 +33,7 @@ def test_incomplete_plan_exits_1_even_with_nothing_to_do(capsys: pytest.CaptureF
             show_plan(Output(form), silent)  # type: ignore[arg-type]
         assert caught.value.code == 1
         assert expected in capsys.readouterr().out
-    show_plan(Output("text"), Plan("deploy demo"))
+    show_plan(Output("text"), Plan("deploy demo", if_empty="every host matches the inventory"))
     assert "every host matches the inventory" in capsys.readouterr().out
 
 
