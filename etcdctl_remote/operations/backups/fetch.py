@@ -25,6 +25,7 @@ from ...backups.store import BackupStore, Sent, at_most
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Damaged, Problem, Refused, UsageError, bare, unchanged
+from ...etcd_files.stored_cluster import stored_cluster
 from ...pki.archive import LARGEST
 from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
@@ -59,6 +60,8 @@ class FetchedBackup:
     """Whether it is a member's database file instead of a snapshot."""
     foreign: bool = False
     """Whether the operator accepts that it may be another cluster's."""
+    minor: int = 0
+    """The minor version of etcd that wrote it. Only read if there is no manifest."""
 
     @property
     def content(self) -> Content | None:
@@ -157,8 +160,8 @@ class Fetcher:
         if raw := found is None and is_database(path):
             complete(path)
         _refuse_damaged(path, found)
-        members = {} if found else _listed(path)
-        return FetchedBackup(path, copy.name, found, pki, members=members, doubt=copy.doubt, raw=raw)
+        backup = FetchedBackup(path, copy.name, found, pki, doubt=copy.doubt, raw=raw)
+        return backup if found else replace(backup, members=_listed(path), minor=stored_cluster(path).minor)
 
     def _certificates(self, store: BackupStore, found: Manifest) -> Path:
         """Fetch the certificates. They stay encrypted, but must be decryptable and match any signed checksum."""

@@ -82,6 +82,11 @@ def notes(cluster: ClusterSpec, now: ClusterState, backup: FetchedBackup) -> Ite
 
 def _without_manifest(cluster: ClusterSpec, backup: FetchedBackup) -> Iterator[str]:
     yield f"{backup.name} has no manifest: its cluster and its date are unknown"
+    if backup.minor > cluster.version.minor:
+        yield (
+            f"{backup.name} was written by etcd 3.{backup.minor}, and etcd {cluster.version} may not understand all of "
+            f"it. It is safer to restore it into a cluster that runs etcd 3.{backup.minor}"
+        )
     if backup.raw:
         yield (
             f"{backup.name} is a member's database file, not a snapshot: it may lack the latest writes, and it has no "

@@ -503,6 +503,14 @@ def test_plan_warns_when_the_backups_origin_is_not_verified(tmp_path: Path) -> N
         refuse_other_cluster(want.cluster, replace(BACKUP, members={"x": "https://[:::]:2380"}))
 
 
+@pytest.mark.parametrize("newer", [0, 1])
+def test_plan_warns_of_a_newer_snapshot_without_a_manifest(tmp_path, newer):
+    want = desired_cluster(tmp_path)
+    source = replace(BACKUP, manifest=None, minor=want.cluster.version.minor + newer)
+    notes = plan_restore(want, world_with_backup(want).observe(), source).notes
+    assert sum("was written by etcd" in note for note in notes) == newer
+
+
 def test_a_new_cluster_inherits_no_unfinished_member_change(tmp_path: Path) -> None:
     """Its members have new ids: `replace-node` would take the one on that host for its own work, and do nothing."""
     want = desired_cluster(tmp_path)
