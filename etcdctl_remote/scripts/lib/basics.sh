@@ -17,15 +17,22 @@ print_safe() {
 }
 
 # $1 lines, $2 what one of them begins with. Sets `value` to the rest of it.
+# Cutting a text at a pattern takes quadratic time in a shell, so the lines are split first.
 find_value() {
   value=
-  case $nl$1 in
-    *"$nl$2"*)
-      value=$nl$1
-      value=${value#*"$nl$2"}
-      value=${value%%"$nl"*}
-      ;;
-  esac
+  value_prefix=$2
+  set -f
+  IFS=$nl
+  for value_line in $1; do
+    case $value_line in
+      "$value_prefix"*)
+        value=${value_line#"$value_prefix"}
+        break
+        ;;
+    esac
+  done
+  set +f
+  unset IFS
 }
 
 # $1 lines, $2 a function to call with each. A pipe into `read` would take two processes, and a system call a byte.
