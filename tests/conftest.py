@@ -57,6 +57,7 @@ def pytest_collection_finish() -> None:
     """Keep the collector off thousands of tests that stay until the end: it took a tenth of the time."""
     gc.collect()
     gc.freeze()
+    gc.set_threshold(20_000)
 
 
 @pytest.fixture(autouse=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 import subprocess
 import sys
 import sysconfig
@@ -43,10 +44,9 @@ def install(version: str, folder: Path) -> Installed:
     if not environment.exists():
         lock = sources(version, source) / "requirements.lock"
         dependencies = folder / hashlib.sha256(lock.read_bytes()).hexdigest()
-        if lock.read_bytes() == (ROOT / "requirements.lock").read_bytes():
-            dependencies = Path(
-                sysconfig.get_path("purelib")
-            )  # its .pth files, which name this checkout, are not read
+        if _pins(lock) <= _pins(ROOT / "requirements.lock"):
+            # Its .pth files, which name this checkout, are not read.
+            dependencies = Path(sysconfig.get_path("purelib"))
         elif not dependencies.exists():
             _pip(sys.executable, "--target", dependencies, "--require-hashes", "-r", lock)
         subprocess.run([sys.executable, "-m", "venv", "--without-pip", environment], check=True)
@@ -54,6 +54,10 @@ def install(version: str, folder: Path) -> Installed:
         Path(packages, "dependencies.pth").write_text(f"{dependencies}\n", encoding="utf-8")
         _pip(python, "--no-deps", "--no-build-isolation", "--ignore-installed", source)
     return Installed(version, source, (python, "-I"))
+
+
+def _pins(lock: Path) -> set[str]:
+    return set(re.findall(r"^\S+==\S+", lock.read_text("utf-8"), re.M))
 
 
 def _pip(python: str, *words: str | Path) -> None:

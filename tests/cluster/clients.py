@@ -11,7 +11,7 @@ from pathlib import Path
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from tests.lab.writer import Client, Seen, equip, trust, writing
+from tests.lab.writer import PAUSE, Client, Seen, equip, trust, writing
 from tests.waiting import PATIENCE
 
 __all__ = ["accepted", "equip", "lost", "summary", "trust", "writing", "writing_on"]
@@ -20,9 +20,9 @@ REFUSALS = {"TLSV1_ALERT_UNKNOWN_CA", "SSLV3_ALERT_BAD_CERTIFICATE"}
 """What a member says to a certificate of a CA that it does not trust. All else is no answer."""
 
 
-def writing_on(lab: Lab, folder: Path) -> AbstractContextManager[dict[str, Seen]]:
+def writing_on(lab: Lab, folder: Path, pause: float = PAUSE) -> AbstractContextManager[dict[str, Seen]]:
     """Write on a machine that other tests keep busy: a write fails after fifteen seconds; the matrix allows three."""
-    return writing(lab, folder, retry=True, wait=1.0)
+    return writing(lab, folder, retry=True, pause=pause, wait=1.0)
 
 
 def summary(found: Mapping[str, Seen]) -> str:

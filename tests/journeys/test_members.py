@@ -25,7 +25,7 @@ def test_cluster_grows_and_replaces_two_members_without_lost_writes(
     drive.name_only(lab, "n1")
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
-    with clients.writing_on(lab, tmp_path) as seen:
+    with clients.writing_on(lab, tmp_path, pause=0.06) as seen:
         two_more(lab)
         a_lost_disk(lab)
         a_dead_host(lab)

@@ -14,6 +14,7 @@ LIVES = {
     "lost-laptop": "deployed,3.6.18,clients lost-laptop",
     "schedule": "kubespray,3.5.37,schedule,auth user-etcd add-node",
     "downgrade": "deployed,3.6.18 downgrade-3.5",
+    "new-node": "deployed,3.6.18,auth,clients,schedule,encrypted,shared add-node:a:9 replace-ca:b:7 restore:a:2",
     "new-node-with-encrypted-ca": "deployed,3.6.18 encrypt-ca add-node",
     "lost-laptop-with-a-password": "deployed,3.6.18,auth,clients lost-laptop",
     "timer-of-a-replaced-host": "deployed,3.6.18,schedule replace-host:a:2",
