@@ -7,7 +7,9 @@ An error about a single host names it in `host`.
 
 from __future__ import annotations
 
+import json
 import re
+import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TypeVar
@@ -261,7 +263,43 @@ def bare(host: str, problem: Problem) -> Coded:
 
 def in_full(host: str, error: BaseException) -> str:
     """Render any error with its details, but without the host's name."""
-    return "\n".join((bare(host, error), *error.details)) if isinstance(error, Problem) else str(error)
+    return "\n".join((bare(host, error), *error.details)) if isinstance(error, Problem) else worded(error)
+
+
+CLOSED = "it closed the connection"
+"""The error when the other side closes without a response."""
+
+
+def worded(error: BaseException) -> str:
+    """Say why a connection or a request failed, without Python's wording. What etcd answered is kept."""
+    import http.client  # noqa: PLC0415 (`--help` loads this module, and these two are slow)
+    import ssl  # noqa: PLC0415
+
+    match error:
+        case (
+            ConnectionResetError()
+            | BrokenPipeError()
+            | EOFError()
+            | ssl.SSLEOFError()
+            | ssl.SSLZeroReturnError()
+            | http.client.IncompleteRead()
+        ):
+            said = CLOSED
+        case ssl.SSLCertVerificationError(verify_message=why):
+            said = f"its certificate is not accepted: {why}"
+        case ssl.SSLError(reason=str(code)):  # a constant of OpenSSL, such as TLSV1_ALERT_UNKNOWN_CA
+            said = code.lower().replace("_", " ")
+        case http.client.HTTPException() | zlib.error():
+            said = "it responds, but not with HTTP"
+        case json.JSONDecodeError() | UnicodeDecodeError() | RecursionError():
+            said = "its response cannot be read"
+        case TimeoutError():
+            said = "no answer in time"
+        case OSError(strerror=str(reason), filename=None):
+            said = reason
+        case _:
+            said = str(error) or "it failed without a reason"
+    return said
 
 
 _COMMAND = re.compile("`(?:mkdir|ssh)[^`]*`")

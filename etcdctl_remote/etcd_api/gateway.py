@@ -14,11 +14,11 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from ..errors import Problem
+from ..errors import CLOSED, Problem
 from ..remote.host import Host, Tunnel
 from ..values.secret import Login
 from .denial import DENIAL
-from .responses import CLOSED, DIAL_SECONDS, LIMIT, Incoming, begun, body_of
+from .responses import DIAL_SECONDS, LIMIT, Incoming, begun, body_of
 from .stream import stream_over
 
 ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, zlib.error, Problem)

@@ -19,11 +19,12 @@ import h2.connection
 import h2.events
 import h2.exceptions
 
+from ..errors import CLOSED
 from ..remote.host import Tunnel
 from ..values import untrusted
 from . import messages
 from .gateway import AUTHENTICATE, ROUNDS, Closing, Denied, Token, refusal
-from .responses import CLOSED, DIAL_SECONDS, LIMIT
+from .responses import DIAL_SECONDS, LIMIT
 from .stream import DEADLINE_FACTOR, stream_over
 
 LOGIN_SECONDS = 5.0

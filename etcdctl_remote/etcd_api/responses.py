@@ -13,8 +13,6 @@ DIAL_SECONDS = 3.0
 """Seconds for the connection, and again for the handshake; both stay within one host."""
 LIMIT = 8 << 20
 """Bytes of an answer that are read: the metrics of a large member are below one million."""
-CLOSED = "it closed the connection"
-"""The error when the other side closes without a response."""
 
 
 class Incoming(io.RawIOBase):

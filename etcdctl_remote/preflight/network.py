@@ -18,7 +18,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field, replace
 
 from ..desired.inventory.model import ClusterSpec
-from ..errors import Problem
+from ..errors import Problem, worded
 from ..observed.certificates.tls import Contexts, call, contexts
 from ..pki.generation import Generation
 from ..pki.profiles import Address
@@ -218,7 +218,7 @@ def _try(conn: Connection, host: Host, listener: str, role: Contexts) -> Trial:
             tunnel,
         )
     except (OSError, EOFError) as error:
-        return Trial(conn, "broken", str(error) or "the connection was closed", tunnel)
+        return Trial(conn, "broken", worded(error), tunnel)
     return Trial(conn, "tls", "", tunnel)
 
 

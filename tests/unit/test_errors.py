@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import http.client
 import itertools
+import json
+import ssl
 
 import pytest
 from hypothesis import given, settings
@@ -170,3 +173,19 @@ def test_running_again_is_advised_once() -> None:
     late = {name: Refused("late", "run the task again", rerun=True) for name in ("n1", "n2")}
     assert gather(late, "restart").with_rerun("run the same again") == "run the task again"
     assert Failed("full", "free space").with_rerun("run the same again") == "free space; run the same again"
+
+
+@pytest.mark.parametrize(
+    ("error", "said"),
+    [
+        (http.client.RemoteDisconnected("Remote end closed connection"), "it closed the connection"),
+        (ssl.SSLEOFError(8, "EOF occurred (_ssl.c:992)"), "it closed the connection"),
+        (http.client.BadStatusLine("SSH-2.0"), "it responds, but not with HTTP"),
+        (json.JSONDecodeError("Expecting value", "", 0), "its response cannot be read"),
+        (TimeoutError(), "no answer in time"),
+        (OSError(113, "No route to host"), "No route to host"),
+        (ConnectionError("etcdserver: no leader"), "etcdserver: no leader"),
+    ],
+)
+def test_a_failed_request_is_worded_by_its_class(error, said):
+    assert errors.in_full("n1", error) == said

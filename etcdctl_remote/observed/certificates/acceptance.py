@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Literal
 
+from ...errors import worded
 from ...etcd_api.responses import DIAL_SECONDS
 from ...etcd_api.stream import Stream
 from ...pki.authority import Credential
@@ -41,7 +42,7 @@ def probe(host: Host, address: str, port: int, own: Credential, protocol: Protoc
     try:
         tunnel = reached(host, address, port)
     except OSError as failure:
-        return Acceptance(None, f"cannot connect: {failure.strerror or failure}")
+        return Acceptance(None, f"cannot connect: {worded(failure)}")
     try:
         stream = Stream(tunnel, offering(own, protocol), address, DIAL_SECONDS)
         return _received(stream, protocol)
@@ -61,11 +62,9 @@ def _received(stream: Stream, protocol: Protocol) -> Acceptance:
         return Acceptance(None, "it did not respond in time")
     except ssl.SSLError as failure:
         alert = "ALERT" in (failure.reason or "")
-        return Acceptance(
-            False if alert or shown else None, (failure.reason or str(failure)).lower().replace("_", " ")
-        )
+        return Acceptance(False if alert or shown else None, worded(failure))
     except (OSError, EOFError) as failure:
-        return Acceptance(False if shown else None, str(failure) or "the connection was closed")
+        return Acceptance(False if shown else None, worded(failure))
     if not text:
         return Acceptance(False, "the connection was closed without a response")
     if text.startswith(b"HTTP/1.") or (protocol == "h2" and text[3:4] == b"\x04"):

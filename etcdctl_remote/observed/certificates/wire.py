@@ -15,7 +15,8 @@ from contextlib import suppress
 from urllib.parse import urlsplit
 
 from ...desired.inventory.model import ClusterSpec
-from ...etcd_api.responses import CLOSED, DIAL_SECONDS, body_of
+from ...errors import worded
+from ...etcd_api.responses import DIAL_SECONDS, body_of
 from ...etcd_api.stream import AnyStream, stream_over
 from ...local.background import started
 from ...pki.authority import Credential
@@ -91,7 +92,7 @@ def shown(
             error=f"{host.name} cannot connect to {address} port {port}: timed out; check its firewall"
         ), ""
     except OSError as failure:
-        return Served(error=str(failure.strerror or failure) or type(failure).__name__), ""
+        return Served(error=worded(failure)), ""
     try:
         stream = stream_over(tunnel, None if plain else offering(own), address, seconds)
         stream.handshake()
@@ -99,16 +100,11 @@ def shown(
         stream.begin()
         _ask(stream, path)
         text = body_of(stream)
-    except ssl.SSLError as failure:
-        error = (failure.reason or str(failure)).lower().replace("_", " ")
-    except http.client.RemoteDisconnected:
-        error, closed = CLOSED, True
-    except (http.client.HTTPException, zlib.error):
-        error = "it responds, but not with HTTP"
     except TimeoutError:
         error = f"no response in {seconds:g} s"
-    except (OSError, EOFError) as failure:
-        error, closed = str(failure) or CLOSED, not str(failure)
+    except (OSError, EOFError, http.client.HTTPException, zlib.error) as failure:
+        error = worded(failure)
+        closed = isinstance(failure, http.client.RemoteDisconnected) or not str(failure)
     finally:
         with suppress(OSError, EOFError):
             tunnel.close()

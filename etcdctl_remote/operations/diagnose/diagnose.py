@@ -76,7 +76,7 @@ def diagnose(session: Session, since: int) -> Findings:
         try:
             return asked.result(max(0.0, end - time.monotonic()))
         except answers.ERRORS as error:
-            gaps.append(f"{what}: {in_full(what.partition(':')[0], error) or 'no answer in time'}")
+            gaps.append(f"{what}: {in_full(what.partition(':')[0], error)}")
             return otherwise
 
     observing: Future[ClusterState | None] = started(

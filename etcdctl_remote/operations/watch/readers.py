@@ -87,7 +87,7 @@ class NodeReader:
                 except ConnectionRefusedError:
                     self._failed(NOT_LISTENING, down=True)
                 except answers.ERRORS as error:
-                    self._failed(in_full(self._name, error) or "no answer")
+                    self._failed(in_full(self._name, error))
                 with suppress(OSError, EOFError):
                     tunnel.close()
             self._stop.wait(PERIOD / 2)
