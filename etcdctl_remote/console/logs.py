@@ -6,10 +6,9 @@ import heapq
 import queue
 import re
 import time
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass
-from datetime import UTC, datetime
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
 
 from ..local.background import start_thread
 from ..observed.log_entry import LogEntry
@@ -21,8 +20,12 @@ from .style import Paint, node_colours, plain
 
 WINDOW = 0.3
 """Seconds for which followed entries are collected before they are sorted; longer would feel like lag."""
-REPEATS = 99
-"""After so many, a message is shown again: with `--follow`, no other line may come to end its count."""
+TICK = 16
+"""Windows after which `--follow` writes the repeats that it has counted: about five seconds."""
+REMEMBERED, MINUTES = 100, 10
+"""A message is shown in full again after so many other messages, or so many minutes."""
+_VARYING = re.compile(r"\b[0-9.]+(?=[µnm]?s\b)|(remote-addr=\S+:)\d+")
+"""What may differ between repeats: durations, and the port that a client calls from."""
 FIELDS, LONG = 3, 80
 _ID = re.compile(r"\b[0-9a-f]{12,16}\b")
 _LEVELS = {"debug": "dim", "info": "", "warn": "yellow"}
@@ -68,16 +71,17 @@ def follow(
     streams: Mapping[str, Iterable[LogLine]],
     warn: Callable[[str], None],
     sleep: Callable[[float], None] = time.sleep,
+    tick: Callable[[], None] = lambda: None,
 ) -> Iterator[LogLine]:
     """Merge followed journals until all have ended. `warn` is called for each one that fails.
 
     What arrives within one `WINDOW` comes out in time order. The readers are daemon threads: they end with
-    their streams, which their owner closes.
+    their streams, which their owner closes. `tick` is called every `TICK` windows, also when nothing arrives.
     """
     arrived: queue.Queue[_Item] = queue.Queue()
     for node, stream in streams.items():
         start_thread(f"logs-{node}", _read, node, stream, arrived)
-    running = len(streams)
+    running, windows = len(streams), 0
     while running:
         sleep(WINDOW)
         batch = [arrived.get() for _ in range(arrived.qsize())]
@@ -86,6 +90,9 @@ def follow(
         running -= len(ends)
         for why in filter(None, ends):
             warn(why)
+        windows += 1
+        if windows % TICK == 0:
+            tick()
 
 
 def _read(node: str, stream: Iterable[LogLine], arrived: queue.Queue[_Item]) -> None:
@@ -107,40 +114,80 @@ def show(output: Output, entries: Iterable[LogLine], nodes: tuple[str, ...]) -> 
         output.emit(entry.text(paint, colours.get(entry.node, ""), wide))
 
 
-def show_readable(output: Output, entries: Iterable[LogLine], nodes: tuple[str, ...]) -> None:
-    """Write time, node, level, message and the fields that matter. A message that repeats on its node is counted."""
-    colours, paint, width = node_colours(nodes), output.paint, output.width or 80
-    wide, day = max(map(len, nodes), default=0), ""
-    last: dict[str, tuple[str, ...]] = {}
-    repeats = Counter[str]()
-    names: dict[str, str] = {}  # by member id, once a member has logged its own
+@dataclass
+class _Message:
+    """A message that was shown in full, and the node of each repeat that has not been reported yet."""
 
-    def write(when: str, node: str, rest: str) -> None:
-        line = f"{paint(when, 'dim')} {paint(node.ljust(wide), colours.get(node, ''))} {rest}"
-        output.emit("\n".join(wrapped(line, width, len(when) + wide + 8)))
+    text: str
+    style: str
+    shown: datetime
+    last: datetime
+    repeats: list[str] = field(default_factory=list)
 
-    def count_repeats(node: str) -> None:
-        if count := repeats.pop(node, 0):
-            write(" " * 12, node, paint(f"      {counted(count, 'more time')}: {last[node][1]}", "dim"))
 
-    for line in entries:
+class ReadableLog:
+    """Writes time, node, level, message and the fields that matter. Repeats on any node are counted."""
+
+    def __init__(self, output: Output, nodes: tuple[str, ...]) -> None:
+        self._output, self._paint, self._colours = output, output.paint, node_colours(nodes)
+        self._wide, self._day = max(map(len, nodes), default=0), ""
+        self._recent: dict[tuple[str, ...], _Message] = {}
+        self._names: dict[str, str] = {}  # by member id, once a member has logged its own
+
+    def show(self, lines: Iterable[LogLine]) -> None:
+        """Write a new message at once. Counts come before it, so that the log stays in time order."""
+        try:
+            for line in lines:
+                self._add(line)
+        finally:
+            self.write_counts()
+
+    def write_counts(self) -> None:
+        """Write one line for each message that was repeated, with the time of its last repeat."""
+        for each in sorted((one for one in self._recent.values() if one.repeats), key=lambda one: one.last):
+            said = f"{counted(len(each.repeats), 'more time')}: {each.text} (see {_time(each.shown)})"
+            self._write(
+                each.last, " ".join(sorted(set(each.repeats))), self._paint(said, each.style or "dim")
+            )
+            each.repeats.clear()
+
+    def _add(self, line: LogLine) -> None:
         entry, when = LogEntry.read(line.message), datetime.fromtimestamp(line.at / 1e6, UTC)
-        names.setdefault(str(entry.fields.get("local-member-id")), line.node)
+        self._names.setdefault(str(entry.fields.get("local-member-id")), line.node)
+        known = self._recent.get(key := _identity(entry))
+        if known and when - known.shown < timedelta(minutes=MINUTES):
+            known.repeats.append(line.node)
+            known.last = when
+            return
+        self.write_counts()
         text, fields = (
-            _ID.sub(lambda id: names.get(id[0], id[0]), each) for each in (entry.text, _fields(entry))
+            _ID.sub(lambda id: self._names.get(id[0], id[0]), each)
+            for each in (one_line(entry.text), _fields(entry))
         )
-        same = (entry.level, one_line(text), re.sub(r"[0-9.]+(?=[µnm]?s\b)", "", fields))
-        if last.get(line.node) == same and repeats[line.node] < REPEATS:
-            repeats[line.node] += 1
-            continue
-        count_repeats(line.node)
-        if day != f"{when:%Y-%m-%d}":
-            output.emit(paint(f"{(day := f'{when:%Y-%m-%d}')}, UTC", "bold"))
-        last[line.node], style = same, _LEVELS.get(entry.level, "red")
-        said = paint(f"{one_line(entry.level)[:5]:<5} {same[1]}", style)
-        write(f"{when:%H:%M:%S.%f}"[:-3], line.node, f"{said}  {paint(fields, 'dim')}".rstrip())
-    for node in nodes:
-        count_repeats(node)
+        style = _LEVELS.get(entry.level, "red")
+        self._recent[key] = _Message(text, style, when, when)
+        if len(self._recent) > REMEMBERED:
+            del self._recent[next(iter(self._recent))]
+        said = self._paint(f"{one_line(entry.level)[:5]:<5} {text}", style)
+        self._write(when, line.node, f"{said}  {self._paint(fields, 'dim')}".rstrip())
+
+    def _write(self, when: datetime, node: str, rest: str) -> None:
+        if self._day != (day := f"{when:%Y-%m-%d}, UTC"):
+            self._day = day
+            self._output.emit(self._paint(day, "bold"))
+        name = self._paint(node.ljust(self._wide), self._colours.get(node, ""))
+        line = f"{self._paint(_time(when), 'dim')} {name} {rest}"
+        self._output.emit("\n".join(wrapped(line, self._output.width or 80, self._wide + 20)))
+
+
+def _time(when: datetime) -> str:
+    return f"{when:%H:%M:%S.%f}"[:-3]
+
+
+def _identity(entry: LogEntry) -> tuple[str, ...]:
+    """What repeats have in common. Fields count in full, although the screen shortens them."""
+    fields = (f"{name}={value}" for name, value in entry.fields.items() if name not in _NOISE)
+    return entry.level, entry.text, *(_VARYING.sub(r"\1", each) for each in fields)
 
 
 def _fields(entry: LogEntry) -> str:

@@ -160,7 +160,8 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
 @command
 @helps(
     node="show only this node (default: all nodes)",
-    lines="how many of the last lines to show from each node (default: 100; with --since, 20000)",
+    lines="how many of the last lines to show from each node (default: 10 on a terminal; "
+    "100 in a pipe, as JSON, or with --level or --raw; 20000 with --since)",
     level="show only this level and above: debug, info, warn or error",
     since="show only this last span, such as 30m or 2d",
     raw="on a terminal, show the lines as etcd wrote them",
@@ -193,7 +194,10 @@ def logs(
     if level not in ("", *LEVELS):
         raise UsageError(f"--level {level}: unknown level", f"choose from {', '.join(LEVELS)}")
     seconds = int(parse_duration(since, "--since").total_seconds()) if since else 0
-    out, wanted = screen(output), LogFilter(lines or (SEARCHED if since else 100), follow, level, seconds)
+    out = screen(output)
+    readable = output == "text" and bool(out.width) and not raw
+    short = readable and not (lines or since or level)
+    wanted = LogFilter(10 if short else lines or (SEARCHED if since else 100), follow, level, seconds)
     with session(
         inventory_path(inventory), looking("logs", store=StoreUse.UNCHECKED), ui=user_interface(out)
     ) as opened:
@@ -209,8 +213,17 @@ def logs(
         if output == "json":
             out.result("", view.document(view.merge(found.values())))
         else:
-            entries = view.follow(found, out.warn) if follow else view.merge(found.values())
-            (view.show if raw or not out.width else view.show_readable)(out, entries, tuple(found))
+            log = view.ReadableLog(out, tuple(found))
+            entries = (
+                view.follow(found, out.warn, tick=log.write_counts) if follow else view.merge(found.values())
+            )
+            if readable:
+                log.show(entries)
+            else:
+                view.show(out, entries, tuple(found))
+    if short and not follow:
+        out.note("These are the last 10 lines of each node.", "dim")
+        out.note("For more, add --lines 100, --since 1h or --level warn.", "dim")
     if lost:
         raise Exit(code=3)
 

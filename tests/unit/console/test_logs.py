@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import queue
 import threading
 import time
@@ -9,7 +10,9 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 
-from etcdctl_remote.console.logs import WINDOW, LogLine, follow, merge, show
+import pytest
+
+from etcdctl_remote.console.logs import TICK, WINDOW, LogLine, ReadableLog, follow, merge, show
 from tests.unit.console.streams import files, terminals
 from tests.waiting import PATIENCE
 
@@ -127,3 +130,55 @@ def test_each_node_has_its_colour() -> None:
         "1970-01-01T00:00:00.000000Z \x1b[36mn1\x1b[0m | n1@0\n"
         "1970-01-01T00:00:00.000000Z \x1b[33mn2\x1b[0m | n2@0\n"
     )
+
+
+def warning(second, node, text, **fields):
+    return LogLine(second * 10**6, node, json.dumps({"level": "warn", "msg": text, **fields}))
+
+
+def readable(*lines):
+    output, out, _ = terminals(environ={"NO_COLOR": "1"})
+    ReadableLog(output, ("n1", "n2")).show(lines)
+    return out.getvalue().splitlines()[1:]
+
+
+def test_alternating_repeats_are_counted_and_the_last_event_stays_last():
+    lines = (warning(at, f"n{1 + at // 2 % 2}", ("lost", "back")[at % 2]) for at in range(7))
+    assert readable(*lines, warning(3600, "n1", "lost")) == [
+        "00:00:00.000 n1 warn  lost",
+        "00:00:01.000 n1 warn  back",
+        "00:00:05.000 n1 n2 2 more times: back (see 00:00:01.000)",
+        "00:00:06.000 n1 n2 3 more times: lost (see 00:00:00.000)",
+        "01:00:00.000 n1 warn  lost",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("name", "values", "repeat"),
+    [
+        ("error", ("no user k8s", "no user k3s"), False),
+        ("error", ("dial 10.0.0.1:2379", "dial 10.0.0.1:2380"), False),
+        ("path", ("x" * 99 + "a", "x" * 99 + "b"), False),
+        ("remote-addr", ("10.0.0.1:40001", "10.0.0.2:40001"), False),
+        ("remote-addr", ("10.0.0.1:40001", "10.0.0.1:40002"), True),
+    ],
+)
+def test_a_distinct_error_is_no_repeat(name, values, repeat):
+    shown = readable(*(warning(0, "n1", "failed", **{name: value}) for value in values))
+    assert ("more time" in shown[-1]) == repeat
+
+
+def test_following_reports_a_repeat_although_no_line_comes_after_it():
+    output, out, _ = terminals(environ={"NO_COLOR": "1"})
+    log, link, screens = ReadableLog(output, ("n1", "n2")), Link(), []
+
+    def meanwhile(seconds):
+        screens.append(out.getvalue())
+        if len(screens) <= 2:
+            link.send(warning(0, f"n{len(screens)}", "disk full"))
+        if len(screens) == TICK + 1:
+            link.close()
+
+    log.show(follow({"all": link}, nobody, meanwhile, log.write_counts))
+    assert "n1 warn  disk full" in screens[1]
+    assert "n2 1 more time: disk full" in screens[TICK]
