@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from ..observed.wal_size import SHRINK
 from ..operations.diagnose.usage import Share, Usage
+from ..operations.rollout.canary import PREFIX
 from ..values import untrusted
 from ..values.quantities import size
 from .style import Paint
@@ -37,7 +38,9 @@ class UsageView:
             _keys("MOST REWRITTEN", found.rewritten),
         )
         return "\n\n".join(
-            filter(None, (*(table.text(paint, width) for table in tables if table.rows), advice))
+            filter(
+                None, (*(table.text(paint, width) for table in tables if table.rows), _canary(found), advice)
+            )
         )
 
     @property
@@ -54,6 +57,18 @@ def _parts(found: Usage) -> Iterator[tuple[Cell | str, ...]]:
         "etcd's own": found.other,
     }
     return ((name, size(count), _bar(count, 0, found.size)) for name, count in parts.items())
+
+
+def _canary(found: Usage) -> str:
+    """Explain our own keys if a table shows them. They are most of a new database."""
+    shown = (found.tree, *found.tree.below, *found.largest, *found.rewritten)
+    ours = PREFIX.removesuffix("canary/").encode()
+    if not any(share.size and share.name.startswith(ours) for share in shown):
+        return ""
+    return (
+        f"{PREFIX} holds the test keys that this program writes during a change, to measure what applications "
+        "see. They are deleted afterwards, and count as history until the next compaction."
+    )
 
 
 def _advice(found: Usage) -> Iterator[str]:

@@ -17,7 +17,7 @@ from ..operations.watch.timeline import STEP, STEPS, MemberNow
 from ..operations.watch.watch import Watch
 from ..values.quantities import age, size
 from .clean import one_line
-from .lines import clipped
+from .lines import clipped, wrapped
 from .output import Output
 from .reports import STATE_COLOURS
 from .style import Paint, plain
@@ -30,7 +30,7 @@ FEWEST = 5
 BARS = "▁▂▃▄▅▆▇█"
 SLOW_FSYNC = 0.01
 """Seconds; etcd asks for less."""
-_ENTER, _LEAVE = "\x1b[?1049h\x1b[?25l", "\x1b[?25h\x1b[?1049l"
+_ENTER, _LEAVE = "\x1b[?1049h\x1b[?25l", "\x1b[0m\x1b[?25h\x1b[?1049l"
 """The terminal's second screen, without a cursor."""
 
 
@@ -44,7 +44,7 @@ def show(out: Output, watch: Watch) -> None:
                 watch.advance()
                 width, height = shutil.get_terminal_size()
                 lines = [clipped(line, width - 1) for line in frame(watch, out.paint, width)[:height]]
-                out.stdout.write("\x1b[H" + "\x1b[K\n".join(lines) + "\x1b[J")
+                out.stdout.write("\x1b[0m\x1b[H" + "\x1b[K\n".join(lines) + "\x1b[J")
                 out.stdout.flush()
                 if _key(FRAME) in (b"q", b"Q"):
                     return
@@ -65,20 +65,22 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
     advice = "" if now.state == "healthy" else "; `status` says what helps"
     spare = width - 1 - max(map(len, _table(now.members, FEWEST).text(plain).splitlines()), default=0)
     points = min(STEPS, FEWEST + max(0, spare // 2))
+    table = _table(now.members, points).text(paint, width - 1)
+    legend = f"TREND draws the column to its left over the last {points * STEP} s; a dot is no reading."
+    events = reversed(watch.timeline.events)
     lines = [
         paint(f"{watch.cluster} {state}{alarms}", STATE_COLOURS[now.state]) + advice,
         _facts(watch, paint),
         "",
-        *_table(now.members, points).text(paint).splitlines(),
+        *table.splitlines(),
         *(paint(f"{each.name}: {one_line(each.error)}", "red") for each in now.members if each.error),
         "",
-        paint(f"FSYNC and RTT are p99. q quits. Events until {datetime.now().astimezone():%H:%M:%S}:", "dim"),
-    ]
-    events = reversed(watch.timeline.events)
-    return [
-        *lines,
+        *([paint(legend, "dim")] if "TREND" in table else []),
+        paint("FSYNC (a write to disk) and RTT (a round trip to a peer) are 99th percentiles.", "dim"),
+        paint(f"q quits. Events until {datetime.now().astimezone():%H:%M:%S}:", "dim"),
         *(f"{paint(f'{at.astimezone():%H:%M:%S}', 'dim')}  {one_line(text)}" for at, text in events),
     ]
+    return [part for line in lines for part in wrapped(line, width - 1, 2)]
 
 
 def _facts(watch: Watch, paint: Paint) -> str:
@@ -97,9 +99,8 @@ def _facts(watch: Watch, paint: Paint) -> str:
 
 
 def _table(members: Sequence[MemberNow], points: int) -> Table:
-    span = f"{points * STEP // 60} min" if points * STEP >= 120 else f"{points * STEP} s"
-    headings = ("NODE", "ROLE", ">LAG", ">WRITES/S", span, ">FSYNC", span, ">RTT", ">DB SIZE", ">QUOTA")
-    return Table(headings, tuple(_row(each, points) for each in members))
+    headings = ("NODE", "ROLE", ">LAG", ">WRITES/S", "TREND", ">FSYNC", "TREND", ">RTT", ">DB SIZE", ">QUOTA")
+    return Table(headings, tuple(_row(each, points) for each in members), optional=("TREND",))
 
 
 def _row(member: MemberNow, points: int) -> tuple[Cell | str, ...]:

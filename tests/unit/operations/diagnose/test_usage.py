@@ -35,3 +35,9 @@ def test_a_hostile_name_is_shown_as_text():
     shown = UsageView("db", Usage(10, 10, 0, 0, 1, grown({name: 10}), (key,), ())).text(plain)
     assert r"/\x1b]0;title\x07\x20\x60destroy\x60\xe2\x80\xae/é\xff" in shown
     assert untrusted.typed_key(untrusted.key(name + b"\\x41")) == name + b"\\x41"
+
+
+def test_the_canary_is_explained_only_where_it_shows():
+    for name, explained in ((b"/etcdctl-remote/canary/a/1", True), (b"/app/canary/1", False)):
+        shown = UsageView("db", Usage(10, 10, 0, 0, 1, grown({name: 10}, depth=1), (), ())).text(plain)
+        assert ("test keys" in shown) == explained

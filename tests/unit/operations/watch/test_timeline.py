@@ -97,3 +97,12 @@ def test_the_screen_fits_and_shows_a_members_text_without_its_escapes(width):
 
 def test_a_graph_starts_at_zero_and_keeps_noise_low():
     assert (graph([0, None, 5, 10], 5, 1), graph([0.001, 0.002], 2, 0.01)) == ("·▁·▅█", "▂▂")
+
+
+def test_a_long_error_is_shown_whole_and_the_graphs_are_explained():
+    watch = Watch("demo", {})
+    advance(watch.timeline, 0, up(1), up(2), MemberReading(0, error="word " * 30 + "end"))
+    lines = frame(watch, ansi, 80)
+    assert max(map(visible, lines)) < 80
+    assert "word end" in "".join(lines)
+    assert "TREND draws the column to its left" in "".join(lines)
