@@ -78,7 +78,9 @@ def _following(before: Sequence[str], last: str) -> Iterable[str]:
         chosen = [value for name, value in pairwise(before) if name in ("-i", "--inventory")]
         return _values(task, flag.names[0].strip("_").replace("_", "-"), chosen[-1] if chosen else "", last)
     if not last.startswith("-") and task in ("help", "completion", "overview"):
-        return {"help": [*topics(), *contexts], "completion": list(SHELLS), "overview": [FILES]}[task]
+        return {"help": ["topics", *topics(), *contexts], "completion": list(SHELLS), "overview": [FILES]}[
+            task
+        ]
     return sorted(name for name in context.flag_names() if name.startswith("--"))
 
 

@@ -1,4 +1,4 @@
-"""The help: all tasks on one screen, one task with its flags, or a page of the manual."""
+"""The help: all tasks by subject, one task with its flags, or a page of the manual."""
 
 from __future__ import annotations
 
@@ -50,16 +50,29 @@ VALUES = {
 }
 """What a flag's value is called in the help, unless that is the flag's own name."""
 
+FIRST_STEPS = """
+To create your first cluster:
+  `{program} init --cluster demo --node n1=10.0.0.11`
+  `{program} check`
+  `{program} deploy`
+
+To learn more:
+  `{program} help first-cluster`    walks through these commands
+  `{program} help troubleshooting`  helps when something is wrong
+  `{program} help TASK`             shows the flags of a task
+  `{program} help topics`           lists the pages of the manual"""
+
 
 def print_tasks(program: str) -> None:
-    """Print all tasks by subject, on 24 lines of 80 columns."""
-    print(f"Usage: {program} TASK [FLAGS]\n")
+    """Print what each task does. The first steps come last, where they stay on the screen."""
+    from . import namespace
+
+    print(f"Usage: {program} TASK [FLAGS]")
     for title, names in GROUPS.items():
-        print(_filled(f"{title:<14}", " ".join(names), 80))
-    print(f"\n{program} --list      says what each task does")
-    print(f"{program} help TASK   shows its flags")
-    print(f"{program} help TOPIC  shows the manual; start with `help troubleshooting`")
-    print(_filled("Topics: ", " ".join(topics()), 80))
+        print(f"\n{title}:")
+        for name in names:
+            print(_filled(f"  {name:<17}", str(inspect.getdoc(namespace[name])).splitlines()[0], 80))
+    print(FIRST_STEPS.format(program=program))
 
 
 def print_task(program: str, name: str) -> None:
@@ -78,6 +91,8 @@ def _spelled(flag: Argument) -> str:
     long, *short = (name.strip("_").replace("_", "-") for name in flag.names)
     if flag.kind is bool:
         value, long = "", f"no-{long}" if flag.default is True else long
+    elif pair := re.search(r"\bas (NAME=)(?:\[USER@\])?([A-Z]+)", flag.help or ""):
+        value = f" {pair[1]}{pair[2]}"
     else:
         known: Iterator[str] = (
             word for word, names in VALUES.items() if long.replace("-", "_") in names.split()
@@ -105,8 +120,52 @@ def topics() -> dict[str, Path]:
     return {path.stem: path for path in sorted((manual() / "docs").glob("*.md"))}
 
 
+def sections(page: str) -> Iterator[tuple[str, str]]:
+    """Yield each heading as a link names it, with its text up to the next heading of its rank."""
+    headings = [found for found in re.finditer(r"(?s:```.*?```)|^(#+) (.+)", page, re.M) if found[1]]
+    for number, found in enumerate(headings, 1):
+        end = next((later.start() for later in headings[number:] if len(later[1]) <= len(found[1])), None)
+        yield _anchor(found[2]), page[found.start() : end]
+
+
+def _anchor(heading: str) -> str:
+    return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-").lstrip("-")
+
+
+def look_up(words: list[str]) -> tuple[str, str] | None:
+    """Return a page's name and its text, or else the section with the shortest heading that has the words.
+
+    If the first word names a page, only that page is searched.
+    """
+    pages = {name: path.read_text("utf-8") for name, path in topics().items()}
+    if (wanted := _anchor(" ".join(words))) in pages:
+        return wanted, pages[wanted]
+    if words[0] in pages:
+        pages, wanted = {words[0]: pages[words[0]]}, _anchor(" ".join(words[1:]))
+    found = [
+        (name, anchor, text)
+        for name, page in pages.items()
+        for anchor, text in sections(page)
+        if wanted and f"-{wanted}-" in f"-{anchor}-"
+    ]
+    if not found:
+        return None
+    # The architecture is for contributors, so it comes last.
+    (name, _, text), *others = sorted(found, key=lambda each: (each[0] == "architecture", len(each[1])))
+    places = (f"{page} {anchor}" for page, anchor, _ in others)
+    more = "".join(f"- `help {place}`\n" for place in places)
+    return name, f"{text.rstrip()}\n\nSee also:\n\n- `help {name}`, the whole page\n{more}"
+
+
+def print_topics() -> None:
+    """Print the name and the title of each page."""
+    for name, path in topics().items():
+        print(_filled(f"{name:<16} ", path.read_text("utf-8").partition("\n")[0].lstrip("# "), 80))
+    print("\nName a page, as in `help backups`, or a word of a heading, as in `help auth`.")
+
+
 @command
-@helps(topic="a task, or a page of the manual; write it after `help`")
+@helps(topic="a task, a page or heading of the manual, or `topics`; write it after `help`")
 def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help backup list` has two words)
     """Show a task's flags, or a page of the manual.
 
@@ -119,14 +178,18 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
     program = "etcdctl-remote" if Path(sys.argv[0]).stem not in ("invoke", "inv", "__main__") else "invoke"
     if not name:
         print_tasks(program)
-    elif name in topics():
+    elif name == "topics":
+        print_topics()
+    elif name in namespace and name not in topics():
+        print_task(program, name)
+    elif found := look_up(topic):
         from ..console.manual import show
 
-        show(topics()[name].read_text("utf-8"))
-    elif name in namespace:
-        print_task(program, name)
+        page, text = found
+        show(text, page)
     else:
         meant = nearest(name, [*topics(), *namespace.task_names])
         raise UsageError(
-            f"there is no task or topic {name}", f"did you mean `help {meant}`?" if meant else "see `help`"
+            f"there is no task or topic {name}",
+            f"did you mean `help {meant}`?" if meant else "see `help` and `help topics`",
         )

@@ -1,4 +1,4 @@
-"""The help: one screen of tasks, one task, or a page of the manual."""
+"""The help: all tasks, one task, or a page of the manual."""
 
 from __future__ import annotations
 
@@ -6,8 +6,10 @@ import re
 
 import pytest
 
+from etcdctl_remote.console.manual import rendered
+from etcdctl_remote.console.style import plain
 from etcdctl_remote.tasks import namespace
-from etcdctl_remote.tasks.help import GROUPS
+from etcdctl_remote.tasks.help import GROUPS, look_up, sections, topics
 from tests.unit.program import CHECKOUT, PROGRAM, run
 
 
@@ -19,11 +21,13 @@ def test_every_task_is_in_one_group():
 @pytest.mark.parametrize(
     ("program", "words"), [(PROGRAM, ["--help"]), (PROGRAM, []), (CHECKOUT, ["help"]), (CHECKOUT, [])]
 )
-def test_the_help_has_every_task_and_fits_one_screen(program, words, tmp_path):
+def test_the_help_explains_every_task_and_ends_with_the_first_steps(program, words, tmp_path):
     done = run(*words, folder=tmp_path, program=program)
     lines = done.stdout.splitlines()
     assert (done.returncode, set(namespace.task_names) - set(done.stdout.split())) == (0, set())
-    assert (len(lines) < 24, max(map(len, lines)) <= 80) == (True, True)
+    assert max(map(len, lines)) <= 80
+    assert all(namespace[name].__doc__.splitlines()[0] in done.stdout for name in namespace.task_names)
+    assert "init --cluster demo" in "".join(lines[-23:])
 
 
 def test_help_shows_a_task_or_a_page(tmp_path):
@@ -48,3 +52,45 @@ def test_a_repeatable_flag_shows_that_it_takes_a_value(tmp_path):
 def test_a_checkout_still_lists_one_family(tmp_path):
     shown = run("--list", "lab", folder=tmp_path, program=CHECKOUT).stdout
     assert re.findall(r"^  \.(\w+)", shown, re.M) == ["down", "list", "up"]
+
+
+def test_init_shows_the_form_of_a_node_and_writes_lines_that_fit(tmp_path):
+    assert "--node NAME=ADDRESS" in run("init", "--help", folder=tmp_path).stdout
+    run("init", "--cluster", "demo", "--node", "n1=10.0.0.11", folder=tmp_path)
+    assert max(map(len, (tmp_path / "inventory.yaml").read_text().splitlines())) <= 80
+
+
+def test_help_lists_the_pages_and_finds_a_heading(tmp_path):
+    assert set(topics()) <= set(run("help", "topics", folder=tmp_path).stdout.split())
+    assert "`help clients`, the whole page" in run("help", "auth", folder=tmp_path).stdout
+
+
+@pytest.mark.parametrize("name", ["first-cluster", "Patroni", "kubernetes", "production", "glossary"])
+def test_a_page_wins_over_a_heading(name):
+    assert look_up([name]) == (name.lower(), topics()[name.lower()].read_text())
+
+
+def test_a_section_has_its_subsections_and_a_comment_in_code_is_no_heading():
+    first = "## A b\n```\n# no\n```\n### C\n"
+    assert dict(sections(f"{first}## D\n")) == {"a-b": first, "c": "### C\n", "d": "## D\n"}
+
+
+@pytest.mark.parametrize("name", topics())
+def test_a_page_fits_keeps_its_commands_whole_and_has_links_that_help_finds(name):
+    page = topics()[name].read_text()
+    shown = rendered(page, name, plain, 80)
+    parts = re.split(r"(?m)^ *```.*\n", page)
+    code = {line.strip() for block in parts[1::2] for line in block.splitlines()}
+    lines = {line.lstrip(): len(line) for line in shown.splitlines()}
+    assert code <= set(lines)
+    for span in re.findall(r"`[^`]+`", "".join(parts[::2])):
+        assert re.sub(r"\n *", " ", span).replace(r"\|", "|") in shown
+    long = [line for line, wide in lines.items() if wide > 80 and line not in code]
+    assert [line for line in long if " " in re.sub(r"^- |`[^`]+`", "", line)] == []
+    assert [link for link in re.findall(r"\(`help ([^`]+)`\)", shown) if not look_up(link.split())] == []
+
+
+def test_a_wide_table_becomes_a_list_with_its_headings():
+    table = "| key | use |\n|---|---|\n| `a\\|b` | see [auth](clients.md#auth) |"
+    assert rendered(table, "x", plain, 80).splitlines()[2] == "`a|b`  see auth (`help clients auth`)"
+    assert rendered(table, "x", plain, 30) == "key: `a|b`\n  - use: see auth\n    (`help clients auth`)"

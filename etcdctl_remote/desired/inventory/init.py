@@ -16,21 +16,22 @@ from ..etcd.owned import OWNED
 from . import schema, words
 
 TEXT = """\
-# An etcd cluster of {count} {member}. `check` tests the hosts, and `deploy` creates the cluster.
-# For all keys, see the page "Inventory" in the manual of etcdctl-remote.
+# An etcd cluster of {count} {member}.
+# `check` tests the hosts, and `deploy` creates the cluster.
+# For all keys, run `etcdctl-remote help inventory`.
 cluster: {cluster}
 version: "{version}"
 {ssh}
 nodes:
 {nodes}
 
-# settings:                         # etcd flags, checked before any host is changed
+# settings:    # etcd flags, checked before any host is changed
 #   quota-backend-bytes: 8GiB
-# release:                          # without internet access, use a release archive on this computer
+# release:     # without internet access, use an archive on this computer
 #   archive: releases/etcd-v{{version}}-linux-{{arch}}.tar.gz
 """
 NO_USER = """\
-# ssh:                              # anything not set here comes from your OpenSSH configuration
+# ssh:         # anything not set here comes from your OpenSSH configuration
 #   user: ops
 """
 EXAMPLE = (
