@@ -38,6 +38,7 @@ def survey_table(found: FoundCluster, *, written: bool) -> Table:
         rows,
         before=(Cell(head, "bold"),),
         after=(*(Cell(note, "yellow") for note in found.notes), *map(Cell, last.splitlines())),
+        optional=("PROGRAM", "HOST"),
     )
 
 

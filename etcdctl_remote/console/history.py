@@ -112,7 +112,8 @@ def runs_table(found: Iterable[Run], *, older: bool = False) -> Table:
     )
     headings = ("RUN", "WHEN", "USER", "TASK", "OUTCOME", ">STEPS")
     after = () if rows else (Cell("no runs yet", "dim"),)
-    return Table(headings, rows, after=(Cell(OLDER, "dim"),) if older else after)
+    optional = (">STEPS", "WHEN")  # a run's id begins with its time
+    return Table(headings, rows, after=(Cell(OLDER, "dim"),) if older else after, optional=optional)
 
 
 def runs_document(found: Iterable[Run]) -> dict[str, object]:

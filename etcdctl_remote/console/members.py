@@ -24,7 +24,8 @@ def members_table(found: Members) -> Table:
     if not found.known:
         what = "this list may be out of date" if found.rows else "the member list is unknown"
         after.append(Cell(f"{what}: no member responds to a linearizable read; see `status`", "red"))
-    return Table(HEADINGS, tuple(_row(row) for row in found.rows), after=tuple(after))
+    repeated = ("NAME",) if all(row.name in ("", row.node) for row in found.rows) else ()
+    return Table(HEADINGS, tuple(_row(row) for row in found.rows), after=tuple(after), optional=repeated)
 
 
 def _row(row: MemberRow) -> tuple[Cell | str, ...]:

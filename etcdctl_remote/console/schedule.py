@@ -24,9 +24,8 @@ def schedule_table(found: ScheduleReport) -> Table:
     )
     lost = tuple(Cell(f"could not check {name}: {why}", "yellow") for name, why in found.unreachable.items())
     headings = ("NODE", ">BACKUPS", ">SIZE", "NEWEST", "NEXT", "LAST RUN")
-    return Table(
-        headings, rows, (before,) if before else (), (*lost, *_passed(found), *_old(found), _verdict(found))
-    )
+    after = (*lost, *_passed(found), *_old(found), _verdict(found))
+    return Table(headings, rows, (before,) if before else (), after, optional=("NEWEST", ">SIZE"))
 
 
 def _passed(found: ScheduleReport) -> Iterator[Cell]:
