@@ -1,0 +1,230 @@
+"""Every view that has rows, filled with the reports of a cluster that has run for a year."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from pathlib import Path
+
+from etcdctl_remote.backups.listing import Listing
+from etcdctl_remote.backups.manifest import Content
+from etcdctl_remote.backups.on_nodes import OnNode
+from etcdctl_remote.backups.retention import Decision
+from etcdctl_remote.console import (
+    adoption,
+    alarms,
+    backup_list,
+    backup_results,
+    certificates,
+    comparison,
+    diagnosis,
+    history,
+    members,
+    overview,
+    plans,
+    reports,
+    schedule,
+    usage,
+    verdicts,
+    versions,
+    watch,
+)
+from etcdctl_remote.console.style import plain
+from etcdctl_remote.desired.host.schedule import Schedule
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.observed.alarms import Alarm
+from etcdctl_remote.observed.certificates.verdicts import CertReport, Flaw, Row, Validity
+from etcdctl_remote.observed.findings import Finding, Grade
+from etcdctl_remote.observed.health import EndpointHealth, MemberView, StatusRow
+from etcdctl_remote.observed.member_state import Endpoint
+from etcdctl_remote.observed.report import HealthReport, Status
+from etcdctl_remote.operations.adoption.look import FoundCluster
+from etcdctl_remote.operations.backups.list import Listings, StoreListing
+from etcdctl_remote.operations.backups.schedule import ScheduleReport
+from etcdctl_remote.operations.backups.verify import Verification, Verified
+from etcdctl_remote.operations.compare.comparison import Comparison
+from etcdctl_remote.operations.diagnose.diagnose import Findings
+from etcdctl_remote.operations.diagnose.evidence import Evidence
+from etcdctl_remote.operations.diagnose.timeline import Moment
+from etcdctl_remote.operations.diagnose.usage import Share, Usage, tree
+from etcdctl_remote.operations.status.alarms import Alarms
+from etcdctl_remote.operations.status.gate import GateAnswer
+from etcdctl_remote.operations.status.members import MemberRow, Members
+from etcdctl_remote.operations.status.overview import Summary
+from etcdctl_remote.operations.status.versions import NodeVersion, Versions
+from etcdctl_remote.operations.watch.timeline import Counters, MemberReading
+from etcdctl_remote.operations.watch.watch import Watch
+from etcdctl_remote.pki.inspect import read_leaf
+from etcdctl_remote.pki.profiles import Kind
+from etcdctl_remote.plan.quorum_gate import Act, Verdict
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.node import RestartEtcd
+from etcdctl_remote.releases.newer_patches import Published
+from tests.unit.backups.manifests import NOW, manifest
+from tests.unit.observed.certificates.certificate_states import generation
+from tests.unit.operations.adoption.installations import installation
+
+WIDTH = 80
+ID, SIZE, REVISION = 0x81F4F76F13DBA16D, 345 << 20, 12_345_678
+VERSION, YEAR = Version(3, 6, 14), timedelta(days=365)
+
+
+class Sample:
+    """The names in all reports. Only the first node, `bad`, has a problem."""
+
+    def __init__(self, cluster, node, host, store, user):
+        self.cluster, self.store, self.user = cluster, store, user
+        self.hosts = {node.format(number): host.format(number) for number in (1, 2, 3)}
+        self.nodes = tuple(self.hosts)
+        self.bad, *self.good = self.nodes
+        self.error = (
+            f"cannot connect to {self.hosts[self.bad]}: Connection timed out; see `logs --node {self.bad}`"
+        )
+        nodes = tuple(NodeSpec(*each) for each in self.hosts.items())
+        self.spec = ClusterSpec(cluster, VERSION, nodes, Path(cluster, "inventory.yaml"))
+        content = Content(REVISION, 1, 123_456, 1)
+        self.backup = replace(manifest(cluster=cluster), size=SIZE, stored_size=SIZE, content=content)
+
+
+SHORT = Sample("prod", "n{}", "10.0.0.1{}", "/srv/backups/prod", "alice@laptop")
+LONG = Sample(
+    "payments-frankfurt-production",
+    "etcd-frankfurt-production-0{}",
+    "etcd-0{}.frankfurt.production.example.com",
+    "s3://example-infrastructure-backups-eu-central-1/etcd/payments-frankfurt-production",
+    "alexandra.richardson@bastion-frankfurt-01",
+)
+
+
+def screens(sample):
+    """Return, for the name of each screen, its text and the names that it must show."""
+    groups = (_status, _members, _checks, _certificates, _backups, _journal, _data, _changes)
+    found = {
+        name: (view.text(plain, WIDTH), names) for group in groups for name, view, names in group(sample)
+    }
+    return found | {"status --watch": (_watched(sample), sample.nodes)}
+
+
+def _status(sample):
+    rows = [StatusRow(sample.bad, ID, "unreachable", error=sample.error)]
+    rows += [
+        StatusRow(node, ID, "voter", "3.6.14", SIZE, SIZE, 12, REVISION, 0, (), 364) for node in sample.good
+    ]
+    status = Status(
+        sample.cluster, ID, "3.6.14", sample.good[0], 0, tuple(rows), (sample.error,), (sample.bad,)
+    )
+    yield "status", reports.status_table(status, terminal=True), sample.nodes
+    path = sample.spec.source
+    yield "overview, headings", overview.OverviewRow([path]), ["INVENTORY"]
+    yield "overview", overview.OverviewRow([path], Summary(path, status, _listings(sample))), [str(path)]
+    endpoint = EndpointHealth(sample.bad, f"https://{sample.hosts[sample.bad]}:2379", True, 9.5)
+    yield "health", reports.health_table(HealthReport(sample.cluster, (endpoint,))), []
+    nodes = (
+        NodeVersion(sample.bad, None, sample.error),
+        *(NodeVersion(node, VERSION) for node in sample.good),
+    )
+    found = Versions(sample.cluster, VERSION, nodes, (VERSION,), (), (), (), "2026-12-20")
+    yield "versions", versions.versions_table(found, Published("https://example.com")), sample.nodes
+
+
+def _watched(sample):
+    found, endpoint = Watch(sample.cluster, {}), Endpoint(ID, ID, "3.6.14", ID, 2, 9, 9, SIZE, SIZE, False, 1)
+    reading = MemberReading(0, endpoint, (), Counters(0, 1, 0, {}, {}, 2 << 30))
+    found.timeline.advance(dict.fromkeys(sample.nodes, reading), 0, NOW)
+    return "\n".join(watch.frame(found, plain, WIDTH))
+
+
+def _members(sample):
+    fix = f"it has lost its data: run `replace-node --name {sample.bad}`"
+    bad, *good = (
+        MemberRow("voter", ID, node, (f"https://{host}:2380",), node) for node, host in sample.hosts.items()
+    )
+    found = Members(sample.cluster, (replace(bad, role="unstarted", fix=fix), *good), True)
+    yield "members", members.members_table(replace(found, rows=(bad, *good))), sample.nodes
+    yield "members, with advice", members.members_table(found), sample.nodes
+    stranger = replace(bad, role="ghost", node=None)
+    yield (
+        "members, not in inventory",
+        members.members_table(replace(found, rows=(stranger, *good))),
+        sample.nodes,
+    )
+    alarm = Alarm("CORRUPT", ID, sample.bad, sample.bad, fix)
+    yield "alarms", alarms.alarms_table(Alarms(sample.cluster, (alarm,), True)), [sample.bad]
+    views = (MemberView(sample.bad, live=False, cut=frozenset(sample.good)), *map(MemberView, sample.good))
+    answer = GateAnswer(sample.cluster, Act.STOP, (sample.bad,), views, Verdict())
+    yield "safety check", verdicts.verdict_table(answer), sample.nodes
+
+
+def _checks(sample):
+    found = [Finding(node, "peer ports", Grade.FAIL, sample.error) for node in sample.nodes]
+    yield "check, list", reports.findings_table(found), sample.nodes
+    yield "check, grid", reports.findings_grid(found), ["peer ports"]
+
+
+def _certificates(sample):
+    leaf = read_leaf(generation().credential("n1", Kind.SERVER).certificate_pem)
+    ca = replace(leaf, subject=f"{sample.cluster} etcd peer CA 5a6b7c8d")
+    rows = [Row("-", "peer CA", "laptop", ca, 10 * YEAR, (), True)]
+    for node, host in sample.hosts.items():
+        flaws = (Flaw(Validity.WRONG_NAMES, f"it lacks {host}", "`deploy`"),) if node == sample.bad else ()
+        rows += [Row(node, "peer CA", "disk", ca, 10 * YEAR, (), True)]
+        rows += [Row(node, "server", place, leaf, YEAR, flaws) for place in ("laptop", "disk", "wire:2379")]
+    yield (
+        "certs",
+        certificates.CertificatesView(CertReport(sample.cluster, NOW, tuple(rows))),
+        [ca.subject, *sample.nodes],
+    )
+    yield "certs, not deployed", certificates.CertificatesView(CertReport(sample.cluster, NOW, ())), []
+
+
+def _listings(sample):
+    kept = Decision(sample.backup, ("hourly", "daily", "weekly", "monthly"))
+    going = Decision(manifest(NOW - YEAR, cluster=sample.cluster), ())
+    place = StoreListing(sample.store, Listing((kept.manifest, going.manifest)), (kept, going))
+    return Listings(sample.cluster, NOW + timedelta(minutes=45), YEAR, (place,))
+
+
+def _backups(sample):
+    backup, timer = sample.backup, Schedule(sample.nodes)
+    yield "backup.list", backup_list.BackupsView(_listings(sample)), [backup.name]
+    verified = Verification((Verified(backup, sample.store),))
+    yield "backup.verify", backup_results.verified(verified), [backup.name, sample.store]
+    kept = {
+        node: OnNode(node, timer, True, NOW, "success", f"saved {backup.name}", NOW, (backup,))
+        for node in sample.nodes
+    }
+    yield "schedule", schedule.schedule_table(ScheduleReport(sample.cluster, kept, {}, NOW, "")), sample.nodes
+
+
+def _journal(sample):
+    at = NOW.isoformat()
+    entry = {"event": "failed", "at": at, "host": sample.bad, "step": "restart etcd", "error": sample.error}
+    run = history.Run("20261220T101500-1f2e3d", at, sample.user, asked="rotate-certs --ca", entries=(entry,))
+    yield "audit", history.runs_table([run]), [run.id, sample.user]
+    yield "audit --run", history.run_table(run), [sample.bad]
+
+
+def _data(sample):
+    name = f"/service/{sample.cluster}/members/{sample.bad}"
+    key = Share(name.encode(), 123_456, SIZE, SIZE, 1_234_567, REVISION)
+    found = Usage(2 * SIZE, SIZE, SIZE, 0, REVISION, tree(b"", [key], 2), (key,), (key,))
+    yield "usage", usage.UsageView(sample.cluster, found, live=False), [name]
+    seen = dict.fromkeys(sample.good, f"hash abcdef01 at revision {REVISION}")
+    compared = Comparison(
+        sample.cluster, 3, None, (tuple(sample.good),), REVISION, seen, {sample.bad: sample.error}
+    )
+    yield "compare", comparison.table(compared), sample.nodes
+    moments = tuple(Moment(0, node, f"lost its connection to {sample.bad}") for node in sample.good)
+    yield (
+        "diagnose",
+        diagnosis.DiagnosisView(Findings(Evidence(sample.spec, (), 0, 86400), moments, (), (), ())),
+        sample.nodes,
+    )
+
+
+def _changes(sample):
+    installed = replace(installation(), program="/usr/local/bin/etcd", config_file="/etc/etcd/etcd.conf.yml")
+    found = FoundCluster(sample.spec, dict.fromkeys(sample.nodes, installed), (), "")
+    yield "adopt", adoption.survey_table(found, written=True), sample.nodes
+    stage = Stage("Restart all members", tuple(map(RestartEtcd, sample.nodes)))
+    yield "plan", plans.PlanView(Plan(f"restart {sample.cluster}", (stage,)), diffs=False), sample.nodes

@@ -1,0 +1,71 @@
+"""Every table fits a terminal of 80 columns."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import re
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote import console
+from etcdctl_remote.console.style import plain
+from etcdctl_remote.console.tables import Table
+from tests.unit.console.sample_screens import LONG, SHORT, WIDTH, screens
+
+BELOW = re.compile(r"  [a-z][a-z0-9/ ]*: ")
+"""A cell that was moved below its row. The terminal wraps it, like the prose around a table."""
+COMMON = ("status", "members", "certs", "backup.list", "audit", "usage", "versions", "schedule", "adopt")
+
+
+@pytest.fixture
+def made(monkeypatch):
+    """Each table that the test makes, with the file and line of its `Table(`."""
+    tables, construct = {}, Table.__init__
+
+    def noting(table, *args, **kwargs):
+        construct(table, *args, **kwargs)
+        caller = inspect.currentframe().f_back
+        tables[table] = f"{Path(caller.f_code.co_filename).name}:{caller.f_lineno}"
+
+    monkeypatch.setattr(Table, "__init__", noting)
+    return tables
+
+
+def without_prose(text, tables):
+    prose = {line.text for table in tables for line in (*table.before, *table.after)}
+    return [line for line in text.splitlines() if line not in prose]
+
+
+@pytest.mark.parametrize("sample", [SHORT, LONG], ids=["short names", "long names"])
+def test_no_row_is_wider_than_the_terminal(sample, made):
+    """Each table is also drawn alone, because `status --watch` would hide a wide row by breaking it."""
+    texts = [(screen, text) for screen, (text, _) in screens(sample).items()]
+    texts += [(place, table.text(plain, WIDTH)) for table, place in made.items()]
+    rows = [(where, line) for where, text in texts for line in without_prose(text, made)]
+    wide = [f"{where}: {line}" for where, line in rows if len(line) > WIDTH and not BELOW.match(line)]
+    assert not wide, "\n".join(wide)
+
+
+def test_long_names_are_shown_whole(made):
+    for screen, (text, names) in screens(LONG).items():
+        rows = "\n".join(without_prose(text, made))
+        assert [name for name in names if name not in rows] == [], screen
+
+
+@pytest.mark.parametrize("screen", COMMON)
+def test_short_names_move_no_cell_below_its_row(screen):
+    text, _ = screens(SHORT)[screen]
+    assert not any(map(BELOW.match, text.splitlines())), text
+
+
+def test_every_table_has_a_sample(made):
+    screens(LONG)
+    written = {
+        f"{path.name}:{node.lineno}"
+        for path in Path(console.__file__).parent.rglob("*.py")
+        for node in ast.walk(ast.parse(path.read_text()))
+        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("Table", "tables.Table")
+    }
+    assert written == set(made.values()), "draw each new table in sample_screens.py"
