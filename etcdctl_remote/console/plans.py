@@ -75,7 +75,8 @@ class PlanView:
         for (title, size, diff), where in names.items():
             what = f"{title}  {paint(size, 'dim')}".rstrip()
             if width and column > width // 3:  # long names get a line of their own
-                yield from (f"   {paint(where, 'cyan')}", *wrapped(f"     {what}", width, 5))
+                yield from wrapped(f"   {paint(where, 'cyan')}", width, 3)
+                yield from wrapped(f"     {what}", width, 5)
             else:
                 row = f"   {paint(where.ljust(column), 'cyan')}  {what}"
                 yield from wrapped(row, width, column + 5) if width else [row]

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
+from statistics import median_high
 
 from .clean import one_line
 from .lines import wrapped
@@ -56,10 +57,10 @@ class Table:
     def _arranged(self, columns: list[_Column], width: int | None) -> tuple[list[_Column], list[_Column]]:
         """Return the columns that stand side by side, and those that go below each row."""
         for heading in self.optional:
-            if not _fit(columns, width):
+            if not _fit(columns, columns[-1].width, width):
                 columns = [column for column in columns if column.heading != heading]
         beside = list(columns)
-        while len(beside) > 1 and not _fit(beside, width):
+        while len(beside) > 1 and not _fit(beside, beside[-1].usual_width, width):
             beside.remove(max(beside[1:], key=lambda column: column.width))
         return beside, [column for column in columns if column not in beside]
 
@@ -73,6 +74,12 @@ class _Column:
     @cached_property
     def width(self) -> int:
         return max(len(cell.text) for cell in self.cells)
+
+    @property
+    def usual_width(self) -> int:
+        """Enough for the heading and most cells: one long message should not move every "ok" below its row."""
+        heading, *cells = (len(cell.text) for cell in self.cells)
+        return self.width if self.heading.startswith(">") else max(heading, median_high(filter(None, cells)))
 
     def padded(self, cell: Cell, paint: Paint) -> str:
         blank, text = " " * (self.width - len(cell.text)), paint(cell.text, cell.style)
@@ -92,8 +99,9 @@ def _start_of_last(columns: list[_Column]) -> int:
     return sum(column.width + len(GAP) for column in columns[:-1])
 
 
-def _fit(columns: list[_Column], width: int | None) -> bool:
-    return width is None or _start_of_last(columns) + min(columns[-1].width, NARROWEST) <= width
+def _fit(columns: list[_Column], last: int, width: int | None) -> bool:
+    """Whether the columns fit if the last one holds a text of `last` cells."""
+    return width is None or _start_of_last(columns) + min(last, NARROWEST) <= width
 
 
 def _lines(beside: list[_Column], below: list[_Column], paint: Paint, width: int | None) -> Iterator[str]:
@@ -104,11 +112,11 @@ def _lines(beside: list[_Column], below: list[_Column], paint: Paint, width: int
 
 
 def _row(columns: list[_Column], row: int, paint: Paint, width: int | None) -> Iterator[str]:
-    """Wrap the last cell within its column. If one word or command is too long for that, the cell goes below."""
+    """Wrap the last cell within its column. If the column is too narrow for that, the cell goes below."""
     *first, last = columns
     cell, indent = last.cells[row], _start_of_last(columns)
     start = "".join(column.padded(column.cells[row], paint) + GAP for column in first)
-    parts = wrapped(cell.text, width - indent, 0) if width else [cell.text]
+    parts = wrapped(cell.text, max(width - indent, NARROWEST), 0) if width else [cell.text]
     if width and first and indent + max(map(len, parts)) > width:
         yield from (start.rstrip(), _below(last, row, paint))
         return

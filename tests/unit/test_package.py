@@ -78,7 +78,7 @@ def test_wheel_contains_the_manual_and_its_links_resolve(wheel: ZipFile) -> None
             place = posixpath.normpath(posixpath.join(posixpath.dirname(page), target))
             assert any(name == place or name.startswith(f"{place}/") for name in names), f"{page}: {target}"
     (metadata,) = (wheel.read(name).decode() for name in names if name.endswith("/METADATA"))
-    assert "deploys etcd with mutual TLS" in metadata
+    assert "installs and maintains etcd clusters" in metadata
     assert LINK.findall(metadata) == []
 
 

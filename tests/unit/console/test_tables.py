@@ -58,3 +58,8 @@ def test_a_command_that_is_too_long_for_its_column_goes_below_in_one_piece():
 
 def test_table_without_rows_has_no_headings() -> None:
     assert Table(("NODE",), (), after=(Cell("no runs yet"),)).text(plain) == "no runs yet"
+
+
+def test_one_long_message_does_not_move_the_short_ones():
+    table = Table(("NODE", "SEEN"), (("n1", "ok"), ("n2", "no route to this host"), ("n3", "ok")))
+    assert table.text(plain, 16) == "NODE  SEEN\nn1    ok\nn2\n  seen: no route to this host\nn3    ok"
