@@ -19,7 +19,7 @@ from functools import partial
 from typing import Any, Literal
 
 from ...desired.host.listeners import loopback
-from ...errors import ConnectionLost, in_full
+from ...errors import ConnectionLost, in_full, worded
 from ...etcd_api.gateway import ERRORS, STATUS, Closing, MemberApi, decoded, encoded
 from ...local.background import start_thread
 from ...observed.answers import MemberConnections
@@ -91,8 +91,7 @@ class MemberClient:
         """Remember what was wrong. A member that is stopping waits for our other connections, so close them."""
         if isinstance(error, Closing | ConnectionRefusedError):
             self.close()
-        said = (error.strerror if isinstance(error, OSError) else None) or in_full(self.name, error)
-        self.error = f"{self.name}: {said or type(error).__name__}"
+        self.error = f"{self.name}: {in_full(self.name, error)}"
 
     def close(self) -> None:
         """Close what is open."""
@@ -173,7 +172,7 @@ class Canary:
                 self._anywhere("write", "/v3/kv/put", self._entry(number + 1))
             except ERRORS as error:
                 if isinstance(error, PermissionError) and not number:
-                    self._why = str(error)
+                    self._why = worded(error)
                     break
                 if GONE in str(error):
                     self._why, self._expired = EXPIRED, True
@@ -265,7 +264,7 @@ class Canary:
                     self._lost = number - len(self._found(number))
                 self._once("/v3/lease/revoke", {"ID": self._lease}, GONE)
             except ERRORS as error:
-                self._why = str(error)
+                self._why = worded(error)
                 if isinstance(error, PermissionError):
                     break
                 self._done.wait(PAUSE)

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from ... import scripts
-from ...errors import CommandFailed, Failed, Refused
+from ...errors import CommandFailed, Failed, Refused, worded
 from ...etcd_api.denial import DENIAL
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...observed import auth, database_copies, etcdctl
@@ -159,7 +159,7 @@ class RaiseCorruptAlarm:
                 member.close()
         except ERRORS as error:
             raise Failed(
-                f"{self.host}: {self}: {error}",
+                f"{self.host}: {self}: {worded(error)}",
                 f"do it by hand: run `sudo systemctl disable --now etcd` on {self.target}, then `alarms.resolve`, then "
                 f"immediately `replace-node --name {self.target}`",
             ) from error
