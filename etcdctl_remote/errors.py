@@ -293,7 +293,7 @@ def worded(error: BaseException) -> str:
             said = "it responds, but not with HTTP"
         case json.JSONDecodeError() | UnicodeDecodeError() | RecursionError():
             said = "its response cannot be read"
-        case TimeoutError():
+        case TimeoutError(strerror=None):
             said = "no answer in time"
         case OSError(strerror=str(reason), filename=None):
             said = reason

@@ -42,9 +42,8 @@ class BackupsView:
         rows = tuple((*_facts(each, now), "" if self.going else _kept(each)) for each in shown)
         versioned = (Cell(VERSIONED, "yellow"),) if place.versioned else ()
         after = versioned if self.going else tuple(_said(self.report, place))
-        return Table(
-            HEADINGS, rows, (Cell(place.url, "bold"),), after, optional=(">REVISION", ">KEYS", ">SIZE")
-        )
+        optional = () if self.going else (">SIZE", ">REVISION")
+        return Table(HEADINGS, rows, (Cell(place.url, "bold"),), after, optional)
 
 
 def _facts(verdict: Decision, now: datetime) -> tuple[Cell | str, ...]:

@@ -18,6 +18,12 @@ LONG = 60
 """Characters of a value. Of a longer one, the items that come and go are shown."""
 
 
+def changed_lines(diff: str) -> list[str]:
+    """Return the added and removed lines, without the headers of files."""
+    lines = (line for line in diff.splitlines() if not line.startswith(("--- ", "+++ ")))
+    return [line for line in lines if line.startswith(("+", "-"))]
+
+
 def step_in_words(step: Step) -> Iterator[str]:
     """Name the settings that a step changes, and what else makes its member restart."""
     return in_words(step.diff, step.loads if isinstance(step, InstallUnit) else ())

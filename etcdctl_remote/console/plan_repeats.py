@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 from ..plan.step import PlainLines, Stage
-from .diff_words import step_in_words
+from .diff_words import changed_lines, step_in_words
 
 _CERTIFICATE_SET = "[0-9a-f]{16}"
 """The name of the directory with a node's certificates."""
@@ -28,4 +28,7 @@ def _lines(stage: Stage) -> Iterator[str]:
     yield stage.title
     for step in stage.steps:
         yield str(step)
-        yield from [step.diff] if isinstance(step.diff, PlainLines) else step_in_words(step)
+        if isinstance(step.diff, PlainLines):
+            yield step.diff
+        else:
+            yield from list(step_in_words(step)) or changed_lines(step.diff)

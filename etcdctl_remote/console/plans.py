@@ -9,7 +9,7 @@ from ..plan.permit import dangers, risks
 from ..plan.step import Detail, PlainLines, Plan, Stage, as_shown
 from ..values.quantities import counted
 from .clean import clean, one_line
-from .diff_words import step_in_words
+from .diff_words import changed_lines, step_in_words
 from .lines import wrapped
 from .plan_repeats import repeats
 from .style import Paint, plain
@@ -36,10 +36,10 @@ class PlanView:
     def text(self, paint: Paint = plain, width: int | None = None) -> str:
         """Render it all. On a terminal the notes come last, where they cannot scroll away."""
         brief = bool(width) and not self.diffs
-        notes = list(self._notes(paint, brief))
-        lines = [paint(one_line(self.plan.title), "bold"), *([] if width else notes)]
         stages = [stage for stage in self.plan.stages if stage.steps]
         repeated = repeats(stages) if brief and len(stages) > UNFOLDED else {}
+        notes = list(self._notes(paint, brief=brief, folded=bool(repeated)))
+        lines = [paint(one_line(self.plan.title), "bold"), *([] if width else notes)]
         for number, stage in enumerate(stages, 1):
             heading = paint(f"{number}. {one_line(stage.title)}", "bold")
             if number in repeated:
@@ -48,12 +48,14 @@ class PlanView:
                 lines += ["", heading, *self._stage(stage, paint, width)]
         return "\n".join([*lines, *([""] if stages else []), summary(self.plan), *(notes if width else [])])
 
-    def _notes(self, paint: Paint, brief: bool) -> Iterator[str]:
+    def _notes(self, paint: Paint, *, brief: bool, folded: bool) -> Iterator[str]:
         notes = (*self.plan.notes, *costs(self.plan))
         shown = [note for note in notes if not (brief and isinstance(note, Detail))]
         yield from (paint(f"note: {one_line(as_shown(note))}", "yellow") for note in shown)
         if hidden := len(notes) - len(shown):
             yield paint(f"--diff shows every step, and {counted(hidden, 'more note')}", "dim")
+        elif folded:
+            yield paint("--diff shows every step", "dim")
 
     def _stage(self, stage: Stage, paint: Paint, width: int | None) -> Iterator[str]:
         """Render equal steps of several hosts as one line, in the order of their first mention.
@@ -131,19 +133,13 @@ def document(plan: Plan) -> dict[str, object]:
 
 def counts(diff: str) -> str:
     """Count the lines of a unified diff: `+12 −1`."""
-    lines = _changed(diff)
+    lines = changed_lines(diff)
     added = sum(line.startswith("+") for line in lines)
     removed = len(lines) - added
     return " ".join(f"{sign}{count}" for sign, count in (("+", added), ("−", removed)) if count)
 
 
-def _changed(diff: str) -> list[str]:
-    """Return the added and removed lines, without the headers of files."""
-    lines = (line for line in diff.splitlines() if not line.startswith(("--- ", "+++ ")))
-    return [line for line in lines if line.startswith(("+", "-"))]
-
-
 def _worth_asking_about(diff: str) -> bool:
     """Whether the question shows it: a short change of a file that is there already."""
     hunks = [line for line in diff.splitlines() if line.startswith("@@ ")]
-    return any(not hunk.startswith("@@ -0,0 ") for hunk in hunks) and len(_changed(diff)) <= SHORT
+    return any(not hunk.startswith("@@ -0,0 ") for hunk in hunks) and len(changed_lines(diff)) <= SHORT

@@ -77,6 +77,10 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     user = node_users.missing(session, now, route.states[0], ()) if new_login else Plan("")
     todo = _plan(cluster, route, now)
     todo = replace(todo, stages=(*user.stages, *todo.stages))
+    if route.states[0].shared != held.shared:
+        todo = todo.with_notes(
+            ["the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that"]
+        )
     if route.waits and not todo:
         applications.refuse_lockout(route.states[-1])
     if consent.dry_run:

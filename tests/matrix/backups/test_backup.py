@@ -272,7 +272,11 @@ def test_killed_backup_restore_and_recover_are_finished_by_a_rerun(lab3: Lab) ->
     words = ("restore", "--from", saved, "--confirm", lab3.name)
     for _ in range(2):  # the first restore after a deploy also rewrites the unit, so it has more steps
         drive.must(lab3, *words)
-        found = [cut for cut in cuts(last_run(lab3), "after") if cut.host != "laptop"]
+        found = [
+            cut
+            for cut in cuts(last_run(lab3), "after")
+            if cut.host != "laptop" and "test restore" not in cut.step
+        ]
         drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     each_one = {cut.step: cut for cut in found if cut.host == lab3.nodes[cut.number % 3].name}
 

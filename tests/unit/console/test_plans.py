@@ -179,3 +179,13 @@ def test_only_stages_that_read_the_same_are_folded_and_only_on_a_terminal():
         "like"
         not in plans.PlanView(plan, diffs=True).text(width=80) + plans.PlanView(plan, diffs=False).text()
     )
+
+
+def test_a_stage_that_reverts_another_edit_is_not_folded():
+    steps = [
+        Do(f"n{n}", "write a file", "@@ -1 +1 @@\n-by hand\n+new" if n == 2 else "") for n in range(1, 8)
+    ]
+    plan = Plan("p", tuple(Stage(f"Prepare {step.host}", (step,)) for step in steps))
+    text = plans.PlanView(plan, diffs=False).text(width=80)
+    assert "2. Prepare n2\n" in text
+    assert text.endswith("--diff shows every step")
