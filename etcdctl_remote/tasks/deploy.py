@@ -143,7 +143,7 @@ def deploy(context: Context, asked: ChangeFlags) -> None:
         return deploy
 
     done = (
-        "every member is healthy. Next: `health`, `status`; keep a copy of the certs folder in a safe place"
+        "every member is healthy. Next: `health`, `status`; `certs.backup` saves a copy of the certs folder"
     )
     change(DEPLOY, operation, asked, done)
 

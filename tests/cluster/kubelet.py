@@ -99,12 +99,17 @@ def lab(state):
     shape = labs.Shape(1, OS, owner=owner, own_cgroups=True)
     made = labs.up(f"test-{owner.partition(':')[0]}-kubelet", shape, state)
     try:
-        _assert_confined(made.nodes[0])
-        _configure(made.nodes[0])
-        _install(made.nodes[0])
+        prepare(made.nodes[0])
         yield made
     finally:
         labs.down(made.name, state=state)
+
+
+def prepare(node):
+    """Install kubelet, containerd and the API server's image on a node that has its own cgroups."""
+    _assert_confined(node)
+    _configure(node)
+    _install(node)
 
 
 def _assert_confined(node):

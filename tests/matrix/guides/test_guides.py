@@ -87,9 +87,7 @@ def test_the_kubernetes_guide_ends_with_an_object_in_etcd(release, tmp_path):
 
 
 def install_kubernetes(node):
-    kubelet._assert_confined(node)
-    kubelet._configure(node)
-    kubelet._install(node)
+    kubelet.prepare(node)
     (kubectl,) = applications.kubernetes("kubectl", "kubernetes-client", ["kubectl"])
     write(node, "/usr/local/bin/kubectl", kubectl.read_bytes(), 0o755)
     script = KUBEADM_INIT.format(version=applications.KUBERNETES, address=node.address)
