@@ -23,7 +23,9 @@ from rich.text import Text
 from ..plan.events import Event, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
 from ..values.quantities import seconds, size
 from .clean import one_line
+from .lines import fitted
 from .output import Output
+from .style import ansi
 
 FRAMES = 10
 """Redraws a second: smooth enough for a spinner, and about 1 % of a core."""
@@ -170,8 +172,8 @@ class Live:
             nodes, self._nodes, self._reason = tuple(self._nodes), {}, ""
             took = self._monotonic() - self._began
         if stage and nodes:
-            line = f"{_heading(stage)} ({' '.join(nodes)}, {seconds(took)})"
-            self._console.print(Text.assemble(("✓ ", "green"), line))
+            line = f"{ansi('✓', 'green')} {_heading(stage)} ({' '.join(nodes)}, {seconds(took)})"
+            self._above(fitted(line, self._console.width))
 
     def _above(self, text: str) -> None:
         self._console.print(Text.from_ansi(text), soft_wrap=True)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
-from statistics import median_high
+from statistics import median_low
 
 from .clean import one_line
 from .lines import wrapped
@@ -57,7 +57,8 @@ class Table:
     def _arranged(self, columns: list[_Column], width: int | None) -> tuple[list[_Column], list[_Column]]:
         """Return the columns that stand side by side, and those that go below each row."""
         for heading in self.optional:
-            if not _fit(columns, columns[-1].width, width):
+            last = columns[-1]
+            if not _fit(columns, max(last.usual_width, min(last.width, NARROWEST)), width):
                 columns = [column for column in columns if column.heading != heading]
         beside = list(columns)
         while len(beside) > 1 and not _fit(beside, beside[-1].usual_width, width):
@@ -77,9 +78,9 @@ class _Column:
 
     @property
     def usual_width(self) -> int:
-        """Enough for the heading and most cells: one long message should not move every "ok" below its row."""
-        heading, *cells = (len(cell.text) for cell in self.cells)
-        return self.width if self.heading.startswith(">") else max(heading, median_high(filter(None, cells)))
+        """Enough to wrap half of the cells: one long message should not move every "ok" below its row."""
+        heading, *cells = (_narrowest(cell.text) for cell in self.cells)
+        return self.width if self.heading.startswith(">") else max(heading, median_low(filter(None, cells)))
 
     def padded(self, cell: Cell, paint: Paint) -> str:
         blank, text = " " * (self.width - len(cell.text)), paint(cell.text, cell.style)
@@ -95,13 +96,17 @@ def _cell(cell: Cell | str) -> Cell:
     return Cell(one_line(cell)) if isinstance(cell, str) else Cell(one_line(cell.text), cell.style)
 
 
+def _narrowest(text: str) -> int:
+    return max(map(len, wrapped(text, NARROWEST, 0)))
+
+
 def _start_of_last(columns: list[_Column]) -> int:
     return sum(column.width + len(GAP) for column in columns[:-1])
 
 
 def _fit(columns: list[_Column], last: int, width: int | None) -> bool:
-    """Whether the columns fit if the last one holds a text of `last` cells."""
-    return width is None or _start_of_last(columns) + min(last, NARROWEST) <= width
+    """Whether the columns fit if the last one gets `last` cells."""
+    return width is None or _start_of_last(columns) + last <= width
 
 
 def _lines(beside: list[_Column], below: list[_Column], paint: Paint, width: int | None) -> Iterator[str]:

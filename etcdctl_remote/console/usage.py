@@ -111,7 +111,9 @@ def _keys(heading: str, keys: Iterable[Share]) -> Table:
         (size(key.live), size(key.history), f"{key.writes:,}", str(key.last), untrusted.key(key.name))
         for key in keys
     )
-    return Table((">LIVE", ">HISTORY", ">REVISIONS", ">LAST", heading), tuple(rows))
+    return Table(
+        (">LIVE", ">HISTORY", ">REVISIONS", ">LAST", heading), tuple(rows), optional=(">LAST", ">HISTORY")
+    )
 
 
 def document(found: Usage) -> dict[str, object]:

@@ -118,7 +118,7 @@ class Detail(str):
 
 def as_shown(note: str) -> str:
     """Word an outage as the plan's doing. JSON keeps the released sentence, because scripts compare it."""
-    planned = "the cluster will be unavailable, because this plan interrupts members that the quorum needs"
+    planned = "the cluster will be unavailable, because this plan takes too many members out of service"
     return planned if code_of(note) == "outage" else note
 
 

@@ -19,7 +19,7 @@ from .schedule import backup_schedule
 @changing_without_question
 @helps(
     node="take the snapshot from this node (default: the most up-to-date follower)",
-    drill="run a drill: a test restore, compared with the member's data (default: on)",
+    drill="skip the drill, which restores the backup as a test and compares it with the member's data",
     with_pki="also save all certificates and keys, encrypted for `backup.encrypt`; "
     "a restore on blank hosts then needs the backup, the inventory and the key in `backup.identity`",
 )

@@ -135,7 +135,7 @@ def _anchor(heading: str) -> str:
 def look_up(words: list[str]) -> tuple[str, str] | None:
     """Return a page's name and its text, or else the section with the shortest heading that has the words.
 
-    If the first word names a page, only that page is searched.
+    If the first word names a page, only that page is searched. The glossary is the last resort.
     """
     pages = {name: path.read_text("utf-8") for name, path in topics().items()}
     if (wanted := _anchor(" ".join(words))) in pages:
@@ -149,7 +149,11 @@ def look_up(words: list[str]) -> tuple[str, str] | None:
         if wanted and f"-{wanted}-" in f"-{anchor}-"
     ]
     if not found:
-        return None
+        return (
+            ("glossary", pages["glossary"])
+            if f"\n| {' '.join(words)} |" in pages.get("glossary", "")
+            else None
+        )
     # The architecture is for contributors, so it comes last.
     (name, _, text), *others = sorted(found, key=lambda each: (each[0] == "architecture", len(each[1])))
     places = (f"{page} {anchor}" for page, anchor, _ in others)
@@ -190,6 +194,6 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
     else:
         meant = nearest(name, [*topics(), *namespace.task_names])
         raise UsageError(
-            f"there is no task or topic {name}",
+            f"there is no task or topic {' '.join(topic)}",
             f"did you mean `help {meant}`?" if meant else "see `help` and `help topics`",
         )

@@ -70,6 +70,10 @@ def test_a_page_wins_over_a_heading(name):
     assert look_up([name]) == (name.lower(), topics()[name.lower()].read_text())
 
 
+def test_a_word_without_a_heading_is_looked_up_in_the_glossary():
+    assert look_up(["drill"])[0] == "glossary"
+
+
 def test_a_section_has_its_subsections_and_a_comment_in_code_is_no_heading():
     first = "## A b\n```\n# no\n```\n### C\n"
     assert dict(sections(f"{first}## D\n")) == {"a-b": first, "c": "### C\n", "d": "## D\n"}

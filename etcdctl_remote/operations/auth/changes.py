@@ -50,7 +50,7 @@ def granting(wanted: Iterable[Account], has: Accounts) -> Iterator[Change]:
         if requests := tuple(_role(account, has)):
             yield Change(f"let the role {account.role} {account.access}, and nothing else", requests)
         if account.user not in has.users:
-            known = "with a password" if account.password else "without a password"
+            known = "with a password" if account.password else "for login by certificate only"
             title = f"create the user {account.user} {known}, with the role {account.role}"
             yield Change(title, (*mark, *_new_user(account)))
             mark = []

@@ -188,9 +188,7 @@ def _plan(cluster: ClusterSpec, route: Transition, now: ClusterState) -> Plan:
         stages += _plan_state(want, now).stages
         notes += map(Detail, state.news)
         now = as_deployed(want, now)
-    notes.append(
-        Detail("the leader restarts last; which member is the leader is checked again in each state")
-    )
+    notes.append("the order of the members may change, because the leader restarts last in each state")
     last = route.states[-1]
     end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.reached(last)}"
     todo = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))

@@ -49,9 +49,12 @@ def _flaws(
     elif kept and leaf.fingerprint != kept.leaf.fingerprint:
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, "the certificate store has another certificate", RENEW)
     elif kept and kept.key_pem and (key is None or key.sha256 != FileSpec("", kept.key_pem).sha256):
-        yield Flaw(Validity.WRONG_KEY, f"{KEY} is not the one that was issued", RENEW)
+        yield Flaw(
+            Validity.WRONG_KEY, f"{KEY} is not the one that was issued" if key else f"{KEY} is missing", RENEW
+        )
     if held and has.texts[CA] != held.ca_bundle:
-        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, f"{CA} has other CAs than the certificate store", RENEW)
+        seen = "has other CAs than the certificate store" if has.texts[CA] else "is missing or empty"
+        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, f"{CA} {seen}", RENEW)
     if key and key.mode & 0o007:
         yield Flaw(
             Validity.OPEN_KEY,

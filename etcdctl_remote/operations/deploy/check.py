@@ -41,7 +41,7 @@ def check(session: Session) -> tuple[Finding, ...]:
     known = tuple(node for node in session.cluster.nodes if node.address)
     seen = replace(session, cluster=replace(session.cluster, nodes=known))
     fleet = beside(seen.fleet, f"a check by {operator()}")
-    part = partial(StageReporter(session, PARTS).stage, things=True)
+    part = partial(StageReporter(session, PARTS).stage, where="hosts", things=True)
     scope = checks.Scope(
         disk=True, units=tuple(fleet.hosts), cache=cache_dir(), part=lambda what, size: part(what, size=size)
     )

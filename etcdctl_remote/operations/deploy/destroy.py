@@ -106,7 +106,8 @@ def plan(
     note = (
         "data directories are DELETED"
         if delete_data
-        else "data directories are moved aside with a date; the CAs on this computer are kept"
+        else "data directories are moved aside with a date; the CAs on this computer are kept. "
+        "`destroy --undo` brings the cluster back"
     )
     notes = (
         note,

@@ -167,7 +167,7 @@ def test_each_risk_has_its_code_beside_its_released_sentence() -> None:
 def test_an_outage_is_shown_as_caused_by_the_plan():
     gate = Permit((Intent(Act.STOP, "n1"),), frozenset({Risk.OUTAGE}))
     text = shown(Plan("p", (Stage("Stop n1", (Do("n1", "stop etcd"),), gate=gate),)))
-    assert "will be unavailable, because this plan interrupts members" in text
+    assert "will be unavailable, because this plan takes too many members" in text
 
 
 def test_only_stages_that_read_the_same_are_folded_and_only_on_a_terminal():

@@ -80,7 +80,7 @@ def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: Deployme
 def test_the_plan_on_a_terminal_is_short_and_says_why_members_restart(make_deployment):
     text = PlanView(make_deployment().replace_ca(dry_run=True), diffs=False).text(width=80)
     assert text.count("the restart loads the new list of trusted CAs") == 2
-    assert (text.count("(like "), text.count("note: ")) == (10, 4)
+    assert (text.count("(like "), text.count("note: ")) == (10, 5)
     assert len(text.splitlines()) < 50
 
 
