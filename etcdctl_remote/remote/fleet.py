@@ -139,18 +139,19 @@ class Fleet:
         for pair in items.items():
             waiting.put(pair)
         done = threading.Semaphore(0)
+        threads: list[threading.Thread] = []
 
         def work() -> None:
+            threads.append(threading.current_thread())  # Ctrl-C can hit the caller before it could do this
             with suppress(queue.Empty):
                 while True:
                     name, item = waiting.get_nowait()
                     results[name] = INTERRUPTED if self.stopping.is_set() else _attempt(do, item)
                     done.release()
 
-        threads: list[threading.Thread] = []
         with self._interruptible(threads):
             for number in range(min(len(items), workers)):
-                threads.append(start_thread(f"fleet-{number}", work))
+                start_thread(f"fleet-{number}", work)
             meanwhile()
             for _ in items:
                 while not done.acquire(timeout=WAKE):

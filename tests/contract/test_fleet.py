@@ -198,7 +198,8 @@ def test_ctrl_c_exits_130_without_waiting_for_running_work(server: Sshd, work: s
 
 
 def test_second_interrupt_ends_at_once(server: Sshd) -> None:
-    with program(server, "local") as running:
+    waits_for_threads = "from etcdctl_remote.remote import fleet; fleet.ENDING = 600"
+    with program(server, "local", waits_for_threads + PROGRAM) as running:
         assert running.stdout is not None
         assert running.stdout.readline() == "working\n"
         running.send_signal(signal.SIGINT)
@@ -215,12 +216,12 @@ def test_program_ends_promptly(server: Sshd) -> None:
     assert (running.returncode, output) == (0, "['MainThread']\n")
 
 
-def program(server: Sshd, work: str) -> subprocess.Popen[str]:
+def program(server: Sshd, work: str, code: str = PROGRAM) -> subprocess.Popen[str]:
     """A program with a fleet of three, past the point where it has connected."""
     ssh = server.ssh()
     words = [str(word) for word in (ssh.user, ssh.port, ssh.key, ssh.known_hosts, work, long(work))]
     running = subprocess.Popen(
-        [sys.executable, "-c", PROGRAM, *words], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+        [sys.executable, "-c", code, *words], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     )
     assert running.stdout is not None
     assert running.stdout.readline() == "going\n"
