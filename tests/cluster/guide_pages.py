@@ -15,7 +15,7 @@ from pathlib import Path
 
 _COMMAND = re.compile(r"^([\w,]*)\$ ((?:.*\\\n)*.*)\n", re.M)
 _VARYING = {
-    r"\d{4}-?\d\d-?\d\d([T ][\d:]+Z?)?": "DATE",
+    r"\d{4}-\d\d-\d\d([T ][\d:]+Z?)?|\d{8}T\d+Z?": "DATE",
     r"\b[0-9a-f]{8,}\b": "ID",
     r"\b[\d.]+ m?s\b": "TIME",
     r"\b[\d.]+ ([KMG]i)?B\b": "SIZE",
