@@ -9,13 +9,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
+from ... import scripts
 from ...desired.layout import Layout
 from ...errors import NotOurs, answered
 from ...local.installed import page
 from ...observed.host_answer import parse
 from ...observed.observe import Question, command
 from ...observed.state import HostState
-from ...remote.host import Host
+from ...remote.host import Command, Host
 from .. import ownership
 from ..duties import Duties, StoreUse
 from ..rollout import lost_certificates
@@ -44,6 +45,8 @@ def refuse_others(session: Session, duties: Duties) -> Session:
     by_name = duties.adopts or duties.store is StoreUse.REPLACES
     cluster, held = session.cluster, session.certs.readable()
     token = held.token if held and not by_name else None
+    if token and _all_ours(session, token):
+        return _proven(session)
     seen = _looked(session)
     if duties.mode == "change" and not duties.adopts:
         refuse_adoption(seen)
@@ -55,7 +58,7 @@ def refuse_others(session: Session, duties: Duties) -> Session:
     reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in seen.items()}
     others = {name: what for name, what in reasons.items() if what} | installed
     if held and any(ownership.matches_store(held, host) for host in seen.values()):
-        session = replace(session, access=replace(session.access, proven=True))
+        session = _proven(session)
     if not others:
         return session
     if ownership.store_is_wrong(cluster, token, seen.values()):
@@ -87,6 +90,25 @@ def refuse_others(session: Session, duties: Duties) -> Session:
         hint,
         dict(sorted((rest | others).items())),
     )
+
+
+def _proven(session: Session) -> Session:
+    return replace(session, access=replace(session.access, proven=True))
+
+
+def _all_ours(session: Session, token: str) -> bool:
+    """Whether the hosts that answer in time have our token and our name. This common case needs no whole observation."""
+    cluster = session.cluster
+    ask = Command(
+        scripts.load("observe/owner"), cluster.paths.arguments, "observe", writes=False, timeout=SECONDS
+    )
+
+    def ours(host: Host) -> bool:
+        seen = parse(host.name, host.run(ask).text)
+        return seen.token == token and ownership.has_our_name(cluster, seen)
+
+    found, _ = answered(session.fleet.spread(session.fleet.hosts, ours), "observe")
+    return bool(found) and all(found.values())
 
 
 def _looked(session: Session) -> Mapping[str, HostState]:
