@@ -148,7 +148,7 @@ def cut_off(
     `peers` limits the other ends that count; the default is all. With `leaves`, rejected certificates
     count too.
     """
-    facts = _facts(cluster, fleet).facts
+    facts = _facts(cluster, fleet, network_only=True).facts
     trials = probe(cluster, generation, fleet, facts).trials
     count = set(facts if peers is None else peers) | set(nodes)
     theirs = [
@@ -160,7 +160,8 @@ def cut_off(
 
 def explain_blocked(cluster: ClusterSpec, fleet: Fleet, trials: Collection[Trial]) -> tuple[Finding, ...]:
     """Say why these connections failed, by the names and firewall rules of their hosts."""
-    return tuple(blocked(cluster, _with_rules(fleet, _facts(cluster, fleet).facts, trials), trials))
+    facts = _facts(cluster, fleet, network_only=True).facts
+    return tuple(blocked(cluster, _with_rules(fleet, facts, trials), trials))
 
 
 def _with_rules(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:
@@ -195,14 +196,16 @@ def counted(sent: Sent) -> Callable[[], None]:
     return one
 
 
-def _facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent = lambda count: None) -> _Gathered:
+def _facts(
+    cluster: ClusterSpec, fleet: Fleet, sent: Sent = lambda count: None, *, network_only: bool = False
+) -> _Gathered:
     """Collect every host's facts. A host that denies root or does not respond becomes a finding."""
 
     done = counted(sent)
 
     def ask(host: Host) -> Facts:
         try:
-            return look.ask(cluster, cluster.node(host.name), host)
+            return look.ask(cluster, cluster.node(host.name), host, network_only=network_only)
         finally:
             done()
 

@@ -181,10 +181,10 @@ class Facts:
         return tuple((found, owner) for found, owner in held if owner.pid not in own)
 
 
-def ask(cluster: ClusterSpec, node: NodeSpec, host: Host) -> Facts:
+def ask(cluster: ClusterSpec, node: NodeSpec, host: Host, *, network_only: bool = False) -> Facts:
     """Ask one host."""
     began = time.time()
-    text = host.run(command(cluster)).text
+    text = host.run(command(cluster, network_only=network_only)).text
     took = time.time() - began
     return replace(read(cluster, node.name, text), asked_at=began + took / 2, slack=took / 2)
 

@@ -46,8 +46,8 @@ def written(cluster: ClusterSpec) -> tuple[str, ...]:
     return (*cluster.paths.directories, *logging)
 
 
-def command(cluster: ClusterSpec) -> Command:
-    """Build the one command that asks a host for everything."""
+def command(cluster: ClusterSpec, *, network_only: bool = False) -> Command:
+    """Build the one command that asks a host for everything, or for what a test of connections needs."""
     values = (
         *cluster.paths.arguments,
         cluster.user,
@@ -58,6 +58,7 @@ def command(cluster: ClusterSpec) -> Command:
         " ".join(FIREWALLS),
         " ".join(sandbox_paths(cluster)),
         "|".join(sandbox.OPTIONS),
+        "network" if network_only else "all",
     )
     return Command(
         scripts.load("preflight/facts"),
@@ -65,5 +66,5 @@ def command(cluster: ClusterSpec) -> Command:
         about="inspect the host",
         writes=False,
         timeout=30,
-        detects_log=True,
+        detects_log=not network_only,
     )

@@ -8,9 +8,26 @@
 . lib/basics.sh
 . lib/layout.sh
 
+# $1 a line of the unit. Sets `named` to the directory of the configuration, if the line has the certificate.
+read_directory() {
+  case ${1#"${1%%[! ]*}"} in
+    --cert-file=/*/"$current"/*)
+      named=${1#*=}
+      named=${named%/"$current"/*}
+      ;;
+  esac
+}
+
+print_certificate() {
+  printf '%s|' "${1#./}"
+  base64 -w0 <"$1"
+  echo
+}
+
 ask_systemd 2>/dev/null
 installed=$(cat -- "$unit_file" 2>/dev/null)
-named=$(printf '%s\n' "$installed" | sed -n "s|^ *--cert-file=\(/.*\)/$current/.*|\1|p" | head -n 1)
+named=''
+each_line "$installed" read_directory
 find_value "$installed" Environment=ETCDCTL_REMOTE_DIGEST=
 section facts
 date +clock=%s.%N
@@ -21,13 +38,7 @@ if cd "${named:-$config}/$current" 2>/dev/null; then
   section sums
   sha256sum -- *.key 2>/dev/null
   section certificates
-  for file in *.crt; do
-    [ -f "$file" ] && [ "$(stat -L -c %s "$file")" -le 262144 ] && {
-      printf '%s|' "$file"
-      base64 -w0 <"$file"
-      echo
-    }
-  done
+  each_line "$(find -L ./*.crt -maxdepth 0 -type f -size -262145c 2>/dev/null)" print_certificate
 fi
 section end
 exit 0

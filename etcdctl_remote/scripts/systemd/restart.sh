@@ -7,10 +7,5 @@
 # member that needs others takes longer: the gate waits for that.
 
 systemctl restart --no-block "$1" || exit
-tries=60
-while [ $((tries -= 1)) -gt 0 ]; do
-  case $(systemctl show -p Job --value "$1") in
-    "" | 0) break ;;
-  esac
-  sleep 0.05
-done
+# This joins the job that is queued, instead of asking for its state again and again.
+timeout 3 systemctl start --job-mode=fail "$1" 2>/dev/null || :

@@ -379,22 +379,13 @@ def test_stop_kills_a_slow_member_whose_data_will_be_replaced(tmp_path: Path, en
     assert asked == [f"systemctl {verb} etcd.service" for verb in ("stop --no-block", *killing)]
 
 
-@pytest.mark.parametrize("none", ["", "0"])
-def test_restart_waits_until_the_systemd_job_is_done(tmp_path: Path, none: str) -> None:
-    third = f'[ "$(grep -c show {tmp_path}/calls)" -gt 2 ]'
-    busy = f'[ "$1" != show ] || {{ {third} && echo "{none}" || echo 4711; }}'
-    RestartEtcd("n1").run(host(tmp_path, systemctl=busy), quiet)
+@pytest.mark.parametrize("code", [0, 1, 124], ids=["ready", "failed", "needs others"])
+def test_restart_waits_a_limited_time_and_leaves_the_verdict_to_the_gate(tmp_path, code):
+    RestartEtcd("n1").run(host(tmp_path, systemctl="", timeout=f"exit {code}"), quiet)
     assert calls(tmp_path) == [
         "systemctl restart --no-block etcd.service",
-        *["systemctl show -p Job --value etcd.service"] * 3,
+        "timeout 3 systemctl start --job-mode=fail etcd.service",
     ]
-
-
-def test_restart_stops_waiting_for_a_job_that_never_ends(tmp_path: Path) -> None:
-    """A member that needs others to be ready may take for ever."""
-    RestartEtcd("n1").run(host(tmp_path, systemctl='[ "$1" != show ] || echo 4711', sleep=""), quiet)
-    assert calls(tmp_path)[0] == "systemctl restart --no-block etcd.service"
-    assert len(calls(tmp_path)) > 10
 
 
 @runs("systemd/restart")
