@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from threading import Thread
 from typing import ParamSpec, TypeVar
 
@@ -31,6 +31,11 @@ def started(work: Callable[P, T], *args: P.args, **options: P.kwargs) -> Future[
 
     start_thread("background", run)
     return future
+
+
+def result_within(seconds: float, work: Future[T]) -> T | None:
+    """Return the result of started work; None if it takes longer. The work then goes on."""
+    return work.result() if wait([work], seconds).done else None
 
 
 def in_parallel(work: Callable[[T], U], items: Iterable[T], workers: int) -> list[U]:

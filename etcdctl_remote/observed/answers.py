@@ -18,7 +18,6 @@ from typing import Any
 from ..desired.inventory.model import ClusterSpec
 from ..etcd_api import gateway
 from ..etcd_api.gateway import STATUS, WAIT, Denied, Disabled, Gateway, MemberApi, Token, encoded, opening
-from ..etcd_api.grpc import Grpc
 from ..etcd_api.responses import DIAL_SECONDS
 from ..local.background import started
 from ..remote.host import Host
@@ -30,8 +29,9 @@ from .member_state import Endpoint, Member
 from .state import HostState
 
 SECONDS = 0.5
-"""The timeout for each answer, and for all of them once the rest of the host has been observed. After it `etcdctl` gets
-one second. Both together must not make an observation too old for a gate."""
+"""How long to wait for the answers once the rest of the host has been observed. After it `etcdctl` gets one second."""
+TIMEOUT = 2.0
+"""Seconds for each answer of a busy member. A later one would be too old for a gate."""
 MEMBERS = "/v3/cluster/member/list"
 READ = "/v3/kv/range"
 _IDS = {"ID", "cluster_id", "member_id", "leader"}
@@ -60,7 +60,7 @@ class Answers:
 
     def of(self, seen: HostState) -> HostState:
         """Add the answers to the observation of the member's host."""
-        return replace(seen, endpoint=self.endpoint, members=self.members, listed_by=self.listed_by)
+        return replace(seen, **vars(self), endpoint_error="", members_error="")
 
 
 class MemberConnections:
@@ -76,11 +76,12 @@ class MemberConnections:
         """
         self._context, self._login = context, login
         self._kept: dict[tuple[str, str, int], MemberApi] = {}
+        self._for_metrics: dict[tuple[str, str, int], Gateway] = {}
         self._opening: dict[str, Future[bool]] = {}
         self._tokens: dict[Login, Token] = {}
         self._refused: Denied | None = None
         self.given_up: set[str] = set()
-        """Hosts where a request failed once. `etcdctl` is used there for the rest of the run."""
+        """Hosts where the last request failed. `etcdctl` is used there until one succeeds."""
 
     @property
     def auth_seen(self) -> bool:
@@ -88,7 +89,7 @@ class MemberConnections:
         return not isinstance(self._refused, Disabled | None) or self._login() is not None
 
     def needs_etcdctl(self, node: str) -> bool:
-        """Whether to ask only by `etcdctl`. Not with a login: each call has a password hashed, which a learner refuses."""
+        """Whether to ask by `etcdctl` too. Not with a login: each call has a password hashed, which a learner refuses."""
         return node in self.given_up and self._login() is None
 
     def connect(self, host: Host, address: str, port: int, wait: float = WAIT) -> MemberApi:
@@ -99,6 +100,8 @@ class MemberConnections:
                 return Gateway.to(host, address, port, partial(self._context, host.name, HTTP1), wait)
             except Denied as refusal:
                 self._refused = refusal
+        from ..etcd_api.grpc import Grpc  # noqa: PLC0415 (slow to load, and most clusters answer at the gateway)
+
         token = self._tokens.setdefault(login, Token(login)) if login else None
         with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
             return Grpc(tunnel, self._context(host.name, HTTP2), address, wait, token)
@@ -118,20 +121,9 @@ class MemberConnections:
 
     def _open(self, host: Host, address: str, port: int) -> bool:
         with suppress(*ERRORS):
-            self._keep((host.name, address, port), self.connect(host, address, port, SECONDS))
+            self._keep((host.name, address, port), self.connect(host, address, port, TIMEOUT))
             return True
         return False
-
-    def asking(self, host: Host, address: str, port: int) -> Callable[[], Answers | None]:
-        """Start asking the member on a host. The returned function waits briefly for the answers."""
-        said = started(self.ask, host, address, port)
-
-        def answers() -> Answers | None:
-            with suppress(TimeoutError):
-                return said.result(SECONDS)
-            return None
-
-        return answers
 
     def ask(self, host: Host, address: str, port: int) -> Answers | None:
         """Ask the member now, from any thread. None: use `etcdctl` on the host instead."""
@@ -140,8 +132,28 @@ class MemberConnections:
             with suppress(*ERRORS):  # its etcd may have restarted since
                 return self._asked(place, kept)
         with suppress(*ERRORS):
-            return self._asked(place, self.connect(host, address, port, SECONDS))
+            return self._asked(place, self.connect(host, address, port, TIMEOUT))
         return None
+
+    def metrics(self, host: Host, address: str, port: int) -> str:
+        """Fetch a member's metrics, which need no login; empty if that fails."""
+        place = (host.name, address, port)
+        if kept := self._for_metrics.pop(place, None):
+            with suppress(*ERRORS):  # its etcd may have restarted since
+                return self._fetched(place, kept)
+        with suppress(*ERRORS), opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
+            return self._fetched(place, Gateway(tunnel, self._context(host.name, HTTP1), address, TIMEOUT))
+        return ""
+
+    def _fetched(self, place: tuple[str, str, int], connection: Gateway) -> str:
+        try:
+            text = connection.get("/metrics")
+        except BaseException:
+            connection.close()
+            raise
+        if self._for_metrics.setdefault(place, connection) is not connection:
+            connection.close()
+        return text
 
     def _asked(self, place: tuple[str, str, int], connection: MemberApi) -> Answers:
         try:

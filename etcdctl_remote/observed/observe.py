@@ -17,7 +17,7 @@ from ..values import untrusted
 from .diagnosis.overrides import find_overrides
 from .diagnosis.start_sources import read_sources
 from .host_answer import parse, sections
-from .state import HostState
+from .state import HostState, clock
 
 ETCDCTL_TIMEOUT = 1.0
 """Seconds for one etcdctl call. A local read takes milliseconds. A hung call must not make the observation too old for
@@ -60,6 +60,6 @@ def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
             "run the task again; if it fails again, check that `sh -c true` works on that host",
         )
     output = text + "\n" + result.stderr.decode("utf-8", "replace")
-    seen = replace(parse(question.node.name, output), asked_at=(before + time.time()) / 2)
+    seen = replace(parse(question.node.name, output), asked_at=(before + time.time()) / 2, read_at=clock())
     sources = read_sources(sections(output).get("sources", []))
     return replace(seen, overrides=find_overrides(cluster, seen, sources))

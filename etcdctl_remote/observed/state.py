@@ -58,6 +58,8 @@ class HostState:
     """Unix time on the host, seconds."""
     asked_at: float = 0.0
     """Unix time on the laptop, half-way through the round trip."""
+    read_at: float = field(default=0.0, compare=False)
+    """When the host's answer arrived, by `clock`. Its member may have been asked again since."""
     user_exists: bool = False
     releases: frozenset[str] = frozenset()
     """Versions whose directory is complete."""
@@ -124,7 +126,7 @@ class HostState:
     packaging: str = ""
     """Which process has a package manager's lock; empty if none has."""
     up: float | None = None
-    """The machine's uptime at the observation, in seconds. Unlike the time of day, it cannot be set."""
+    """The machine's uptime at `read_at`, in seconds. Unlike the time of day, it cannot be set."""
     systemd: int = 0
     """The version of systemd; 0 if unknown."""
 
@@ -178,7 +180,7 @@ class ClusterState:
     unreachable: Mapping[str, str] = field(default_factory=dict)
     """Why a host gave no observation, by node."""
     taken_at: float = 0.0
-    """Monotonic seconds at the *start* of the observation."""
+    """When we *began* to ask the members, by `clock`."""
     hints: Mapping[str, str] = field(default_factory=dict)
     """Advice for unreachable hosts, where there is any."""
     theirs: frozenset[str] = frozenset()

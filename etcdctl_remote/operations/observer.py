@@ -10,12 +10,12 @@ from ssl import SSLContext
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, answered, bare
-from ..local.background import started
-from ..observed.answers import MemberConnections
+from ..local.background import result_within, started
+from ..observed.answers import SECONDS, TIMEOUT, MemberConnections
 from ..observed.certificates.on_node import NodeCertificates, read
 from ..observed.certificates.tls import client
 from ..observed.certificates.unusable import with_unusable
-from ..observed.certificates.wire import links, look
+from ..observed.certificates.wire import LINK_SECONDS, active_peers, links, look
 from ..observed.diagnosis.copied_data import without_copies
 from ..observed.diagnosis.examine import examine
 from ..observed.diagnosis.other_clusters import inventory_cluster_id
@@ -93,6 +93,20 @@ class Observer:
         now = self._with_markers(case_matched(self.cluster, ClusterState(hosts, lost, began, fixes, theirs)))
         return now if held is None else self._links_tried(held, now)
 
+    def refreshed(self, seen: ClusterState) -> ClusterState | None:
+        """Ask the members again through etcd's API, and keep what was seen of their hosts. This starts no process there.
+
+        None if a member has stopped or begun to answer, or cannot be asked so: then the hosts must be read again.
+        """
+        began = clock()
+        asked, _ = answered(self.fleet.spread(seen.hosts, self._ask_again), "observe")
+        hosts = {name: host for name, host in asked.items() if host}
+        if hosts.keys() != seen.hosts.keys():
+            return None
+        now = self._with_markers(case_matched(self.cluster, replace(seen, hosts=hosts, taken_at=began)))
+        held = self.certs.readable()
+        return now if held is None else self._links_tried(held, now)
+
     def examined(self, now: ClusterState) -> ClusterState:
         """Look deeper at the members that are unhealthy, unless they were stopped in order: see `examine`."""
         unhealthy = (host for host in now.hosts.values() if host.installed and not host.health.ok)
@@ -156,18 +170,38 @@ class Observer:
         Also use `etcdctl` if certificates are missing: a member that fails new connections must not count as healthy.
         """
         connections = self.contact.connections
-        if connections is None or connections.needs_etcdctl(host.name):
+        if connections is None:
             return observe(self.cluster, question, host)
-        running = self.running(host.name)
-        address, port = running.node(host.name).bind, running.ports.client
-        answers = connections.asking(host, address, port)
-        seen = observe(self.cluster, replace(question, etcdctl=False), host)
+        running, by_etcdctl = self.running(host.name), connections.needs_etcdctl(host.name)
+        address = running.node(host.name).bind
+        answers = started(connections.ask, host, address, running.ports.client)
+        seen = observe(self.cluster, replace(question, etcdctl=by_etcdctl), host)
         if seen.unit.active != "active":
             return seen
         ours = seen.installed is not None and seen.installed.endpoint == running.endpoint(address)
-        if ours and not any(Layout.CURRENT in path for path in seen.missing) and (found := answers()):
+        usable = ours and not any(Layout.CURRENT in path for path in seen.missing)
+        if usable and (found := result_within(0 if by_etcdctl else SECONDS, answers)):
+            connections.given_up.discard(host.name)
             return found.of(seen)
+        if by_etcdctl:
+            return seen
         later = as_running(self.cluster, seen)
         if (later.node(host.name).bind, later.tls) == (address, running.tls):  # else it has just changed
             connections.given_up.add(host.name)
         return observe(self.cluster, question, host)
+
+    def _ask_again(self, seen: HostState) -> HostState | None:
+        """See `refreshed`. If the metrics come too late, the member keeps the links that it was seen with."""
+        connections, running = self.contact.connections, self.running(seen.node)
+        if connections is None:
+            return None
+        place = self.fleet.hosts[seen.node], running.node(seen.node).bind, running.ports.client
+        answers = started(connections.ask, *place)
+        if not seen.health.ok:
+            found = result_within(SECONDS, answers)
+            return None if found and found.of(seen).health.ok else seen
+        if seen.wire:
+            peers = active_peers(result_within(LINK_SECONDS, started(connections.metrics, *place)) or "")
+            seen = seen if peers is None else replace(seen, wire=replace(seen.wire, links=peers))
+        found = result_within(TIMEOUT, answers)
+        return found.of(seen) if found and found.endpoint.member_id == seen.member_id else None

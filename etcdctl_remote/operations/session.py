@@ -98,8 +98,10 @@ class Session:
             self.announce,
             self.observer.explain,
             self.guards.still_ours,
+            before_stage=self.guards.before_stage,
+            refresh=self.observer.refreshed,
         )
-        return replace(executor, before_stage=self.guards.before_stage).execute(plan, seen)
+        return executor.execute(plan, seen)
 
     def announce(self, event: Event) -> None:
         """Tell the journal and the display."""

@@ -1,7 +1,7 @@
 """Run a plan: stage by stage, hosts in parallel, each stage behind its gate.
 
 Steps run only here. So nothing disturbs a member unless the gate of its stage is a `Permit` for that,
-and was open on an observation younger than two seconds.
+and was open on members' answers younger than two seconds.
 """
 
 from __future__ import annotations
@@ -22,12 +22,16 @@ from ..values.codes import Coded, quoting
 from .events import Listener, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
 from .key_uploads import refuse_recorded
 from .permit import Permit, disturbance, refuse_unpermitted, stops
+from .quorum_gate import Risk
 from .starts import starting, unsafe_start
 from .step import Gate, Plan, Stage, Step, Transient
 from .steps.leadership import MoveLeader
 
 FRESH = 2.0
-"""Seconds: an observation older than this decides nothing."""
+"""Seconds: members' answers that are older open no gate, unless the operator has confirmed an outage."""
+
+HOSTS_FRESH = 5.0
+"""Seconds after the last host has answered in which a permit asks only the members again."""
 
 JUST_NOW = FRESH / 2
 """Seconds for which the observation that ended one stage may open the gate of the next."""
@@ -90,6 +94,8 @@ class Executor:
     """The clock of `ClusterState.taken_at`."""
     sleep: Callable[[float], None] = time.sleep
     before_stage: Callable[[Stage], None] = lambda stage: None
+    refresh: Callable[[ClusterState], ClusterState | None] = lambda seen: None
+    """Asks only the members again; None if that is not enough."""
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:
         """Run every stage, and stop at the first that fails. `seen` is the observation behind the plan.
@@ -104,7 +110,8 @@ class Executor:
             self.still_ours()
             self.before_stage(stage)
             self.tell(StageStarted(number, len(plan.stages), stage.title, stage.hosts, stage.kind))
-            opened = self._check(stage, last if isinstance(stage.gate, Permit) else after)
+            recent = last if isinstance(stage.gate, Permit) else after
+            opened = recent if recent and self._opens(recent, stage) else self._check(stage, after)
             if starting(stage.steps) and (refusal := unsafe_start(stage.steps, opened or self.observe(()))):
                 raise refusal
             self._run(stage, opened)
@@ -116,18 +123,15 @@ class Executor:
     def _check(self, stage: Stage, last: ClusterState | None = None) -> ClusterState | None:
         """Ask the gate until it is open. Return the observation that opened it; None if there is no gate.
 
-        It may open on the `last` observation, if that is recent. For a permit, no member was disturbed since; for any
-        other gate, no step has run since.
+        For the first try, a permit takes the hosts' files and units from the `last` observation, if that is recent.
         """
         if stage.gate is None:
             return None
-        if last and self._just_seen(last, stage.gate) and stage.gate(last) is None:
-            return last
         began = self.clock()
         end, latest = began + SETTLE, began + TRANSIENT
         asked = itertools.count(1)
         while True:
-            now, reason = self._asked(stage.gate)
+            now, reason = self._asked(stage.gate, last)
             if reason is None:
                 return now
             if isinstance(reason, Transient):
@@ -139,6 +143,7 @@ class Executor:
                     rerun=True,
                 )
             self._pause(reason, began, now)
+            last = None
 
     def _pause(self, reason: str, began: float, now: ClusterState) -> None:
         """Report what is awaited, and sleep so that the hosts have time to start etcd.
@@ -149,16 +154,32 @@ class Executor:
         clock = self.clock()
         self.sleep(max(self.interval, min(LONGEST_PAUSE, max(clock - now.taken_at, (clock - began) / 10))))
 
-    def _just_seen(self, now: ClusterState, gate: Gate) -> bool:
-        """Whether the observation is recent and, for a permit, has the links of every member."""
-        complete = not isinstance(gate, Permit) or all(host.wire for host in now.hosts.values())
-        return complete and self.clock() - now.taken_at < JUST_NOW
+    def _opens(self, now: ClusterState, stage: Stage) -> bool:
+        """Whether an observation from just before a stage opens its gate.
 
-    def _asked(self, gate: Gate) -> tuple[ClusterState, str | None]:
-        """Observe, and say why the gate is closed. A slow observation opens no gate; the next may be quicker."""
+        For a permit, no member was disturbed since; for any other gate, no step has run since.
+        """
+        if stage.gate is None or (isinstance(stage.gate, Permit) and not _has_links(now)):
+            return False
+        return self.clock() - now.taken_at < JUST_NOW and stage.gate(now) is None
+
+    def _look(self, gate: Gate, last: ClusterState | None) -> ClusterState:
+        """Read the hosts, unless that was just done. If it takes long, ask the members again afterwards."""
+        if last and isinstance(gate, Permit) and _has_links(last):
+            read_at = max((host.read_at for host in last.hosts.values()), default=0.0)
+            if self.clock() - read_at < HOSTS_FRESH and (refreshed := self.refresh(last)):
+                return refreshed
         now = self.observe(AllLinks(self.fleet.hosts) if isinstance(gate, Permit) else ())
+        return (self.refresh(now) or now) if self._is_old(now) else now
+
+    def _is_old(self, now: ClusterState) -> bool:
+        return self.clock() - now.taken_at > FRESH
+
+    def _asked(self, gate: Gate, last: ClusterState | None) -> tuple[ClusterState, str | None]:
+        """Observe, and say why the gate is closed. Slow answers open no gate; the next may be quicker."""
+        now = self._look(gate, last)
         reason = gate(now)
-        if reason is None and self.clock() - now.taken_at > FRESH:
+        if reason is None and self._is_old(now) and not _accepts_outage(gate):
             said = f"the hosts took more than {FRESH:g} s to respond, which is too slow for a reliable safety check"
             reason = Transient(Coded("too-slow", said), TRANSIENT)
         return now, reason
@@ -196,11 +217,11 @@ class Executor:
         tried = itertools.count(1)
         while True:
             self.still_ours()
-            while gated and seen and self.clock() - seen.taken_at > FRESH:
-                seen = self._check(stage)
+            if gated and seen and self._is_old(seen):
+                seen = self._check(stage, seen)
             if seen and isinstance(step, MoveLeader) and step.needless(seen):
                 return None, seen
-            there = due(host, seen) if self.disturbs(step) else host
+            there = due(host, seen) if self.disturbs(step) and not _accepts_outage(stage.gate) else host
             try:
                 return step.run(there, partial(self._transferred, step.host)), seen
             except (Overdue, TooSoon) as error:
@@ -252,6 +273,14 @@ class Executor:
             self._pause(reason, began, now)
 
 
+def _has_links(now: ClusterState) -> bool:
+    return all(host.wire for host in now.hosts.values())
+
+
+def _accepts_outage(gate: Gate | None) -> bool:
+    return isinstance(gate, Permit) and Risk.OUTAGE in gate.accepted
+
+
 def _is_down(host: HostState, now: ClusterState) -> bool:
     """Whether etcd will not get ready by itself. A learner that has no room for its snapshot never exits."""
     if host.unit.running:
@@ -260,6 +289,9 @@ def _is_down(host: HostState, now: ClusterState) -> bool:
 
 
 def due(host: Host, seen: ClusterState | None) -> Host:
-    """Return the host with a deadline: its first write must start soon after the host was `seen`."""
+    """Return the host with a deadline: its first write must start soon after a serving cluster was `seen`."""
     state = seen.hosts.get(host.name) if seen else None
-    return host if state is None or state.up is None else Fenced(host.name, host, StartBy(state.up + BEGUN))
+    if seen is None or state is None or state.up is None or not seen.has_quorum:
+        return host
+    asked_later = max(0.0, seen.taken_at - state.read_at)
+    return Fenced(host.name, host, StartBy(state.up + asked_later + BEGUN, halting=bool(state.halting)))

@@ -87,6 +87,8 @@ class StartBy:
     """
 
     by: float
+    halting: bool = False
+    """Whether the host was seen to shut down. If not, a shutdown since then also holds the command back."""
     begun: bool = False
 
     def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
@@ -94,7 +96,7 @@ class StartBy:
         if self.begun or not (command.writes and command.root):
             return command
         self.begun = True
-        return command.after(scripts.load("lock/due"), f"{self.by:.0f}")
+        return command.after(scripts.load("lock/due"), f"{self.by:.0f}", "halting" if self.halting else "")
 
 
 def _described(about: str, now: datetime) -> str:

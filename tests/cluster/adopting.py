@@ -10,7 +10,7 @@ import yaml
 from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
-from tests.lab.writer import writing
+from tests.lab.writer import PAUSE, writing
 
 from . import drive, installers
 
@@ -57,9 +57,9 @@ def member_list(lab, installer):
 
 
 @contextmanager
-def traffic(lab, installer, folder, *, wait=0.2):
+def traffic(lab, installer, folder, *, wait=0.2, pause=PAUSE):
     """Write as the cluster's old clients do. Afterwards no write has failed, and every member has them all."""
-    with writing(lab, folder, retry=True, wait=wait, scheme=installer.scheme) as seen:
+    with writing(lab, folder, retry=True, wait=wait, pause=pause, scheme=installer.scheme) as seen:
         yield seen
     for mode, one in seen.items():
         assert (len(one.acked) > 30, one.failed) == (True, []), mode

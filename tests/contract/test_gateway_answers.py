@@ -13,6 +13,7 @@ import pytest
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.local.background import result_within, started
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.answers import SECONDS, Answers, MemberConnections
 from etcdctl_remote.remote.tunnels import SshTunnel
@@ -70,7 +71,7 @@ def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
         os.waitpid(etcd.process.pid, os.WUNTRACED)  # until each of its threads has stopped: one might answer
         for _ in range(2):  # on the connection that was kept, and on a new one
             began = time.monotonic()
-            assert asked.asking(here, ADDRESS, port)() is None  # type: ignore[arg-type]
+            assert result_within(SECONDS, started(asked.ask, here, ADDRESS, port)) is None
             assert SECONDS <= time.monotonic() - began < PATIENCE / 2, (
                 "it waits a moment, and not for the member"
             )
@@ -117,6 +118,17 @@ def test_a_connection_that_was_opened_ahead_serves_the_first_observation(
         assert (asked.reaches(here, ADDRESS, port), asked.auth_seen) == (True, False)
         assert asked.ask(here, ADDRESS, port) == answers_of(etcd)
         assert here.dialled == 1
+
+
+@pytest.mark.usefixtures("long_timeouts")
+def test_metrics_come_over_one_connection_also_with_auth_on(programs, tmp_path):
+    with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0]) as etcd:
+        for words in ("user add root:x", "user grant-role root root", "auth enable"):
+            assert etcd.etcdctl(*words.split())
+        here, asked, port = Counting(), lines(etcd), etcd.cluster.ports.client
+        assert all("etcd_server_id" in asked.metrics(here, ADDRESS, port) for _ in range(3))
+        assert here.dialled == 1
+    assert asked.metrics(here, ADDRESS, port) == ""
 
 
 def test_missing_certificates_give_no_status() -> None:

@@ -120,6 +120,21 @@ def frozen(node: LabNode, unit: str = "ssh.service") -> Iterator[None]:
         thaw(node, unit)
 
 
+@contextlib.contextmanager
+def busy(nodes: Sequence[LabNode]) -> Iterator[None]:
+    """Give each node half a core and eight busy loops, for an hour at most."""
+    loops = "for _ in 1 2 3 4 5 6 7 8; do while :; do :; done & done; wait"
+    try:
+        for node in nodes:
+            node.handle().update(cpu_period=100_000, cpu_quota=50_000)
+            execute(node, 'systemd-run -q --collect -u lab-busy -p RuntimeMaxSec=3600 sh -c "$1"', loops)
+        yield
+    finally:
+        for node in nodes:
+            node.handle().update(cpu_quota=-1)
+            execute(node, "systemctl stop lab-busy || :")
+
+
 # -- the disk ------------------------------------------------------------------------------
 
 

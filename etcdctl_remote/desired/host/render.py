@@ -9,8 +9,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Mapping
 from functools import cache, lru_cache
 from pathlib import Path
-
-import jinja2
+from typing import TYPE_CHECKING
 
 from ...values.untrusted import CONTROL
 from ..etcd import logs
@@ -18,6 +17,9 @@ from ..inventory.model import ClusterSpec, NodeSpec, Version
 from ..layout import Layout
 from . import service
 from .spec import Platform
+
+if TYPE_CHECKING:
+    import jinja2
 
 ASSERTS = 252
 """The last systemd version seen to check `Assert…` when it restarts a service automatically; 257 does not."""
@@ -148,6 +150,8 @@ def _distinct(*paths: str | None) -> tuple[str, ...]:
 
 @cache
 def _environment() -> jinja2.Environment:
+    import jinja2  # noqa: PLC0415 (slow to load, and tasks that only read render nothing)
+
     return jinja2.Environment(
         loader=jinja2.FileSystemLoader(templates()),
         undefined=jinja2.StrictUndefined,

@@ -26,7 +26,6 @@ from ...pki.rotation import title, waits
 from ...plan import fault_tolerance
 from ...preflight import client_port
 from ...values.codes import Coded, coded
-from ..clients.resume_patroni import still_paused
 from ..deploy.destroyed import destroyed_note
 from ..deploy.former_backups import backups_note
 from ..records import inventory_check, store_check
@@ -37,7 +36,6 @@ from ..rollout.checks.member_list import misnamed
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..rollout.trials.connection_faults import connection_faults
 from ..session import Session
-from .schedule import schedule_faults
 
 SLOW_EVENTS = 10
 """In a minute. A few are normal, for example after a start."""
@@ -112,11 +110,15 @@ def _paused(session: Session, held: Generation | None, now: ClusterState) -> Ite
     """Ask only a cluster that has been rebuilt: it has a restore's note, or not its first id."""
     first_id = held and held.formed and held.formed.cluster_id in now.cluster_ids
     if held and not now.denied and (not first_id or restore_state.read_note(session.cluster, now)):
+        from ..clients.resume_patroni import still_paused  # noqa: PLC0415 (slow to load)
+
         yield from still_paused(session)
 
 
 def _schedule(session: Session, now: ClusterState) -> Iterator[Coded]:
     if any(host.scheduled for host in now.hosts.values()):
+        from .schedule import schedule_faults  # noqa: PLC0415 (slow to load)
+
         yield from schedule_faults(session, now)
 
 

@@ -9,7 +9,7 @@
 # the process, which may not have been restarted yet. An intruder in etcd could forge what the process says, so
 # that never names what root runs or removes, and it goes through `print_safe`.
 #
-# Every gate runs this, so what the shell can do itself starts no program.
+# This runs before each member's turn, so what the shell can do itself starts no program.
 
 . lib/as_owner.sh
 . lib/basics.sh
@@ -75,7 +75,7 @@ ask_etcd() {
   printf '\n@@%s\n%s\n%s\n' "$name" "$code" "$output"
 }
 
-# The paths.
+# The paths. A shutdown is looked for near the end, so that this fact is recent even on a slow host.
 describe_host() {
   basics
   if [ -n "$installed" ]; then
@@ -84,10 +84,6 @@ describe_host() {
     section foreign
     others_etcd 2>/dev/null
   fi
-  section around
-  host_activity 2>/dev/null
-  section sources
-  start_sources 2>/dev/null
   [ -z "$places" ] || (
     number=0
     each_line "$places" place_holds
@@ -99,6 +95,10 @@ describe_host() {
   [ "$pid" = 0 ] || describe_process
   describe_dropins
   [ $# = 0 ] || describe_paths "$@"
+  section around
+  host_activity 2>/dev/null
+  section sources
+  start_sources 2>/dev/null
 }
 
 describe_installation() {

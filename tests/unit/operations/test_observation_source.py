@@ -9,6 +9,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, url
 from etcdctl_remote.observed.answers import Answers, MemberConnections
+from etcdctl_remote.observed.member_state import Served, Wire
 from etcdctl_remote.observed.observe import Question
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.observed.unit_state import UnitConfig
@@ -18,6 +19,7 @@ from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Host
 from tests.simulation.builders import deployed_world, desired_cluster
+from tests.waiting import until
 
 
 class Said(MemberConnections):
@@ -25,10 +27,13 @@ class Said(MemberConnections):
 
     def __init__(self, answers: Answers | None) -> None:
         super().__init__(lambda node: pytest.fail(f"{node} is dialled"))
-        self.answers = answers
+        self.answers, self.page = answers, ""
 
     def ask(self, host: Host, address: str, port: int) -> Answers | None:
         return self.answers
+
+    def metrics(self, host, address, port):
+        return self.page
 
 
 class Looked:
@@ -42,14 +47,15 @@ class Looked:
         self.seen = replace(self.whole, installed=self.installed, endpoint=None, members=None, listed_by=None)
         assert self.whole.endpoint
         assert self.whole.members
-        answers = Answers(self.whole.endpoint, self.whole.members, (1, 2))
+        self.answers = Answers(self.whole.endpoint, self.whole.members, (1, 2))
+        self.members = Said(self.answers if says else None)
         host = type("Named", (), {"name": "n1"})()
         self.session = Session(
             want.cluster,
             Fleet({"n1": host}),
             None,
             UserInterface(),
-            contact=observer.Contact(Said(answers if says else None)),
+            contact=observer.Contact(self.members),
         )
         self.ui: list[bool] = []
         patch.setattr(observer, "observe", self.observe)
@@ -71,13 +77,15 @@ def test_member_that_answers_directly_needs_no_etcdctl(
     assert looked.ui == [False, False]
 
 
-def test_silent_member_is_asked_through_etcdctl_from_then_on(
+def test_silent_member_is_asked_through_etcdctl_until_it_answers(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     looked = Looked(tmp_path, monkeypatch, says=False)
     assert looked.look().health.serves_reads
     assert looked.look().health.serves_reads
     assert looked.ui == [False, True, True]
+    looked.members.answers = looked.answers
+    until(lambda: looked.look() and not looked.ui[-1])
 
 
 def test_member_listening_on_another_endpoint_is_asked_through_etcdctl(
@@ -117,3 +125,39 @@ def test_member_is_asked_only_once_its_unit_is_active(
     looked.seen = running
     assert looked.look().health.serves_reads
     assert looked.ui == [False, False]
+
+
+def test_members_are_asked_again_without_a_command_on_their_hosts(tmp_path, monkeypatch):
+    looked = Looked(tmp_path, monkeypatch)
+    seen = looked.session.observe()
+    later = replace(looked.answers.endpoint, raft_index=777)
+    looked.members.answers = replace(looked.answers, endpoint=later)
+    now = looked.session.observer.refreshed(seen)
+    assert now.hosts["n1"] == replace(seen.hosts["n1"], endpoint=later)
+    assert now.taken_at > seen.taken_at
+    assert looked.ui == [False]
+
+
+def test_hosts_must_be_read_again_if_a_member_falls_silent_or_is_another(tmp_path, monkeypatch):
+    looked = Looked(tmp_path, monkeypatch)
+    seen = looked.session.observe()
+    for answers in (None, replace(looked.answers, endpoint=replace(looked.answers.endpoint, member_id=99))):
+        looked.members.answers = answers
+        assert looked.session.observer.refreshed(seen) is None
+
+
+def test_hosts_must_be_read_again_once_a_stopped_member_answers(tmp_path, monkeypatch):
+    looked = Looked(tmp_path, monkeypatch, says=False)
+    looked.seen = replace(looked.seen, unit=replace(looked.seen.unit, active="inactive", pid=0))
+    seen = looked.session.observe()
+    assert looked.session.observer.refreshed(seen).hosts == seen.hosts
+    looked.members.answers = looked.answers
+    assert looked.session.observer.refreshed(seen) is None
+
+
+@pytest.mark.parametrize(("page", "links"), [("etcd_server_id 1", set()), ("", {2})])
+def test_links_are_asked_again_and_kept_without_metrics(tmp_path, monkeypatch, page, links):
+    looked = Looked(tmp_path, monkeypatch)
+    looked.seen = replace(looked.seen, wire=Wire(Served(), Served(), frozenset({2})))
+    looked.members.page = page
+    assert looked.session.observer.refreshed(looked.session.observe()).hosts["n1"].wire.links == links

@@ -73,6 +73,12 @@ class ExecutorHarness:
     takes: float = 0.0
     """Seconds an observation takes."""
     state: Callable[[int], ClusterState] = lambda number: observed([Voter()] * 3)
+    members: Callable[[ClusterState], ClusterState | None] = lambda seen: None
+    """What asking only the members gives."""
+
+    def refresh(self, seen):
+        now = self.members(seen)
+        return now and replace(now, taken_at=self.time.now)
 
     def observe(self, dials: Collection[str] = ()) -> ClusterState:
         self.observations += 1
@@ -81,7 +87,9 @@ class ExecutorHarness:
         self.time.now += self.takes
         now = self.state(self.observations)
         hosts = {
-            name: replace(host, wire=Wire(Served(), Served()) if name in dials else None)
+            name: replace(
+                host, read_at=self.time.now, wire=Wire(Served(), Served()) if name in dials else None
+            )
             for name, host in now.hosts.items()
         }
         return replace(now, hosts=hosts, taken_at=began)
@@ -105,6 +113,7 @@ class ExecutorHarness:
             self.explain,
             disturbs=disturbs,
             clock=self.time,
+            refresh=self.refresh,
             sleep=self.time.sleep,
         )
         executor.execute(Plan("plan", stages), seen)

@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import pytest
+
 from etcdctl_remote.remote.fence import LATE, LOST, TAKEN
 from tests.shells import runs
 
@@ -62,4 +64,11 @@ def test_check_runs_only_while_the_lock_is_free(host: Programs, tmp_path: Path) 
 @runs("lock/due")
 def test_command_past_its_deadline_is_refused(host: Programs) -> None:
     up = int(float(Path("/proc/uptime").read_text().split()[0]))
-    assert [host.run("lock/due", by)[0] for by in (up - 1, up + 600)] == [LATE, 0]
+    assert [host.run("lock/due", by, "")[0] for by in (up - 1, up + 600)] == [LATE, 0]
+
+
+@runs("lock/due")
+@pytest.mark.parametrize("sign", ["/run/nologin", "/run/systemd/shutdown/scheduled"])
+def test_command_is_refused_after_a_shutdown_that_the_gate_did_not_see(host, tmp_path, sign):
+    codes = [host.run("lock/due", 10**9, seen, swapped={sign: tmp_path})[0] for seen in ("", "halting")]
+    assert codes == [LATE, 0]

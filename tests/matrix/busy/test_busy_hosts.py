@@ -1,0 +1,65 @@
+"""Tasks finish on overloaded hosts, and no write is lost."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.cluster import adopting, clients, drive, saved_cluster
+from tests.cluster.installers import INSTALLERS, installed
+from tests.lab import faults
+
+pytestmark = [pytest.mark.cluster, pytest.mark.alone]
+
+FIVE_TIMES = pytest.mark.parametrize("run", range(1, 6))
+CLIENTS = {"pause": 0.5, "wait": 5.0}
+"""A busy member has a twentieth of a core, so its clients write slowly, and wait as long as etcdctl does."""
+
+
+def finish_on_busy_hosts(lab, *words):
+    with faults.busy(lab.nodes):
+        done = drive.finish(drive.start(lab, *words, "--confirm", lab.name), 900)
+    assert done.code == 0, done
+    return done
+
+
+@pytest.mark.preinstalled
+@FIVE_TIMES
+@pytest.mark.parametrize(
+    ("task", "step"),
+    [
+        ("restart", "restart etcd"),
+        ("defrag --size 0 --free 0", "defragment"),
+        ("replace-node --name n2", "promote"),
+    ],
+    ids=["restart", "defrag", "replace-node"],
+)
+def test_task_finishes_on_busy_hosts(lab3, tmp_path, task, step, run):
+    saved_cluster.restore(lab3)
+    clients.equip(lab3, tmp_path)
+    with clients.writing(lab3, tmp_path, retry=True, **CLIENTS) as seen:
+        done = finish_on_busy_hosts(lab3, *task.split())
+    assert step in done.err
+    assert all(client.acked for client in seen.values())
+    assert clients.lost(lab3, seen) == []
+    drive.assert_converged(lab3)
+
+
+@FIVE_TIMES
+def test_adopt_finishes_on_busy_hosts(lab3, tmp_path, run):
+    installer = INSTALLERS["kubespray"]
+    with installed(lab3, installer, tmp_path):
+        with faults.busy(lab3.nodes):
+            adopting.written(lab3)
+        with adopting.traffic(lab3, installer, tmp_path, **CLIENTS):
+            finish_on_busy_hosts(lab3, "adopt")
+        assert adopting.managers(lab3, installer) == ["ours"] * 3
+        drive.assert_converged(lab3)
+
+
+@pytest.mark.preinstalled
+def test_a_busy_cluster_is_stopped_and_started(lab3):
+    saved_cluster.restore(lab3)
+    finish_on_busy_hosts(lab3, "stop")
+    assert not any(drive.pids(lab3).values())
+    finish_on_busy_hosts(lab3, "start")
+    drive.must(lab3, "health")

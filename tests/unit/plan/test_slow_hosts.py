@@ -1,0 +1,74 @@
+"""Hosts may answer slowly. Only the members' answers must be recent."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.plan.execute import BEGUN, FRESH, HOSTS_FRESH, due
+from etcdctl_remote.plan.permit import ROUTINE, permit, stopping
+from etcdctl_remote.plan.quorum_gate import Act, Intent
+from etcdctl_remote.plan.step import Stage
+from etcdctl_remote.remote.fence import StartBy
+from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.executor_harness import OPEN, ExecutorHarness, FunctionStep, NamedHost
+
+HEALTHY = observed([Voter()] * 3)
+
+
+def turn(node, *before):
+    gate = permit(Intent(Act.RESTART, node), accepted=ROUTINE)
+    return Stage(f"Restart {node}", (*before, FunctionStep(node, "restart")), gate=gate, until=OPEN)
+
+
+def slow(members=lambda seen: seen):
+    return ExecutorHarness(takes=20.0, members=members)
+
+
+def changed(now, *nodes, **fields):
+    return replace(now, hosts={**now.hosts, **{name: replace(now.hosts[name], **fields) for name in nodes}})
+
+
+def test_slow_hosts_are_read_once_for_each_turn_and_once_at_the_end():
+    harness = slow()
+    harness.run(turn("n1"), turn("n2"), turn("n3"), disturbs=lambda step: True)
+    assert (harness.observations, harness.of("n3")[-1]) == (4, "done restart")
+
+
+def test_a_member_that_failed_while_the_hosts_were_read_closes_the_gate():
+    harness = slow(lambda seen: changed(seen, "n2", members=None))
+    with pytest.raises(Refused, match="n2 does not respond"):
+        harness.run(turn("n1"))
+    assert harness.of("n1") == []
+
+
+@pytest.mark.parametrize(("seconds", "reads"), [(FRESH + 1, 2), (HOSTS_FRESH + 1, 3)])
+def test_hosts_are_read_again_only_after_a_long_step(seconds, reads):
+    harness = slow()
+    transfer = FunctionStep("n1", "transfer", lambda host, progress: harness.time.sleep(seconds))
+    harness.run(turn("n1", transfer), disturbs=lambda step: True)
+    assert harness.observations == reads
+
+
+def test_hosts_are_read_again_after_files_were_written():
+    harness = slow()
+    write = FunctionStep("n1", "write", lambda host, progress: harness.time.sleep(FRESH))
+    harness.run(replace(turn("n1"), steps=(write,), until=None), turn("n1"))
+    assert harness.observations == 3
+
+
+def test_a_confirmed_outage_needs_no_quick_answers():
+    harness = slow(lambda seen: None)
+    harness.run(Stage("Stop all", (FunctionStep("n1", "stop"),), gate=stopping(HEALTHY)))
+    assert harness.of("n1") == ["start stop", "done stop"]
+
+
+@pytest.mark.parametrize(("asked_at", "later"), [(99.0, 0), (120.0, 20)])
+def test_the_deadline_of_a_step_counts_from_the_last_question(asked_at, later):
+    seen = replace(changed(HEALTHY, "n1", up=500.0, read_at=100.0), taken_at=asked_at)
+    assert due(NamedHost("n1"), seen).terms == StartBy(500 + later + BEGUN)
+
+
+def test_a_step_has_no_deadline_in_a_cluster_that_is_down():
+    host = NamedHost("n1")
+    assert due(host, changed(HEALTHY, *HEALTHY.hosts, up=500.0, members=None)) is host
