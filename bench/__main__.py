@@ -29,7 +29,7 @@ def arguments(argv: list[str] | None = None) -> argparse.Namespace:
     """Read the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
     parser.add_argument("--rounds", type=int, default=5, help="how often everything is measured")
-    parser.add_argument("--part", choices=("first-deploy", "near", "far"), help="measure only that")
+    parser.add_argument("--part", choices=("first-deploy", "daily", "near", "far"), help="measure only that")
     parser.add_argument("--json", type=Path, help="write all samples to this file")
     parser.add_argument("--padded", type=int, default=300, help="MiB of the big archive; 0: without it")
     parser.add_argument("--program", default="", help="measure this command instead of this checkout's")
@@ -53,6 +53,8 @@ def measure(wanted: argparse.Namespace) -> dict[str, table.Samples]:
             bench = Bench(watch, program, floor_of(watch, archive), say, near, far)
             if wanted.part == "first-deploy":
                 bench.first_deploy()
+            if wanted.part == "daily":
+                bench.daily()
             if wanted.part in (None, "near"):
                 bench.round()
             if wanted.part in (None, "far"):

@@ -12,9 +12,15 @@ import sys
 import time
 
 
+def started() -> int:
+    """Count the processes and threads that this machine has started since its boot, those of lab nodes included."""
+    with open("/proc/stat", encoding="ascii") as file:  # noqa: PTH123 (pathlib would cost memory)
+        return next(int(line.split()[1]) for line in file if line.startswith("processes "))
+
+
 def main(result: str, argv: list[str]) -> None:
     """Run `argv` to its end; its output stays where ours goes."""
-    began = time.monotonic()
+    before, began = started(), time.monotonic()
     # A user's Python compiles a module once, whatever this shell says.
     env = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
     pid = os.posix_spawnp(argv[0], argv, env)
@@ -23,6 +29,7 @@ def main(result: str, argv: list[str]) -> None:
         "seconds": time.monotonic() - began,
         "cpu": used.ru_utime + used.ru_stime,
         "peak": used.ru_maxrss * 1024,
+        "started": started() - before,
         "exit": os.waitstatus_to_exitcode(status),
     }
     with open(result, "w", encoding="ascii") as file:  # noqa: PTH123 (pathlib would cost memory)

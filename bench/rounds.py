@@ -75,11 +75,19 @@ class Bench:
 
     def round(self) -> None:
         """Measure everything once."""
-        self.first_deploy()
-        self._short()
+        self.daily()
         self._gap()
         self._rolling()
         self._saving()
+
+    def daily(self) -> None:
+        """Measure the first deploy, the short tasks, and restarts on idle and on busy hosts."""
+        self.first_deploy()
+        self._short()
+        self._restarts()
+        with faults.busy(self.watch.lab.nodes):
+            self._measure("ssh true, busy hosts", self.floor.true())
+            self._measure("restart, busy hosts", self.program.restart())
 
     def first_deploy(self) -> None:
         """Measure the floor of the first deploy, and then the first deploy."""
@@ -153,8 +161,7 @@ class Bench:
         return closing(GatewayClient(node, trusted(node, self.watch.folder)))
 
     def _rolling(self) -> None:
-        """Restart one member after the other; upgrade them, if the program can."""
-        self._restarts()
+        """Save and restore the members; upgrade them, if the program can."""
         self._text()
         if not self.program.knows("upgrade"):
             return

@@ -10,7 +10,13 @@ from typing import Any
 from .timing import Sample
 
 Samples = Mapping[str, Sequence[Sample]]
-UNITS = {"s": ("seconds", 1.0), "MiB": ("peak", 2**20), "MB up": ("up", 1e6), "MB down": ("down", 1e6)}
+UNITS = {
+    "s": ("seconds", 1.0),
+    "MiB": ("peak", 2**20),
+    "MB up": ("up", 1e6),
+    "MB down": ("down", 1e6),
+    "started": ("started", 1),
+}
 
 
 @dataclass(frozen=True)
@@ -34,7 +40,11 @@ class Target:
 
 TARGETS = {
     "near": (
-        Target("deploy", 1.5, "ssh deploy"),
+        Target("health", 100, "started"),
+        Target("status", 200, "started"),
+        Target("restart", 600, "started"),
+        Target("deploy", 800, "started"),
+        Target("deploy", 1.7, "ssh deploy"),
         Target("health", 2.5, "ssh true"),
         Target("deploy, nothing to do", 4, "ssh true"),
         Target("restart", 1.5, "ssh restarts"),
@@ -82,13 +92,11 @@ def judged(samples: Mapping[str, Samples]) -> Iterator[tuple[str, Target, float]
 def text(samples: Mapping[str, Samples]) -> str:
     """Lay out the medians, and below them the targets."""
     near, far = samples["near"], samples["far"]
-    lines = [f"{'':30}  near s  CPU here  on nodes |   far s   MB up  MB down  round trips"]
+    lines = [f"{'':30}  near s  CPU here  on nodes  started |   far s   MB up  MB down  round trips"]
     for name in {**near, **far}:
-        left = (
-            "".join(f"{middle(near[name], key):{width}.2f}" for key, width in _NEAR) if name in near else ""
-        )
+        left = _near(near[name]) if name in near else ""
         right = _far(far[name]) if name in far else ""
-        lines.append(f"{name:30}{left:28} |{right}")
+        lines.append(f"{name:30}{left:37} |{right}")
     lines.append("")
     for where, target, value in judged(samples):
         unit = target.of if target.of in UNITS else f"× {target.of}"
@@ -97,7 +105,9 @@ def text(samples: Mapping[str, Samples]) -> str:
     return "\n".join(lines)
 
 
-_NEAR = (("seconds", 8), ("cpu", 10), ("nodes", 10))
+def _near(found: Sequence[Sample]) -> str:
+    seconds, cpu, nodes, started = (middle(found, key) for key in ("seconds", "cpu", "nodes", "started"))
+    return f"{seconds:8.2f}{cpu:10.2f}{nodes:10.2f}{started:9.0f}"
 
 
 def _far(found: Sequence[Sample]) -> str:

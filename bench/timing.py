@@ -31,6 +31,8 @@ class Sample:
     down: int = 0
     round_trips: int = 0
     """These three are counted only on the slow line."""
+    started: int = 0
+    """Processes and threads that were started on this computer and on all nodes."""
 
 
 @dataclass(frozen=True)
@@ -59,7 +61,9 @@ class Stopwatch:
         if found["exit"]:
             tail = "\n".join(said.read_text("utf-8", "replace").splitlines()[-20:])
             raise Failed(f"{' '.join(argv)[:200]}: exit {found['exit']}\n{tail}")
-        sample = Sample(found["seconds"], found["cpu"], self._burnt() - before, found["peak"])
+        sample = Sample(
+            found["seconds"], found["cpu"], self._burnt() - before, found["peak"], started=found["started"]
+        )
         if self.line is None:
             return sample
         up, down = self.line.up.counted.total(), self.line.down.counted.total()
