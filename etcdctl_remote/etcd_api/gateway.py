@@ -21,8 +21,8 @@ from .denial import DENIAL
 from .responses import DIAL_SECONDS, LIMIT, Incoming, begun, body_of
 from .stream import stream_over
 
-ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, zlib.error, Problem)
-"""Everything a request can raise. After a PermissionError, retrying does not help."""
+ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, RecursionError, zlib.error, Problem)
+"""Everything a request can raise, also for deeply nested JSON. After a PermissionError, retrying does not help."""
 WAIT = 0.25
 """Seconds a member has to answer."""
 ROUNDS = 4

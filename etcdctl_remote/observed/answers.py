@@ -16,8 +16,19 @@ from functools import partial
 from typing import Any
 
 from ..desired.inventory.model import ClusterSpec
-from ..etcd_api import gateway
-from ..etcd_api.gateway import STATUS, WAIT, Denied, Disabled, Gateway, MemberApi, Token, encoded, opening
+from ..etcd_api.gateway import (
+    ERRORS,
+    STATUS,
+    WAIT,
+    Denied,
+    Disabled,
+    Gateway,
+    MemberApi,
+    Token,
+    encoded,
+    opening,
+)
+from ..etcd_api.pool import Pool
 from ..etcd_api.responses import DIAL_SECONDS
 from ..local.background import started
 from ..remote.host import Host
@@ -45,8 +56,6 @@ _NUMBERS = _IDS | {
     "dbSizeInUse",
 }
 """The gateway sends 64-bit numbers as strings."""
-ERRORS = (*gateway.ERRORS, RecursionError)
-"""Everything a request can raise. A member can send JSON that is nested too deeply."""
 
 
 @dataclass(frozen=True)
@@ -75,8 +84,7 @@ class MemberConnections:
         `Problem`. `login` returns our user and password, where no certificate names our user.
         """
         self._context, self._login = context, login
-        self._kept: dict[tuple[str, str, int], MemberApi] = {}
-        self._for_metrics: dict[tuple[str, str, int], Gateway] = {}
+        self._for_requests, self._for_metrics = Pool[MemberApi](), Pool[Gateway]()
         self._opening: dict[str, Future[bool]] = {}
         self._tokens: dict[Login, Token] = {}
         self._refused: Denied | None = None
@@ -121,53 +129,24 @@ class MemberConnections:
 
     def _open(self, host: Host, address: str, port: int) -> bool:
         with suppress(*ERRORS):
-            self._keep((host.name, address, port), self.connect(host, address, port, TIMEOUT))
+            self._for_requests.keep((host.name, address, port), self.connect(host, address, port, TIMEOUT))
             return True
         return False
 
     def ask(self, host: Host, address: str, port: int) -> Answers | None:
         """Ask the member now, from any thread. None: use `etcdctl` on the host instead."""
-        place = (host.name, address, port)
-        if kept := self._kept.pop(place, None):
-            with suppress(*ERRORS):  # its etcd may have restarted since
-                return self._asked(place, kept)
-        with suppress(*ERRORS):
-            return self._asked(place, self.connect(host, address, port, TIMEOUT))
-        return None
+        return self._for_requests.use(
+            (host.name, address, port), partial(self.connect, host, address, port, TIMEOUT), asked
+        )
 
-    def metrics(self, host: Host, address: str, port: int) -> str:
-        """Fetch a member's metrics, which need no login; empty if that fails."""
-        place = (host.name, address, port)
-        if kept := self._for_metrics.pop(place, None):
-            with suppress(*ERRORS):  # its etcd may have restarted since
-                return self._fetched(place, kept)
-        with suppress(*ERRORS), opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
-            return self._fetched(place, Gateway(tunnel, self._context(host.name, HTTP1), address, TIMEOUT))
-        return ""
+    def metrics(self, host: Host, address: str, port: int) -> str | None:
+        """Fetch a member's metrics, which need no login; None if that fails."""
 
-    def _fetched(self, place: tuple[str, str, int], connection: Gateway) -> str:
-        try:
-            text = connection.get("/metrics")
-        except BaseException:
-            connection.close()
-            raise
-        if self._for_metrics.setdefault(place, connection) is not connection:
-            connection.close()
-        return text
+        def connect() -> Gateway:
+            with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
+                return Gateway(tunnel, self._context(host.name, HTTP1), address, TIMEOUT)
 
-    def _asked(self, place: tuple[str, str, int], connection: MemberApi) -> Answers:
-        try:
-            found = asked(connection)
-        except BaseException:
-            connection.close()
-            raise
-        self._keep(place, connection)
-        return found
-
-    def _keep(self, place: tuple[str, str, int], connection: MemberApi) -> None:
-        """A gRPC connection is not kept: a member that stops would wait for it."""
-        if not isinstance(connection, Gateway) or self._kept.setdefault(place, connection) is not connection:
-            connection.close()
+        return self._for_metrics.use((host.name, address, port), connect, lambda kept: kept.get("/metrics"))
 
 
 def asked(gateway: MemberApi, *, quorum: bool = True) -> Answers:

@@ -63,3 +63,14 @@ def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
     seen = replace(parse(question.node.name, output), asked_at=(before + time.time()) / 2, read_at=clock())
     sources = read_sources(sections(output).get("sources", []))
     return replace(seen, overrides=find_overrides(cluster, seen, sources))
+
+
+def same_activity(seen: HostState, host: Host) -> bool:
+    """Whether etcd's process, a shutdown and the package manager are as they were `seen`. Cheaper than `observe`."""
+
+    def activity(state: HostState) -> tuple[object, ...]:
+        return state.unit.active, state.unit.pid, state.unit.job, state.halting, state.packaging
+
+    unit = seen.old_unit or "etcd.service"
+    ask = Command(scripts.load("observe/activity"), (unit,), about="observe", writes=False, timeout=30)
+    return activity(parse(seen.node, host.run(ask).text)) == activity(seen)

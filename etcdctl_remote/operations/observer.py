@@ -21,11 +21,11 @@ from ..observed.diagnosis.examine import examine
 from ..observed.diagnosis.other_clusters import inventory_cluster_id
 from ..observed.links import LinkProbe, LinkTrial, PeerLink
 from ..observed.matching import case_matched
-from ..observed.observe import Question, observe
+from ..observed.observe import Question, observe, same_activity
 from ..observed.ports import as_running
 from ..observed.state import ClusterState, HostState, clock
 from ..pki.generation import Generation
-from ..plan.execute import AllLinks
+from ..plan.execute import FRESH, AllLinks
 from ..plan.explain import explain
 from ..remote.fleet import Fleet
 from ..remote.host import Host
@@ -94,10 +94,13 @@ class Observer:
         return now if held is None else self._links_tried(held, now)
 
     def refreshed(self, seen: ClusterState) -> ClusterState | None:
-        """Ask the members again through etcd's API, and keep what was seen of their hosts. This starts no process there.
+        """Ask the members again through etcd's API, and keep what was seen of their hosts' files and disks.
 
-        None if a member has stopped or begun to answer, or cannot be asked so: then the hosts must be read again.
+        None if the hosts must be read again: something happened there, a member has stopped or begun to answer, or it
+        cannot be asked in this way.
         """
+        if not self._same_activity(seen):
+            return None
         began = clock()
         asked, _ = answered(self.fleet.spread(seen.hosts, self._ask_again), "observe")
         hosts = {name: host for name, host in asked.items() if host}
@@ -189,6 +192,17 @@ class Observer:
         if (later.node(host.name).bind, later.tls) == (address, running.tls):  # else it has just changed
             connections.given_up.add(host.name)
         return observe(self.cluster, question, host)
+
+    def _same_activity(self, seen: ClusterState) -> bool:
+        """Check the hosts that answered a while ago, and those whose member cannot tell us that it runs."""
+        due = {
+            name: host
+            for name, host in seen.hosts.items()
+            if not host.health.ok or clock() - host.read_at > FRESH
+        }
+        found = self.fleet.spread(due, lambda host: same_activity(host, self.fleet.hosts[host.node]))
+        same, silent = answered(found, "observe")
+        return not silent and all(same.values())
 
     def _ask_again(self, seen: HostState) -> HostState | None:
         """See `refreshed`. If the metrics come too late, the member keeps the links that it was seen with."""

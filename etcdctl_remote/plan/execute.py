@@ -179,7 +179,7 @@ class Executor:
         """Observe, and say why the gate is closed. Slow answers open no gate; the next may be quicker."""
         now = self._look(gate, last)
         reason = gate(now)
-        if reason is None and self._is_old(now) and not _accepts_outage(gate):
+        if reason is None and self._is_old(now) and not _confirmed_outage(gate, now):
             said = f"the hosts took more than {FRESH:g} s to respond, which is too slow for a reliable safety check"
             reason = Transient(Coded("too-slow", said), TRANSIENT)
         return now, reason
@@ -221,7 +221,8 @@ class Executor:
                 seen = self._check(stage, seen)
             if seen and isinstance(step, MoveLeader) and step.needless(seen):
                 return None, seen
-            there = due(host, seen) if self.disturbs(step) and not _accepts_outage(stage.gate) else host
+            urgent = seen and self.disturbs(step) and not _confirmed_outage(stage.gate, seen)
+            there = due(host, seen) if urgent else host
             try:
                 return step.run(there, partial(self._transferred, step.host)), seen
             except (Overdue, TooSoon) as error:
@@ -248,6 +249,7 @@ class Executor:
         gone: dict[str, float] = {}
         before: dict[str, int] = {}
         while True:
+            last_try = self.clock() > end
             now = self.observe(AllLinks(self.fleet.hosts, stage.dials) if whole else stage.dials)
             reason = gate(now)
             if reason is None:
@@ -268,7 +270,7 @@ class Executor:
             before = crashes | before
             if looping := sorted(node for node, count in crashes.items() if count - before[node] >= CRASHES):
                 raise self.explain(now, f"{stage.title}: etcd keeps crashing on {', '.join(looping)}")
-            if crashed or self.clock() > end:
+            if crashed or last_try:
                 raise self.explain(now, f"{stage.title}: {reason}")
             self._pause(reason, began, now)
 
@@ -277,8 +279,11 @@ def _has_links(now: ClusterState) -> bool:
     return all(host.wire for host in now.hosts.values())
 
 
-def _accepts_outage(gate: Gate | None) -> bool:
-    return isinstance(gate, Permit) and Risk.OUTAGE in gate.accepted
+def _confirmed_outage(gate: Gate | None, now: ClusterState) -> bool:
+    """Whether the operator has agreed that all members go down together. No later fact can make that worse."""
+    if not isinstance(gate, Permit) or Risk.OUTAGE not in gate.accepted:
+        return False
+    return {intent.target for intent in gate.intents}.issuperset(now.hosts)
 
 
 def _is_down(host: HostState, now: ClusterState) -> bool:
@@ -289,9 +294,9 @@ def _is_down(host: HostState, now: ClusterState) -> bool:
 
 
 def due(host: Host, seen: ClusterState | None) -> Host:
-    """Return the host with a deadline: its first write must start soon after a serving cluster was `seen`."""
+    """Return the host with a deadline: its first write must start soon after the cluster was `seen`."""
     state = seen.hosts.get(host.name) if seen else None
-    if seen is None or state is None or state.up is None or not seen.has_quorum:
+    if seen is None or state is None or state.up is None:
         return host
     asked_later = max(0.0, seen.taken_at - state.read_at)
     return Fenced(host.name, host, StartBy(state.up + asked_later + BEGUN, halting=bool(state.halting)))

@@ -73,6 +73,7 @@ def load() -> None:
             importlib.import_module(module.name)
     for name in ("desired.inventory.schema", "console.plans"):
         importlib.import_module(f"etcdctl_remote.{name}")
+    importlib.import_module("jinja2")
     gc.collect()
     gc.freeze()
 

@@ -128,7 +128,7 @@ def test_metrics_come_over_one_connection_also_with_auth_on(programs, tmp_path):
         here, asked, port = Counting(), lines(etcd), etcd.cluster.ports.client
         assert all("etcd_server_id" in asked.metrics(here, ADDRESS, port) for _ in range(3))
         assert here.dialled == 1
-    assert asked.metrics(here, ADDRESS, port) == ""
+    assert asked.metrics(here, ADDRESS, port) is None
 
 
 def test_missing_certificates_give_no_status() -> None:

@@ -13,9 +13,9 @@ from typing import TypeVar
 from ... import scripts
 from ...desired.etcd.logs import only_files
 from ...errors import bare, in_full
-from ...etcd_api.gateway import Gateway
+from ...etcd_api.gateway import ERRORS, Gateway
 from ...local.background import started
-from ...observed import answers, log_events, metrics
+from ...observed import log_events, metrics
 from ...observed.certificates.tls import HTTP1
 from ...observed.certificates.wire import reached
 from ...observed.log_events import Log
@@ -75,7 +75,7 @@ def diagnose(session: Session, since: int) -> Findings:
     def result(what: str, asked: Future[T], otherwise: T) -> T:
         try:
             return asked.result(max(0.0, end - time.monotonic()))
-        except answers.ERRORS as error:
+        except ERRORS as error:
             gaps.append(f"{what}: {in_full(what.partition(':')[0], error)}")
             return otherwise
 

@@ -10,7 +10,7 @@ from contextlib import closing, suppress
 from dataclasses import replace
 
 from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, bare, in_full
-from ...etcd_api.gateway import Gateway
+from ...etcd_api.gateway import ERRORS, Gateway
 from ...etcd_api.responses import DIAL_SECONDS
 from ...local.background import start_thread
 from ...observed import answers
@@ -86,7 +86,7 @@ class NodeReader:
                     self._read_member(host, tunnel, address, port)
                 except ConnectionRefusedError:
                     self._failed(NOT_LISTENING, down=True)
-                except answers.ERRORS as error:
+                except ERRORS as error:
                     self._failed(in_full(self._name, error))
                 with suppress(OSError, EOFError):
                     tunnel.close()

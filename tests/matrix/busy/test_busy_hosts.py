@@ -63,3 +63,12 @@ def test_a_busy_cluster_is_stopped_and_started(lab3):
     assert not any(drive.pids(lab3).values())
     finish_on_busy_hosts(lab3, "start")
     drive.must(lab3, "health")
+
+
+@pytest.mark.preinstalled
+def test_busy_members_with_auth_are_restarted(lab3):
+    drive.edit(lab3, auth="true")
+    drive.must(lab3, "deploy", "--confirm", lab3.name)
+    before = drive.pids(lab3)
+    finish_on_busy_hosts(lab3, "restart")
+    assert not before.items() & drive.pids(lab3).items()

@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, url
 from etcdctl_remote.observed.answers import Answers, MemberConnections
 from etcdctl_remote.observed.member_state import Served, Wire
 from etcdctl_remote.observed.observe import Question
-from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.observed.state import HostState, clock
 from etcdctl_remote.observed.unit_state import UnitConfig
 from etcdctl_remote.operations import observer
 from etcdctl_remote.operations.session import Session
@@ -59,6 +59,8 @@ class Looked:
         )
         self.ui: list[bool] = []
         patch.setattr(observer, "observe", self.observe)
+        self.unchanged = True
+        patch.setattr(observer, "same_activity", lambda seen, host: self.unchanged)
 
     def observe(self, cluster: ClusterSpec, question: Question, host: Host) -> HostState:
         self.ui.append(question.etcdctl)
@@ -127,7 +129,7 @@ def test_member_is_asked_only_once_its_unit_is_active(
     assert looked.ui == [False, False]
 
 
-def test_members_are_asked_again_without_a_command_on_their_hosts(tmp_path, monkeypatch):
+def test_members_are_asked_again_without_reading_their_hosts(tmp_path, monkeypatch):
     looked = Looked(tmp_path, monkeypatch)
     seen = looked.session.observe()
     later = replace(looked.answers.endpoint, raft_index=777)
@@ -161,3 +163,16 @@ def test_links_are_asked_again_and_kept_without_metrics(tmp_path, monkeypatch, p
     looked.seen = replace(looked.seen, wire=Wire(Served(), Served(), frozenset({2})))
     looked.members.page = page
     assert looked.session.observer.refreshed(looked.session.observe()).hosts["n1"].wire.links == links
+
+
+@pytest.mark.parametrize(
+    ("age", "active", "checked"), [(0, "active", False), (3, "active", True), (0, "inactive", True)]
+)
+def test_activity_is_checked_on_a_host_that_was_read_earlier_or_has_no_healthy_member(
+    tmp_path, monkeypatch, age, active, checked
+):
+    looked, now = Looked(tmp_path, monkeypatch, says=active == "active"), clock()
+    monkeypatch.setattr(observer, "clock", lambda: now)
+    looked.seen = replace(looked.seen, read_at=now - age, unit=replace(looked.seen.unit, active=active))
+    looked.unchanged = False
+    assert (looked.session.observer.refreshed(looked.session.observe()) is None) == checked

@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.plan.execute import BEGUN, FRESH, HOSTS_FRESH, due
 from etcdctl_remote.plan.permit import ROUTINE, permit, stopping
-from etcdctl_remote.plan.quorum_gate import Act, Intent
+from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Stage
 from etcdctl_remote.remote.fence import StartBy
 from tests.unit.plan.clusters import Voter, observed
@@ -69,6 +69,13 @@ def test_the_deadline_of_a_step_counts_from_the_last_question(asked_at, later):
     assert due(NamedHost("n1"), seen).terms == StartBy(500 + later + BEGUN)
 
 
-def test_a_step_has_no_deadline_in_a_cluster_that_is_down():
-    host = NamedHost("n1")
-    assert due(host, changed(HEALTHY, *HEALTHY.hosts, up=500.0, members=None)) is host
+def test_restarting_one_of_two_members_needs_quick_answers_although_it_is_an_outage():
+    harness = replace(slow(lambda seen: None), state=lambda number: observed([Voter()] * 2))
+    with pytest.raises(Refused, match="too slow"):
+        harness.run(replace(turn("n1"), gate=permit(Intent(Act.RESTART, "n1"), accepted=[Risk.OUTAGE])))
+
+
+def test_a_wait_does_not_time_out_by_an_observation_that_began_before_its_deadline():
+    harness, reasons = slow(), iter(["n1 still leads", None])
+    harness.run(Stage("Transfer", (), until=lambda now: next(reasons), deadline=15))
+    assert harness.observations == 2

@@ -1,0 +1,27 @@
+"""The short look at a host that was read a few seconds ago."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from etcdctl_remote.observed.observe import same_activity
+from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.observed.unit_state import UnitState
+from tests.shells import runs
+from tests.simulation.fake_hosts import command_result
+
+
+@runs("observe/activity")
+@pytest.mark.parametrize(
+    "change", ["", "MainPID=8", "Job=12", "ActiveState=deactivating", "SystemState=stopping"]
+)
+def test_a_new_process_a_job_and_a_shutdown_are_noticed(host, tmp_path, change):
+    host.add("systemctl", f"printf '%s\\n' ActiveState=active MainPID=7 Job= {change}")
+    elsewhere = {"/var/lib/": f"{tmp_path}/", "/run/": f"{tmp_path}/"}
+
+    def run(command):
+        return command_result(host.run("observe/activity", *command.args, swapped=elsewhere)[1])
+
+    seen = HostState("n1", unit=UnitState("active", pid=7), old_unit="old.service")
+    assert same_activity(seen, SimpleNamespace(run=run)) == (not change)
+    assert host.calls[0].startswith("systemctl show old.service ")
