@@ -6,6 +6,7 @@ import pytest
 
 from tests.cluster import adopting, clients, drive, saved_cluster
 from tests.cluster.installers import INSTALLERS, installed
+from tests.cluster.matrix_tasks import leave_free_pages
 from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.alone]
@@ -28,13 +29,14 @@ def finish_on_busy_hosts(lab, *words):
     ("task", "step"),
     [
         ("restart", "restart etcd"),
-        ("defrag --size 0 --free 0", "defragment"),
+        ("defrag --size 1 --free 1", "defragment"),
         ("replace-node --name n2", "promote"),
     ],
     ids=["restart", "defrag", "replace-node"],
 )
 def test_task_finishes_on_busy_hosts(lab3, tmp_path, task, step, run):
     saved_cluster.restore(lab3)
+    leave_free_pages(lab3)
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, retry=True, **CLIENTS) as seen:
         done = finish_on_busy_hosts(lab3, *task.split())
@@ -61,7 +63,8 @@ def test_a_busy_cluster_is_stopped_and_started(lab3):
     saved_cluster.restore(lab3)
     finish_on_busy_hosts(lab3, "stop")
     assert not any(drive.pids(lab3).values())
-    finish_on_busy_hosts(lab3, "start")
+    with faults.busy(lab3.nodes):
+        drive.must(lab3, "start", "-y")
     drive.must(lab3, "health")
 
 

@@ -16,6 +16,7 @@ from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.renewal import renewed
 from etcdctl_remote.pki.store import Store
 from tests.cluster import drive, saved_cluster
+from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -79,7 +80,7 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
     drive.assert_converged(lab3)
 
 
-def test_expired_ca_is_replaced_after_confirming_the_cluster_name(lab3: Lab) -> None:
+def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(lab3: Lab) -> None:
     store_made(lab3, timedelta(days=1) - LIFE, ca_days=1, leaf_days=1)
     end = time.time() + LIFE.total_seconds()
     drive.edit(lab3, pki="{leaf_days: 300}")
@@ -95,7 +96,8 @@ def test_expired_ca_is_replaced_after_confirming_the_cluster_name(lab3: Lab) -> 
     done = drive.run(lab3, "rotate-certs", "-y")
     assert done.code == 2, done
     assert drive.pids(lab3) == pids
-    done = drive.must(lab3, "rotate-certs", "--confirm", lab3.name)
+    with faults.busy(lab3.nodes):
+        done = drive.must(lab3, "rotate-certs", "--confirm", lab3.name)
     drive.assert_line(done, "all members restart together")
     drive.must(lab3, "health")
     assert drive.get(lab3.nodes[2], "before") == "1"
