@@ -102,7 +102,7 @@ matrix-gate:
 
 matrix-plans:
 	@scripts/setup matrix
-	$(PYTEST) -m long tests/unit tests/contract
+	$(PYTEST) -m "long or hypothesis" --hypothesis-profile=unhurried tests/unit tests/contract
 
 bench:
 	@scripts/setup test

@@ -26,7 +26,7 @@ from tests import released, shells
 from tests.cluster import matrix, preinstalled, secrets
 from tests.cluster.version_pairs import PAIRS
 from tests.lab import faults, owners
-from tests.lab.fixture_types import MATRIX_ONLY, NEWEST, LabFactory, LabOptions, Release
+from tests.lab.fixture_types import NEWEST, LabFactory, LabOptions, Release
 from tests.reporting import SUMMARY_LINE
 
 # Failed assertions in helper modules show their values, as those in tests do.
@@ -34,7 +34,8 @@ pytest.register_assert_rewrite("tests.simulation", "tests.unit", "tests.contract
 
 # An example may take long, to make and to run, on a machine that nodes and other tests share.
 settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.load_profile("unhurried")
+settings.register_profile("short", settings.get_profile("unhurried"), max_examples=20)
+settings.load_profile("short")  # the matrix runs the same tests with all examples
 
 COVERED = "etcd"
 """The name under which a test's report carries the etcd versions it used."""
@@ -49,7 +50,7 @@ def pytest_configure() -> None:
 
 def pytest_itemcollected(item: pytest.Function) -> None:
     """Leave the cases with further versions of etcd to the matrix."""
-    if "programs" in item.fixturenames and any(version in item.name for version in MATRIX_ONLY):
+    if "programs" in item.fixturenames and any(version in item.name for version in releases.FOR_TESTS[1:]):
         item.add_marker("long")
 
 

@@ -29,7 +29,9 @@ from .s3_server import LOCKED
 NAME = "demo-20261220T101500Z.db"
 SIZE = 5 * PART + 12_345
 QUICK, PATIENT = timedelta(seconds=2), timedelta(seconds=PATIENCE)
-EACH = pytest.mark.parametrize("kind", ["s3", "gs", "az"])
+EACH = pytest.mark.parametrize(
+    "kind", ["s3", *(pytest.param(kind, marks=pytest.mark.long) for kind in ("gs", "az"))]
+)
 Open = Callable[..., Bucket]
 
 

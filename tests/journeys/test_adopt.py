@@ -19,7 +19,7 @@ def test_a_cluster_from_kubespray_is_adopted_under_traffic(lab3, tmp_path):
         assert (inventory["user"], inventory["settings"]["auto-compaction-retention"]) == ("root", 8)
         assert "backup-etcd.timer" in said.out
         assert installer.ca_key in said.out
-        with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
+        with adopting.traffic(lab3, installer, tmp_path, wait=1.0, pause=0.06):
             done = drive.must(lab3, "adopt", "-y")
         assert "test restore passed" in done.err
         assert adopting.managers(lab3, installer) == ["ours"] * 3

@@ -17,7 +17,7 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
     drive.deploy(lab3)
     clients.equip(lab3, tmp_path)
     drive.put(lab3.nodes[0], "before", "kept")
-    with clients.writing_on(lab3, tmp_path) as seen:
+    with clients.writing_on(lab3, tmp_path, pause=0.06) as seen:
         saved = drive.document(lab3, "backup")
     assert saved["drilled"]
     drive.put(lab3.nodes[0], "after", "the backup")

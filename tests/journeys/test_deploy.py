@@ -48,7 +48,7 @@ def another_setting(lab: Lab, folder: Path) -> None:
     drive.edit(lab, settings="{heartbeat-interval: 150}")
     clients.equip(lab, folder)
     since = time.time()
-    with clients.writing_on(lab, folder) as seen:
+    with clients.writing_on(lab, folder, pause=0.04) as seen:
         drive.deploy(lab)
     invariants.nothing_lost(lab, seen)
     stops = invariants.stops(lab, since)
