@@ -215,8 +215,8 @@ class Observer:
             found = result_within(SECONDS, answers)
             return None if found and found.of(seen).health.ok else seen
         if seen.wire:
-            metrics = started(connections.metrics, *place)
-            peers = active_peers(result_within(LINK_SECONDS, metrics) or "")
+            metrics = result_within(LINK_SECONDS, started(connections.metrics, *place))
+            peers = active_peers(metrics or "")
             seen = seen if peers is None else replace(seen, wire=replace(seen.wire, links=peers))
         found = result_within(TIMEOUT, answers)
         return found.of(seen) if found and found.endpoint.member_id == seen.member_id else None
