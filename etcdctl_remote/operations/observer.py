@@ -194,11 +194,11 @@ class Observer:
         return observe(self.cluster, question, host)
 
     def _same_activity(self, seen: ClusterState) -> bool:
-        """Check the hosts that answered a while ago, and those whose member cannot tell us that it runs."""
+        """Check the hosts that were asked a while ago, and those whose member cannot tell us that it runs."""
         due = {
             name: host
             for name, host in seen.hosts.items()
-            if not host.health.ok or clock() - host.read_at > FRESH
+            if not host.health.ok or clock() - min(seen.taken_at, host.read_at) > FRESH
         }
         found = self.fleet.spread(due, lambda host: same_activity(host, self.fleet.hosts[host.node]))
         same, silent = answered(found, "observe")

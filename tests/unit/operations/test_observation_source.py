@@ -176,3 +176,12 @@ def test_activity_is_checked_on_a_host_that_was_read_earlier_or_has_no_healthy_m
     looked.seen = replace(looked.seen, read_at=now - age, unit=replace(looked.seen.unit, active=active))
     looked.unchanged = False
     assert (looked.session.observer.refreshed(looked.session.observe()) is None) == checked
+
+
+def test_activity_is_checked_on_a_host_whose_reading_was_slow_and_has_just_ended(tmp_path, monkeypatch):
+    looked, now = Looked(tmp_path, monkeypatch, says=True), clock()
+    monkeypatch.setattr(observer, "clock", lambda: now)
+    looked.seen = replace(looked.seen, read_at=now)
+    looked.unchanged = False
+    seen = replace(looked.session.observe(), taken_at=now - 3)
+    assert looked.session.observer.refreshed(seen) is None
