@@ -20,7 +20,9 @@ from .. import scripts
 from ..desired.layout import Layout
 from ..errors import CommandFailed, Failed
 from ..observed import etcdctl
+from ..observed.unit_state import Client
 from ..pki.temporary_root import temporary_root
+from ..plan.requests.choice import member_on
 from ..plan.steps.restore import MARGIN, restore_timeout
 from ..plan.steps.snapshot import said
 from ..remote import compression
@@ -31,8 +33,6 @@ from .manifest import Content
 
 ROOM = 160 << 20
 """Bytes that a member needs besides its database: two log segments, and its own writes."""
-PATIENCE = 3600.0
-"""Seconds for a member to say what it holds."""
 BAD, NO_ROOM = 65, 28
 """Exit codes of the script: the snapshot cannot be restored; there is not enough free space."""
 
@@ -135,22 +135,19 @@ def _explained(where: str, snapshot: Path, code: int, stderr: str) -> Failed:
     )
 
 
-def content_at(host: Host, etcdctl: tuple[str, ...], revision: int, *, hashed: bool) -> Content:
+def content_at(host: Host, client: Client, revision: int, *, hashed: bool) -> Content:
     """Ask a member what it holds at a revision. Without `hashed` the hash is 0: hashing blocks the member's writes.
 
     Raises Compacted if it has compacted that revision, and CommandFailed if it has not reached it.
     """
-    values = (str(revision), "yes" if hashed else "", *etcdctl)
-    about = f"count the keys at revision {revision}"
-    command = Command(scripts.load("etcdctl/key_count"), values, about=about, writes=False, timeout=PATIENCE)
+    member = member_on(host, client, f"count the keys at revision {revision}")
     try:
-        text = host.run(command).text
+        _, compacted, hash = member.hash(revision) if hashed else (0, 0, 0)
+        return Content(revision, compacted, member.count("", prefix=True, revision=revision), hash)
     except CommandFailed as error:
         if "compacted" in error.stderr:
             raise Compacted(error.host, error.about, error.exit_status, error.stderr, error.hint) from error
         raise
-    with _strict(text, host.name):
-        return replace(_content(text.splitlines()), revision=revision)
 
 
 def _read(text: str, where: str, seconds: float) -> Restored:
@@ -160,15 +157,14 @@ def _read(text: str, where: str, seconds: float) -> Restored:
     """
     with _strict(text, where):
         revision, hashed, keys, *more = text.splitlines()
-        content = replace(_content((hashed, keys)), revision=untrusted.digits(revision, SIGNED))
+        content = replace(_content(hashed, keys), revision=untrusted.digits(revision, SIGNED))
     alarms = tuple(untrusted.clean(line) for line in more if not line.startswith(_AUTH))
     return Restored(content, alarms, len(alarms) < len(more), where, round(seconds, 3))
 
 
-def _content(lines: Sequence[str]) -> Content:
-    """Parse the output of `holds`: the answer to `hashkv`, if it was asked, and to `get` at the newest revision."""
-    *hashed, keys = lines
-    _, compacted, hash = etcdctl.hashed(hashed[0]) if hashed else (0, 0, 0)
+def _content(hashed: str, keys: str) -> Content:
+    """Parse the output of `holds`: the answers to `hashkv`, and to `get` at the newest revision."""
+    _, compacted, hash = etcdctl.hashed(hashed)
     answer = json.loads(keys)
     revision, count = answer["header"]["revision"], answer.get("count", 0)
     return Content(untrusted.number(revision, SIGNED), compacted, untrusted.number(count, SIGNED), hash)

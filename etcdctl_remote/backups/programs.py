@@ -7,26 +7,32 @@ import shutil
 import sys
 import tarfile
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 
 from ..desired.host.hostspec import programs
 from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed
-from ..releases.acquire import cached
+from ..releases.acquire import acquire, cached
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 """As Linux calls them, and as etcd does."""
 
 
-def local(release: ReleaseSpec, version: Version, cache: Path) -> Path | None:
+def local(
+    release: ReleaseSpec, version: Version, cache: Path, download: Callable[[str], None] | None = None
+) -> Path | None:
     """Return the folder with the binaries of a version; None if they are not available for this platform.
 
-    They are unpacked once, into a folder named after the archive's checksum.
+    They are unpacked once, into a folder named after the archive's checksum. With `download`, which gets the
+    progress, a missing archive is fetched.
     """
     arch = ARCHITECTURES.get(platform.machine())
     if sys.platform != "linux" or arch is None:
         return None
     archive = cached(release, version, arch, cache)
+    if archive is None and download:
+        archive = acquire(release, version, arch, cache, download)
     if archive is None:
         return None
     folder = cache / "programs" / archive.sha256[:16]

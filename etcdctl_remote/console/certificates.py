@@ -54,7 +54,10 @@ class CertificatesView:
         report = self.report
         notes = tuple(Cell(f"note: {note}", "yellow") for note in report.notes)
         if not report.deployed:
-            line = Cell(f"{report.cluster} is not deployed yet, so it has no certificates. Next: `deploy`")
+            why = "is not deployed yet, so it has no certificates. Next: `deploy`"
+            line = Cell(
+                f"{report.cluster} {why if report.managed else 'has no certificate that can be read'}"
+            )
             return Table((), (), before=(line,)).text(paint, width)
         authorities = tuple(row for row in report.rows if row.authority)
         leaves = tuple(row for row in report.rows if not row.authority)
@@ -177,6 +180,8 @@ def _renewal(report: CertReport, row: Row, limit: timedelta) -> str:
     """Name the command that issues a certificate valid beyond the limit, or say that none can."""
     if row.renew_by:
         return f"`{row.renew_by}`"
+    if not report.managed:
+        return "renew it with the tool that issued it"
     key, days = ("ca_days", report.ca_days) if row.authority else ("leaf_days", report.leaf_days)
     if days and limit >= timedelta(days=days):
         return (

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ssl
 import struct
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 from urllib.parse import unquote
@@ -35,6 +35,10 @@ SLOWEST = 8000
 """Bytes a second on the slowest line. A call gets more time for each byte, and a trickle still times out."""
 _FRAME_HEADER = 9
 """Bytes before each frame of HTTP/2. The first three are the length of the rest."""
+_MESSAGE_HEADER = 5
+"""Bytes before each message of gRPC. The last four are its length."""
+
+Receiver = Callable[[bytes], None]
 
 
 class Grpc:
@@ -65,11 +69,14 @@ class Grpc:
             self._http.data_to_send()
         )  # a member that stops waits for a connection that sent nothing
 
-    def ask(self, path: str, body: Mapping[str, object]) -> dict[str, Any]:
-        """Send a request and return its answer; raises `gateway.ERRORS`. If access is denied, log in and try again."""
+    def ask(self, path: str, body: Mapping[str, object], receive: Receiver | None = None) -> dict[str, Any]:
+        """Send a request and return its answer; raises `gateway.ERRORS`. If access is denied, log in and try again.
+
+        `receive` gets each message of a streamed answer instead, undecoded.
+        """
         used = self._token.text if self._token else ""
         try:
-            return self._call(path, body, used)
+            return self._call(path, body, used, receive)
         except TimeoutError:
             # A simple token holds a raft index. After a restore etcd waits for that index, and never rejects it.
             if self._token and self._token.text == used:
@@ -86,14 +93,16 @@ class Grpc:
         answer = self._call(AUTHENTICATE, {"name": login.user, "password": login.password})
         # While the key for tokens is replaced, this member rejects the one that another thread has just stored.
         fresh = self._token.text = answer.get("token", "")
-        return self._call(path, body, fresh)
+        return self._call(path, body, fresh, receive)
 
     def close(self) -> None:
         """Close it, from any thread."""
         with suppress(OSError, EOFError):
             self._tunnel.close()
 
-    def _call(self, path: str, body: Mapping[str, object], token: str = "") -> dict[str, Any]:
+    def _call(
+        self, path: str, body: Mapping[str, object], token: str = "", receive: Receiver | None = None
+    ) -> dict[str, Any]:
         method = messages.METHODS[path]
         request = messages.encode(method.request, body)
         headers = {
@@ -111,12 +120,12 @@ class Grpc:
             number = self._http.get_next_available_stream_id()
             self._http.send_headers(number, list(headers.items()))
             self._http.increment_flow_control_window(WINDOW, number)
-            said, data = self._exchange(number, struct.pack(">BI", 0, len(request)) + request)
+            said, data = self._exchange(number, struct.pack(">BI", 0, len(request)) + request, receive)
         except h2.exceptions.H2Error as error:
             raise ConnectionError(f"not a valid gRPC response: {untrusted.line(error, 200)}") from error
         if said.get(b"grpc-status") != b"0":
             raise refusal(untrusted.line(unquote(said.get(b"grpc-message", b"not a gRPC response")), 200))
-        answer = messages.decode(method.answer, data[5:])
+        answer = messages.decode(method.answer, data[_MESSAGE_HEADER:])
         return {"result": answer} if method.streams else answer
 
     def _send(self, number: int, unsent: bytes) -> bytes:
@@ -129,10 +138,12 @@ class Grpc:
             self._stream.send(pending)
         return unsent
 
-    def _exchange(self, number: int, unsent: bytes) -> tuple[dict[bytes, bytes], bytes]:
+    def _exchange(
+        self, number: int, unsent: bytes, receive: Receiver | None
+    ) -> tuple[dict[bytes, bytes], bytes]:
         """Send a request on the one open stream, and read the headers, trailers and data of its answer."""
         said: dict[bytes, bytes] = {}
-        data, asked, began = bytearray(), len(unsent), time.monotonic()
+        data, moved, began = bytearray(), len(unsent), time.monotonic()
         while len(data) <= self._limit:
             unsent = self._send(number, unsent)
             for event in self._events(number):
@@ -141,12 +152,15 @@ class Grpc:
                         said |= dict(event.headers)
                     case h2.events.DataReceived():
                         data += event.data
+                        moved += len(event.data)
+                        if receive:
+                            _pass_on(data, receive)
                         self._http.acknowledge_received_data(event.flow_controlled_length, event.stream_id)
                     case h2.events.StreamEnded() if len(data) <= self._limit:
                         return said, bytes(data)
                     case h2.events.ConnectionTerminated() | h2.events.StreamReset():
                         raise Closing(CLOSED)
-            allowed = DEADLINE_FACTOR * DIAL_SECONDS + (asked + len(data)) / SLOWEST
+            allowed = max(self._patience, DEADLINE_FACTOR * DIAL_SECONDS) + moved / SLOWEST
             if time.monotonic() - began > allowed:
                 raise TimeoutError(
                     f"not finished after {allowed:.0f} s: it sends less than {SLOWEST} bytes a second"
@@ -160,7 +174,7 @@ class Grpc:
         drop all that came with it.
         """
         if not self._whole_frame():
-            self._stream.begin()
+            self._stream.begin(self._patience)
             if not (received := self._stream.receive()):
                 raise Closing(CLOSED)
             self._unread += received
@@ -174,3 +188,10 @@ class Grpc:
         """Return the first unread frame; empty until all of it has arrived."""
         size = _FRAME_HEADER + int.from_bytes(self._unread[:3])
         return self._unread[:size] if len(self._unread) >= size else b""
+
+
+def _pass_on(data: bytearray, receive: Receiver) -> None:
+    """Take the whole messages out of `data`."""
+    while len(data) >= (end := _MESSAGE_HEADER + int.from_bytes(data[1:_MESSAGE_HEADER])):
+        receive(bytes(data[_MESSAGE_HEADER:end]))
+        del data[:end]

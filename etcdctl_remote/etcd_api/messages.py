@@ -55,7 +55,7 @@ _PERMISSION: Shape = {"permType": (1, int), "key": (2, bytes), "range_end": (3, 
 _KEY: Shape = {"key": (1, bytes)}
 _KEY_VALUE: Shape = {**_KEY, "mod_revision": (3, int), "value": (5, bytes), "lease": (6, int)}
 _PUT: Shape = {**_KEY, "value": (2, bytes), "lease": (3, int)}
-_COMPARE: Shape = {"target": (2, int), "key": (3, bytes), "mod_revision": (6, int)}
+_COMPARE: Shape = {"result": (1, int), "target": (2, int), "key": (3, bytes), "mod_revision": (6, int)}
 _NAME: Shape = {"name": (1, str)}
 _ROLE: Shape = {"role": (1, str)}
 _LOGIN: Shape = {**_NAME, "password": (2, str)}
@@ -66,12 +66,24 @@ METHODS: Mapping[str, Method] = {
         "Cluster/MemberList", {"linearizable": (1, bool)}, {**_HEADER, "members": (2, [_MEMBER])}
     ),
     "/v3/maintenance/alarm": Method(
-        "Maintenance/Alarm", {"action": (1, int), "memberID": (2, int), "alarm": (3, int)}
+        "Maintenance/Alarm",
+        {"action": (1, int), "memberID": (2, int), "alarm": (3, int)},
+        {"alarms": (2, [{"memberID": (1, int), "alarm": (2, int)}])},
     ),
+    "/v3/maintenance/defragment": Method("Maintenance/Defragment"),
+    "/v3/maintenance/hashkv": Method(
+        "Maintenance/HashKV",
+        {"revision": (1, int)},
+        {**_HEADER, "hash": (2, int), "compact_revision": (3, int)},
+    ),
+    "/v3/maintenance/snapshot": Method("Maintenance/Snapshot", streams=True),
+    "/v3/maintenance/transfer-leadership": Method("Maintenance/MoveLeader", {"targetID": (1, int)}),
+    "/v3/cluster/member/remove": Method("Cluster/MemberRemove", {"ID": (1, int)}),
+    "/v3/kv/compaction": Method("KV/Compact", {"revision": (1, int), "physical": (2, bool)}),
     "/v3/kv/range": Method(
         "KV/Range",
         {**_KEY, "range_end": (2, bytes), "limit": (3, int), "revision": (4, int), "keys_only": (8, bool)},
-        {"kvs": (2, [_KEY_VALUE]), "more": (3, bool)},
+        {"kvs": (2, [_KEY_VALUE]), "more": (3, bool), "count": (4, int)},
     ),
     "/v3/kv/put": Method("KV/Put", _PUT),
     "/v3/kv/deleterange": Method("KV/DeleteRange", {**_KEY, "range_end": (2, bytes)}),

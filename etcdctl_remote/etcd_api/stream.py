@@ -28,9 +28,9 @@ class Stream:
         self._in, self._out = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._in, self._out, server_side=host is None, server_hostname=host)
 
-    def begin(self) -> None:
+    def begin(self, at_least: float = 0.0) -> None:
         """Restart the deadline."""
-        self._end = time.monotonic() + DEADLINE_FACTOR * self._timeout
+        self._end = time.monotonic() + max(at_least, DEADLINE_FACTOR * self._timeout)
 
     def handshake(self) -> None:
         """Make the handshake, our own checks of the other side's certificate included."""
@@ -106,9 +106,9 @@ class PlainStream:
         self.tunnel.settimeout(timeout)
         self.begin()
 
-    def begin(self) -> None:
+    def begin(self, at_least: float = 0.0) -> None:
         """Restart the deadline."""
-        self._end = time.monotonic() + DEADLINE_FACTOR * self._timeout
+        self._end = time.monotonic() + max(at_least, DEADLINE_FACTOR * self._timeout)
 
     def handshake(self) -> None:
         """There is none."""

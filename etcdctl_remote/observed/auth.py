@@ -10,6 +10,9 @@ from collections.abc import Iterable
 from ..pki.profiles import common_name
 from .state import ClusterState, HostState
 
+GIVE_PASSWORD = "add `attach: {root_password: ask}` to the inventory, so that tasks ask for the password of etcd's root user"  # noqa: S105
+"""For a cluster that we do not manage."""
+
 
 def user(node: str) -> str:
     """Return the name under which etcdctl on a node is known to etcd."""
@@ -19,7 +22,12 @@ def user(node: str) -> str:
 def denial(node: str, host: HostState) -> str:
     """Describe what etcd denied to which certificate, and why a read failed, if one did."""
     what, words = "` and `".join(host.denied), next(iter(host.denied.values()))
-    text = f"etcd's auth is enabled and denies `{what}` to the certificate {user(node)} ({words})"
+    whom = (
+        "its host's certificate"
+        if host.installed and host.installed.connect
+        else f"the certificate {user(node)}"
+    )
+    text = f"etcd's auth is enabled and denies `{what}` to {whom} ({words})"
     failed = host.members_error if "member list" not in host.denied else ""
     return f"{text}; a read through this member also failed: {failed}" if failed else text
 

@@ -131,15 +131,18 @@ def healthy(text: str) -> bool:
 def hashed(text: str) -> tuple[int, int, int]:
     """Read `endpoint hashkv -w json` of one endpoint: its revision, its compacted revision, and the hash.
 
-    A member that was never compacted reports -1, which becomes 0. ValueError on anything that is not etcdctl's.
+    ValueError on anything that is not etcdctl's.
     """
     with _strict("endpoint hashkv"):
         (entry,) = json.loads(text)
-        answer = entry["HashKV"]
-        compacted = (
-            0 if answer.get("compact_revision") == -1 else _number(answer, "compact_revision", 0, SIGNED)
-        )
-        return _number(answer["header"], "revision", 0, SIGNED), compacted, _number(answer, "hash", 0, HASH)
+        return hash_of(entry["HashKV"])
+
+
+def hash_of(answer: dict[str, Any]) -> tuple[int, int, int]:
+    """Read one member's answer. If it was never compacted, it reports -1 (in gRPC, unsigned), which becomes 0."""
+    never = answer.get("compact_revision") in (-1, untrusted.LARGEST)
+    compacted = 0 if never else _number(answer, "compact_revision", 0, SIGNED)
+    return _number(answer["header"], "revision", 0, SIGNED), compacted, _number(answer, "hash", 0, HASH)
 
 
 @contextmanager

@@ -78,7 +78,7 @@ class LinkProbe:
     fleet: Fleet
     trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
 
-    def corrected(self, held: Generation, now: ClusterState) -> ClusterState:
+    def corrected(self, held: Generation | None, now: ClusterState) -> ClusterState:
         """Return the observation with its links as new connections find them."""
         links = [link for link in questionable(now) if self._can_try(link, held)]
         due = {f"{link.node} to {link.id:x}": link for link in links if self._due(link)}
@@ -92,7 +92,7 @@ class LinkProbe:
             hosts[link.node] = _with_link(hosts[link.node], link.id, up=self.trials[link].up)
         return replace(now, hosts=hosts)
 
-    def _can_try(self, link: PeerLink, held: Generation) -> bool:
+    def _can_try(self, link: PeerLink, held: Generation | None) -> bool:
         return link.node in self.fleet.hosts and (link.reported or bool(own(held, (link.node, Kind.PEER))))
 
     def _due(self, link: PeerLink) -> bool:
@@ -101,10 +101,10 @@ class LinkProbe:
         return last is None or clock() - last.at >= AGAIN or (last.up and not link.reported)
 
 
-def _up(host: Host, link: PeerLink, held: Generation) -> bool:
+def _up(host: Host, link: PeerLink, held: Generation | None) -> bool:
     if link.reported:
         return not link.urls or not all(_closed(host, url) for url in link.urls)
-    return any(_accepted(host, url, held) for url in link.urls)
+    return held is not None and any(_accepted(host, url, held) for url in link.urls)
 
 
 def _accepted(host: Host, url: str, held: Generation) -> bool:

@@ -11,10 +11,14 @@ from dataclasses import dataclass, field
 from .. import scripts
 from ..remote.host import Command, Host
 from ..values import untrusted
+from .diagnosis import log_reader
 from .log_entry import LogEntry
+from .runners import OUR_UNIT, Runner, Unit
 
 SECONDS = 5
 """For reading a journal. What is older than that reaches is left out."""
+LINES = 5000
+"""Of a log that is not in the journal, and so is filtered on this computer."""
 _LINE = re.compile(r"([0-9]{1,10}\.[0-9]{6}) \S+ (\S+?)\[[0-9]+\]: (.*)")
 _DURATION = re.compile(r"([0-9]{1,12}(?:\.[0-9]{1,9})?)(h|ms|m|s|µs|ns)")
 _UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
@@ -76,9 +80,13 @@ class Log:
         return [event for event in self.events if event.kind in kinds]
 
 
-def read(host: Host, since: int) -> Log:
-    """Read the last `since` seconds of a host's journal."""
-    words = (str(since), str(SECONDS), "|".join(kind.value for kind in EventKind))
+def read(host: Host, since: int, runner: Runner = OUR_UNIT) -> Log:
+    """Read the last `since` seconds of a member's log."""
+    if not isinstance(runner, Unit):
+        lines = list(filter(None, map(log_reader.parse, runner.log(host, LINES, since=since))))
+        events = filter(None, (_event_at(line.at, line.text, systemd=False) for line in lines))
+        return Log(tuple(events), lines[0].at if len(lines) == LINES else 0.0)
+    words = (str(since), str(SECONDS), "|".join(kind.value for kind in EventKind), runner.name)
     command = Command(
         scripts.load("diagnose/log"), words, "read etcd's log", writes=False, timeout=SECONDS + 3
     )
@@ -94,11 +102,14 @@ def parse(text: str) -> Log:
 
 
 def _event(line: str) -> LogEvent | None:
+    found = _LINE.fullmatch(line)
+    return _event_at(float(found[1]), found[3], systemd=found[2] == "systemd") if found else None
+
+
+def _event_at(at: float, text: str, *, systemd: bool) -> LogEvent | None:
     """Only the message decides: the fields may hold a client's keys."""
-    if not (found := _LINE.fullmatch(line)):
-        return None
-    entry, systemd = LogEntry.read(found[3]), found[2] == "systemd"
+    entry = LogEntry.read(text)
     for kind in EventKind:
         if kind.value in entry.text and (systemd if kind in _OF_SYSTEMD else entry.fields):
-            return LogEvent(float(found[1]), kind, untrusted.line(entry.text, 200), entry.fields)
+            return LogEvent(at, kind, untrusted.line(entry.text, 200), entry.fields)
     return None

@@ -11,6 +11,7 @@ from .health import Role, StatusRow
 from .matching import at, member_of, peer_url
 from .member_state import Member
 from .quota import quota_of
+from .runners import OUR_UNIT
 from .state import ClusterState, HostState
 
 
@@ -45,7 +46,7 @@ def _why_no_status(node: str, now: ClusterState) -> Coded:
     if host.unit.frozen:
         return Coded("frozen", "etcd is frozen")
     if host.unit.enabled == "masked" and not host.unit.running:
-        return Coded("masked", "etcd.service is masked")
+        return Coded("masked", f"{host.installed.runner if host.installed else OUR_UNIT} is masked")
     if not host.unit.running:
         result = host.unit.result if host.unit.result not in ("", "success") else host.unit.sub
         state = "crashing" if host.unit.sub == "auto-restart" else host.unit.active

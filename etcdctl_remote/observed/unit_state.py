@@ -2,9 +2,21 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from ..desired.layout import Layout
+from ..remote.host import Host
+from .runners import OUR_UNIT, Runner
+
+if TYPE_CHECKING:
+    from ..etcd_api.grpc import Grpc
+
+Connect = Callable[[Host, float], "Grpc"]
+"""Connects from a host to its member, which then has so many seconds for each answer."""
+Client = tuple[str, ...] | Connect
+"""How requests reach a member: by our etcdctl on its host, given up to the sub-command, or by a connection."""
 
 YOUNG = 30.0
 """A process younger than this many seconds can be in a crash loop. systemd never resets its count of restarts."""
@@ -77,6 +89,13 @@ class UnitConfig:
     """`--initial-cluster-token`: random, created once for each cluster."""
     listed: tuple[str, ...] = ()
     """`--initial-cluster` as `NAME=URL` entries; empty if unknown. Tasks keep it equal to the member list."""
+    runner: Runner = OUR_UNIT
+    connect: Connect | None = field(default=None, compare=False, repr=False)
+    """Set for a member that we do not manage. Its host has no `config` and no `etcdctl` of ours."""
+
+    @property
+    def client(self) -> Client:
+        return self.connect or self.argv
 
     @property
     def paths(self) -> Layout:

@@ -10,12 +10,23 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Literal
 
+from ..errors import Refused
+from ..values.codes import Coded
+
 if TYPE_CHECKING:
+    from ..desired.inventory.model import ClusterSpec
     from ..pki.generation import Due
 
 Mode = Literal["read", "command", "change"]
 """`read`: the connections refuse every command that could change a host. `command`: they allow such commands, and the
 journal is written. `change`: in addition, the lock is taken, and the hosts get a record of the change."""
+
+ON_ATTACHED = frozenset({
+    "status", "overview", "health", "members", "logs", "diagnose", "usage", "compare", "versions", "certs", "may",
+    "alarms", "backup", "backup.verify", "backup.prune",
+    "defrag", "compact", "alarms.resolve", "move-leader", "restore keys", "remove-node",
+})  # fmt: skip
+"""The tasks that may run on a cluster that we do not manage."""
 
 
 class StoreUse(Enum):
@@ -118,3 +129,10 @@ def rebuilding(task: str, *, outdated: bool, backup: BackupRecord | None = None)
     """Describe a task that gives all members other data."""
     job = Job(sets_auth=True, rebuilds=True)
     return Duties(task, clients=job, needs_users=False, during_restore=True, outdated=outdated, backup=backup)
+
+
+def refuse_attached(cluster: ClusterSpec, task: str) -> None:
+    """Refuse a task that needs our own installation."""
+    if not cluster.managed and task not in ON_ATTACHED:
+        said = f"this task does not run on {cluster.name}, which another tool manages (`managed: false`)"
+        raise Refused(Coded("not-managed", said), "`help attached` lists the tasks that do")

@@ -12,7 +12,7 @@ from ..errors import Problem
 from ..observed.change_record import Author
 from ..observed.state import ClusterState, HostState
 from ..pki.generation import EXPIRED, Due, Formed, Generation
-from ..pki.keyring import Keyring
+from ..pki.keyring import Keyring, Passphrase
 from ..pki.store import Store
 from ..values.secret import Login
 from .laptop_clock import refuse_undated
@@ -29,7 +29,9 @@ class StoreAccess:
     behind: Mapping[str, Author | None] = field(default_factory=dict)
     """The parts of the store that another folder has changed: see `records/store_check.py`."""
     ignored: bool = False
-    """Whether to act as a computer that has no store, because this one is outdated."""
+    """Whether to act as a computer that has no store, because this one is outdated or the cluster is attached."""
+    root_password: Passphrase | None = None
+    """Of an attached cluster with auth."""
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import partial
 from ssl import SSLContext
 
 from ..desired.inventory.model import ClusterSpec
@@ -23,6 +22,7 @@ from ..observed.links import LinkProbe, LinkTrial, PeerLink
 from ..observed.matching import case_matched
 from ..observed.observe import Question, observe, same_activity
 from ..observed.ports import as_running
+from ..observed.runners import OUR_UNIT, Runner
 from ..observed.state import ClusterState, HostState, clock
 from ..pki.generation import Generation
 from ..plan.execute import FRESH, AllLinks
@@ -43,6 +43,17 @@ class Contact:
     """Each host as last seen. Its member may listen on another address than the inventory asks for."""
     link_trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
     """The last result of testing each link between members with a new connection."""
+
+
+@dataclass(frozen=True)
+class Placement:
+    """Where a member is on its host."""
+
+    runner: Runner
+    wal: str
+    """The directory with the files of its write-ahead log."""
+    pid: str = ""
+    """Empty if our unit tells it."""
 
 
 @dataclass(frozen=True)
@@ -127,9 +138,13 @@ class Observer:
 
     def certificates(self) -> dict[str, NodeCertificates]:
         """Read the certificates on every host that answers."""
-        return answered(
-            self.fleet.spread(self.fleet.hosts, partial(read, self.cluster)), "read certificates"
-        )[0]
+        return answered(self.fleet.spread(self.fleet.hosts, self.certificates_of), "read certificates")[0]
+
+    def certificates_of(self, host: Host) -> NodeCertificates:
+        return read(self.cluster, host)
+
+    def placement(self, node: str) -> Placement:
+        return Placement(OUR_UNIT, self.cluster.paths.log)
 
     def with_unusable(
         self, now: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
@@ -163,7 +178,7 @@ class Observer:
             return now
         return with_lost_markers(self.cluster, now, self.certs.held())
 
-    def _links_tried(self, held: Generation, now: ClusterState) -> ClusterState:
+    def _links_tried(self, held: Generation | None, now: ClusterState) -> ClusterState:
         """Test the links that metrics report as down, and those whose port may have been closed since."""
         return LinkProbe(self.fleet, self.contact.link_trials).corrected(held, now)
 

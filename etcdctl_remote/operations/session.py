@@ -68,6 +68,8 @@ class Session:
     access: StoreAccess = field(default_factory=StoreAccess)
     contact: Contact = field(default_factory=Contact)
     guards: Guards = field(default_factory=Guards)
+    make_observer: Callable[..., Observer] = Observer
+    """An attached cluster has its own."""
 
     @property
     def certs(self) -> LocalCertificates:
@@ -76,7 +78,7 @@ class Session:
 
     @property
     def observer(self) -> Observer:
-        return Observer(self.cluster, self.fleet, self.unreachable, self.certs, self.contact)
+        return self.make_observer(self.cluster, self.fleet, self.unreachable, self.certs, self.contact)
 
     def observe(
         self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()

@@ -194,20 +194,23 @@ class Store:
             self._sweep()
             return self._add(folder, dict(files))
 
-    def signer(self) -> backup_key.Signer:
+    def signer(self, *, managed: bool = True) -> backup_key.Signer:
         """Return the signer of backups; create its key if there is none yet.
 
-        Refused if the store has no certificates: restoring them also restores the previous key.
+        Refused if the store of a `managed` cluster has no certificates: restoring them also restores the previous key.
         """
         found = backup_key.read(self.root)
         if found.keys:
             return found
-        if self.load() is None:
+        if managed and self.load() is None:
             raise Refused(
                 f"{self.root} contains no certificates and no signing key",
                 "restore the certificate store that the cluster was deployed with; if there is no copy, "
                 "run `certs.restore --from-hosts`",
             )
+        with self._writing():
+            disk.directory(self.root)
+            gitignore.ignore(self.root)
         with self._writing(), exclusive(self.root / ".lock"):
             if not (self.root / backup_key.FILE).exists():
                 disk.put(self.root / backup_key.FILE, backup_key.new())

@@ -1,4 +1,4 @@
-"""The task that takes over a cluster which another tool installed."""
+"""The tasks for a cluster that another tool installed: attach to it, or take it over."""
 
 from __future__ import annotations
 
@@ -13,18 +13,70 @@ from ..errors import Failed, UsageError
 from ..operations.cache import work_folder
 from ..operations.duties import Duties
 from .certificate_store import passphrase_from
-from .runner.flags import helps
+from .runner.flags import helps, inventory_path
 from .runner.inventory_choice import DEFAULT
 from .runner.printed_commands import naming
-from .runner.running import ChangeFlags, change, changing, screen, user_interface
+from .runner.running import ChangeFlags, change, changing, changing_without_question, screen, user_interface
 
 if TYPE_CHECKING:
+    from ..desired.inventory.model import ClusterSpec
     from ..operations.adoption.look import LookRequest
     from ..operations.certificates.init import Imports
     from ..operations.session import Session
     from ..pki.keyring import Passphrase
 
 ADOPT = Duties("adopt", clients=None, keeps_schedule=False, needs_users=False, adopts=True)
+
+
+@changing_without_question
+@helps(
+    cluster="the name for the cluster (required)",
+    host="a host with a member, as SSH reaches it; repeat the flag for each member (required)",
+    user="the SSH user (default: from your OpenSSH configuration)",
+    key="the SSH private key file (default: from your OpenSSH configuration)",
+    known_hosts="the file of known host keys (default: from your OpenSSH configuration)",
+    endpoint="the URL at which each host reaches its member (default: from etcd's settings)",
+    root_password="with etcd's auth on: where to read root's password: ask, env:NAME or fd:NUMBER (default: ask)",  # noqa: S106
+)
+def attach(
+    context: Context,
+    cluster: str = "",
+    host: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
+    user: str = "",
+    key: str = "",
+    known_hosts: str = "",
+    endpoint: str = "",
+    root_password: str = "ask",  # noqa: S107 (where it comes from)
+    inventory: str = "",
+    output: str = "text",
+    dry_run: bool = False,
+) -> None:
+    """Use this program on a cluster that another tool runs.
+
+    Finds etcd in a systemd unit, a static pod or a container, also if it is
+    down, and writes an inventory. It changes no host. Then `status`, `backup`,
+    `defrag` and the other tasks that need only etcd's API work.
+
+    Example: `etcdctl-remote attach --cluster k8s --user ops --host cp1`
+    """
+    from ..console.attached import document, table
+    from ..desired.inventory import attached
+    from ..desired.inventory.init import SshFlags
+    from ..operations.adoption.look import LookRequest
+    from ..operations.attach.attach import attach as operation
+
+    try:
+        endpoint = endpoint and attached.endpoint(endpoint)
+    except ValueError as error:
+        raise UsageError(f"--endpoint: {error}") from None
+    path = Path(inventory or DEFAULT).expanduser()
+    with naming(str(path)):  # no variable chooses the file to write
+        out = screen(output)
+    ui = user_interface(out)
+    root = passphrase_from(root_password, ui.password, "--root-password")
+    request = LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), root)
+    found = operation(path, request, endpoint, ui, dry_run=dry_run)
+    out.result(table(found, written=not dry_run), document(found, written=not dry_run))
 
 
 @changing
@@ -59,13 +111,15 @@ def adopt(
     """Take over a running cluster that another tool installed.
 
     With --cluster and --host it only looks, and writes an inventory for you to
-    review. Without them it takes a backup, then restarts the members from our
-    unit, one at a time. Version, settings, certificates and data stay as they
-    are. After an interruption, run it again, or give --undo.
+    review. So it does with an inventory from `attach`. Otherwise it takes a
+    backup, then restarts the members from our unit, one at a time. Version,
+    settings, certificates and data stay as they are. After an interruption, run
+    it again, or give --undo.
 
     Example: `etcdctl-remote adopt --cluster prod --host 10.0.0.11`
     """
     from ..desired.inventory.init import SshFlags
+    from ..desired.inventory.reader import load
     from ..operations.adoption.look import LookRequest
     from ..operations.certificates.init import Imports
 
@@ -81,6 +135,8 @@ def adopt(
         _look(asked, LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), root))
     elif undo or finish:
         _end(asked, undo=undo)
+    elif not (loaded := load(inventory_path(asked.inventory))).managed:
+        _look_attached(asked, loaded, root)
     else:
         _take_over(asked, Imports(import_, import_peer, passphrase_from(passphrase, ask)), root)
 
@@ -93,6 +149,15 @@ def _look(asked: ChangeFlags, request: LookRequest) -> None:
     with naming(str(path)):  # no variable chooses the file to write
         out = screen(asked.output)
     found = look(path, request, user_interface(out), dry_run=asked.dry_run)
+    out.result(survey_table(found, written=written), survey_document(found, written=written))
+
+
+def _look_attached(asked: ChangeFlags, cluster: ClusterSpec, root: Passphrase) -> None:
+    from ..console.adoption import survey_document, survey_table
+    from ..operations.adoption.look import look_attached
+
+    out, written = screen(asked.output), not asked.dry_run
+    found = look_attached(cluster, root, user_interface(out), dry_run=asked.dry_run)
     out.result(survey_table(found, written=written), survey_document(found, written=written))
 
 
@@ -130,4 +195,4 @@ def _backup(session: Session) -> None:
         )
 
 
-TASKS = (adopt,)
+TASKS = (attach, adopt)

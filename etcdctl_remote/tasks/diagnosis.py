@@ -71,6 +71,7 @@ def usage(
     from dataclasses import replace
 
     from ..console.usage import UsageView, document
+    from ..desired.inventory.reader import load
     from ..operations.diagnose.usage import usage as operation
     from ..values.untrusted import typed_key
 
@@ -84,7 +85,8 @@ def usage(
         else:
             title, path, wal = _snapshot(inventory_path(inventory), out, node, folder)
         found = replace(operation(path, typed_key(prefix), min(depth, DEEPEST)), wal=wal)
-    out.result(UsageView(title, found, live=not from_), {"source": title, **document(found)})
+    managed = bool(from_) or load(inventory_path(inventory)).managed
+    out.result(UsageView(title, found, not from_, managed), {"source": title, **document(found)})
 
 
 def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path, WalSize | None]:
@@ -102,7 +104,7 @@ def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[st
         opened.require_a_host()
         source, path = fresh_snapshot(opened, folder, node)
         try:
-            wal = measure(opened.cluster.paths, opened.fleet.hosts[source])
+            wal = measure(opened.observer.placement(source).wal, opened.fleet.hosts[source])
         except Problem as problem:
             opened.ui.tell(f"warning: the size of the write-ahead log is unknown: {problem.message}")
             wal = None

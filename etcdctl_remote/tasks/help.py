@@ -18,7 +18,7 @@ from ..local.installed import manual
 from .runner.flags import command, helps
 
 GROUPS = {
-    "Start": ("init", "adopt", "check", "plan", "deploy", "destroy"),
+    "Start": ("init", "attach", "adopt", "check", "plan", "deploy", "destroy"),
     "Look": (
         "status", "overview", "health", "diagnose", "compare", "usage", "logs", "members", "versions",
         "alarms.list", "may", "audit", "etcdctl", "monitoring",
@@ -45,6 +45,7 @@ VALUES = {
     "SOURCE": "passphrase root_password",
     "FORMAT": "output",
     "PATH": "out",
+    "URL": "endpoint",
     "ARGS": "command",
     "BACKUP": "from",
 }

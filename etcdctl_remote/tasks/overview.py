@@ -10,7 +10,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..errors import Problem, UsageError
-from ..operations.duties import looking
+from ..operations.duties import looking, refuse_attached
 from .runner.flags import command, helps, inventory_path
 from .runner.printed_commands import commands, naming
 from .runner.running import screen, user_interface
@@ -76,7 +76,9 @@ def monitoring(context: Context, out: str = "", inventory: str = "", output: str
     if not out:
         raise UsageError("--out is required", "name a folder, for example `monitoring --out monitoring`")
     shown, path = screen(output), inventory_path(inventory)
-    found = write(addressed(load(path), path, user_interface(shown)), Path(out).expanduser())
+    cluster = load(path)
+    refuse_attached(cluster, "monitoring")
+    found = write(addressed(cluster, path, user_interface(shown)), Path(out).expanduser())
     folder = shlex.quote(str(found.folder))
     lines = [f"wrote {', '.join(found.names)} to {found.folder}"]
     if found.lacks_certificate:

@@ -11,7 +11,7 @@ from invoke.context import Context
 
 from ..errors import UsageError
 from ..operations.cache import work_folder
-from ..operations.duties import rebuilding, upkeep
+from ..operations.duties import rebuilding, refuse_attached, upkeep
 from .runner.flags import helps, inventory_path
 from .runner.running import ChangeFlags, change, changing, consent_on, screen, user_interface
 
@@ -85,9 +85,11 @@ def restore(
 
 
 def _restore(asked: ChangeFlags, source: str, *, foreign: bool, outdated: bool) -> None:
+    from ..desired.inventory.reader import load
     from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.recovery.restore import restore as operation
 
+    refuse_attached(load(inventory_path(asked.inventory)), "restore")
     with work_folder() as folder:
         backup = _accepted(asked, source, folder, foreign=foreign)
         run = functools.partial(operation, backup=backup, folder=folder)

@@ -17,11 +17,11 @@ from . import drive, installers
 ELECTION_TIMEOUT = 1.0
 
 
-def look(lab, *more, nodes=None, program=drive.PROGRAM):
+def look(lab, *more, nodes=None, program=drive.PROGRAM, task="adopt"):
     """Run the first step."""
     hosts = [word for node in nodes or lab.nodes for word in ("--host", node.address)]
     login = ("--user", "ops", "--key", str(lab.key), "--known-hosts", str(lab.known_hosts))
-    return drive.run(lab, "adopt", "--cluster", lab.name, *login, *hosts, *more, program=program)
+    return drive.run(lab, task, "--cluster", lab.name, *login, *hosts, *more, program=program)
 
 
 def written(lab):
@@ -32,6 +32,14 @@ def written(lab):
     if "release" not in found:
         edit(lab, release={"archive": releases.pattern()})
     return found, done
+
+
+def attach(lab, *more):
+    """Attach, and point the inventory to the lab's release archives."""
+    done = look(lab, *more, task="attach")
+    assert done.code == 0, done
+    edit(lab, release={"archive": releases.pattern()})
+    return done
 
 
 def edit(lab, **sections):

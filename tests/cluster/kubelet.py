@@ -8,11 +8,13 @@ from contextlib import contextmanager
 import yaml
 
 from etcdctl_remote.lab import nodes as labs
+from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.lab.model import each
 from tests.lab import owners
 from tests.waiting import until
 
-from . import applications, debian_packages
+from . import applications, debian_packages, preinstalled
 from .applications import KUBERNETES
 
 OS, PACKAGES = "debian13", ("containerd", "runc", "catatonit", "curl")
@@ -90,16 +92,35 @@ END
 /opt/kubeadm init phase control-plane apiserver --config /etc/kubeadm.yaml
 echo lab,admin,1,system:masters >/etc/kubernetes/pki/tokens.csv
 systemctl start kubelet"""
+# $1 the versions of Kubernetes and $2 of etcd, $3 all members, $4 the name, $5 the address, $6 containerd's socket
+_STACKED = """set -e
+cat >/etc/kubeadm.yaml <<END
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+kubernetesVersion: v$1
+imageRepository: localhost
+apiServer: {extraArgs: [{name: token-auth-file, value: /etc/kubernetes/pki/tokens.csv}]}
+etcd: {local: {imageTag: $2-0, extraArgs: [{name: initial-cluster, value: "$3"}]}}
+---
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: InitConfiguration
+localAPIEndpoint: {advertiseAddress: $5}
+nodeRegistration: {name: $4, criSocket: "$6"}
+END
+/opt/kubeadm init phase certs all --config /etc/kubeadm.yaml
+/opt/kubeadm init phase etcd local --config /etc/kubeadm.yaml
+echo lab,admin,1,system:masters >/etc/kubernetes/pki/tokens.csv
+systemctl start kubelet"""
 
 
 @contextmanager
-def lab(state):
-    """Yield a lab of one node that is ready for `start`. No other test can use it afterwards."""
+def lab(state, size=1):
+    """Yield a lab whose nodes are ready for `start`. No other test can use it afterwards."""
     owner = owners.me()
-    shape = labs.Shape(1, OS, owner=owner, own_cgroups=True)
+    shape = labs.Shape(size, OS, owner=owner, own_cgroups=True)
     made = labs.up(f"test-{owner.partition(':')[0]}-kubelet", shape, state)
     try:
-        prepare(made.nodes[0])
+        each(made.nodes, prepare)
         yield made
     finally:
         labs.down(made.name, state=state)
@@ -147,6 +168,27 @@ def start(node, files):
     """Have kubeadm write the manifest from the `kubeadm.yaml` in these files, and wait until the pod works."""
     execute(node, _KUBEADM, files, KUBERNETES, node.address, SOCKET)
     await_write(node)
+
+
+def start_stacked(lab, version):
+    """Run kubeadm's own etcd on all nodes, and an API server on the first. No etcd binary stays on the hosts."""
+    first, *others = lab.nodes
+    members = ",".join(f"{node.name}=https://{node.address}:2380" for node in lab.nodes)
+
+    def start_member(node):
+        execute(node, _IMAGE, f"/opt/etcd/v{version}/etcd", f"{version}-0", "[]")
+        execute(node, "rm -rf /opt/etcd /srv/tmp.*")
+        execute(node, _STACKED, KUBERNETES, version, members, node.name, node.address, SOCKET)
+
+    preinstalled.preinstall(lab, version, releases.ensure(version))
+    start_member(first)
+    ca = execute(
+        first, "tar -cC / etc/kubernetes/pki/etcd/ca.crt etc/kubernetes/pki/etcd/ca.key | base64 -w0"
+    )
+    each(others, lambda node: execute(node, 'echo "$1" | base64 -d | tar -xC /', ca))
+    each(others, start_member)
+    execute(first, "/opt/kubeadm init phase control-plane apiserver --config /etc/kubeadm.yaml")
+    await_write(first)
 
 
 def await_write(node):

@@ -1,8 +1,9 @@
-"""A cluster that another tool installed is taken over while its clients write."""
+"""A cluster that another tool installed is attached, and then taken over while its clients write."""
 
 from __future__ import annotations
 
 import pytest
+import yaml
 
 from tests.cluster import adopting, drive
 from tests.cluster.installers import INSTALLERS, installed
@@ -10,12 +11,17 @@ from tests.cluster.installers import INSTALLERS, installed
 pytestmark = pytest.mark.cluster
 
 
-def test_a_cluster_from_kubespray_is_adopted_under_traffic(lab3, tmp_path):
+def test_a_cluster_from_kubespray_is_attached_and_then_adopted_under_traffic(lab3, tmp_path):
     installer = INSTALLERS["kubespray"]
     with installed(lab3, installer, tmp_path):
         members = adopting.member_list(lab3, installer)
         with drive.untouched(lab3, "/var/lib/etcd/"):
-            inventory, said = adopting.written(lab3)
+            adopting.attach(lab3)
+            status = drive.document(lab3, "status")
+            assert (status["state"], status["advice"]) == ("healthy", [])
+            assert "test restore passed" in drive.must(lab3, "backup").out
+            said = drive.must(lab3, "adopt")
+        inventory = yaml.safe_load(lab3.inventory.read_text("utf-8"))
         assert (inventory["user"], inventory["settings"]["auto-compaction-retention"]) == ("root", 8)
         assert "backup-etcd.timer" in said.out
         assert installer.ca_key in said.out

@@ -13,7 +13,7 @@ from ..etcd import logs, versions
 from ..etcd.settings import Complaint, check, resolve
 from ..host import service
 from ..layout import Layout
-from . import clients, places, signers, words
+from . import attached, clients, places, signers, words
 from .model import Version
 from .relations import relations
 from .yamltree import Finding, Mistake, Path, Tree, mapping
@@ -57,6 +57,7 @@ def _errors(data: object) -> Iterator[Finding]:
         )
     yield from signers.errors(pki)
     yield from clients.errors(data)
+    yield from attached.errors(data)
     yield from places.errors(mapping(data, "backup"))
 
 

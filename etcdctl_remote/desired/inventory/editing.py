@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import copy
 import os
+import shutil
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -170,6 +171,17 @@ def _readdressed(text: str, place: MapEntry, address: str, names: Sequence[str] 
     if not names:
         return [*cuts, yamltext.dropped(text, inner, found)]
     return [*cuts, *yamltext.relisted(text, found, listed)]
+
+
+def rewrite(path: Path, text: str, copy: Path) -> None:
+    """Replace the whole inventory, and keep the old one as `copy`."""
+    try:
+        shutil.copy2(path, copy)
+        _replace(read_document(path), text)
+    except OSError as error:
+        raise errors.Failed(
+            f"{path} cannot be rewritten: {error.strerror}", "check its folder's rights and space"
+        ) from error
 
 
 def line_of(path: Path, name: str) -> str:

@@ -264,6 +264,17 @@ class ClientSpec:
 
 
 @dataclass(frozen=True)
+class AttachSpec:
+    """How to reach the members of a cluster that we do not manage. None: as found on each host."""
+
+    endpoint: str | None = None
+    cert: str | None = None
+    key: str | None = None
+    root_password: str | None = None
+    """`ask`, `env:NAME` or `fd:NUMBER`; None if no password is needed."""
+
+
+@dataclass(frozen=True)
 class ClusterSpec:
     """The whole inventory. `nodes` keeps the inventory's order, which has no meaning."""
 
@@ -286,6 +297,11 @@ class ClusterSpec:
     auth: bool | None = None
     """None: the inventory leaves etcd's auth as it is."""
     clients: tuple[ClientSpec, ...] = ()
+    managed: bool = True
+    """False for an attached cluster: another tool runs its members."""
+    cluster_id: int | None = None
+    """By which an attached cluster is recognised."""
+    attach: AttachSpec = AttachSpec()
 
     @property
     def knows_certificates(self) -> bool:

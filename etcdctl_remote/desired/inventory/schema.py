@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from typing import Annotated, Literal
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field
+from pydantic import AfterValidator, BeforeValidator, Field
 
 from ..layout import Layout
+from .attached import Attach, ClusterId
 from .model import CaKeySpec, ClientKind, ClientTls, KeepSpec, PkiSpec, PortsSpec, ReleaseSpec, SshSpec
 from .schema_types import (
     Advertised,
@@ -36,6 +37,7 @@ from .schema_types import (
     Release_,
     RemotePath,
     Seconds,
+    Section,
     Service,
     Settings,
     Sha256,
@@ -51,12 +53,6 @@ from .schema_types import (
     switch,
     with_port,
 )
-
-
-class Section(BaseModel):
-    """A map of the inventory: no unknown keys, and no conversion of types."""
-
-    model_config = ConfigDict(extra="forbid", frozen=True, strict=True)
 
 
 class Ssh(Section):
@@ -343,3 +339,10 @@ class Inventory(Section):
     clients: Annotated[
         dict[ClientName, Annotated[Client, BeforeValidator(section)]], BeforeValidator(section)
     ] = Field(default_factory=dict, description="the applications that use the cluster, by name")
+    managed: bool = Field(
+        True, description="false: another tool runs the members, and `attach` wrote this file"
+    )
+    cluster_id: ClusterId | None = Field(
+        None, description="with `managed: false`: etcd's ID of the cluster, in quotes"
+    )
+    attach: Annotated[Attach, BeforeValidator(section)] = Field(default_factory=Attach)

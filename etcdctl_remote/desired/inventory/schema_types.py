@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Annotated, Any
 
-from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, WithJsonSchema
 
 from ...errors import UsageError
 from ..etcd import versions
@@ -151,3 +151,9 @@ Service = Annotated[
         description="systemd [Service] options that override the defaults; null removes an option, a list repeats it"
     ),
 ]
+
+
+class Section(BaseModel):
+    """A map of the inventory: no unknown keys, and no conversion of types."""
+
+    model_config = ConfigDict(extra="forbid", frozen=True, strict=True)

@@ -12,6 +12,7 @@ from . import places, schema, words
 from .clients import PATRONI_PREFIX
 from .durations import parse_duration
 from .model import (
+    AttachSpec,
     BackupSpec,
     CaKeySpec,
     ClientSpec,
@@ -59,6 +60,9 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
         warnings=warnings,
         auth=model.auth,
         clients=tuple(_client(model, name, home) for name in model.clients),
+        managed=model.managed,
+        cluster_id=int(model.cluster_id, 16) if model.cluster_id else None,
+        attach=AttachSpec(**model.attach.model_dump()),
     )
 
 

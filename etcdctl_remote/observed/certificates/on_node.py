@@ -16,6 +16,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import Failed
 from ...pki.generation import Generation
+from ...pki.inspect import Leaf
 from ...pki.profiles import Kind
 from ...remote.host import Command, Host
 from ...values import untrusted
@@ -39,6 +40,18 @@ class File:
 
 
 @dataclass(frozen=True)
+class OwnersCertificate:
+    """A certificate of a member that we do not manage."""
+
+    role: str
+    path: str
+    leaf: Leaf | None
+    """None if the file is missing or unreadable."""
+    renew: str = ""
+    """The command that renews it on its host, if we know one."""
+
+
+@dataclass(frozen=True)
 class NodeCertificates:
     """What one node holds and its member serves. An empty `files` is a node without certificates."""
 
@@ -52,6 +65,8 @@ class NodeCertificates:
     stale: bool = False
     """Whether the running process was started with another configuration than the unit has now."""
     wire: Wire | None = None
+    owners: tuple[OwnersCertificate, ...] = ()
+    """Instead of `files`, on a node that we do not manage."""
 
     def pem(self, name: str) -> bytes | None:
         """The content of a certificate or a bundle; None if it is not there."""

@@ -4,12 +4,20 @@ from __future__ import annotations
 
 import functools
 import os
+import secrets
 import ssl
 import tempfile
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+
+from cryptography.hazmat.primitives.serialization import (
+    BestAvailableEncryption,
+    Encoding,
+    PrivateFormat,
+    load_pem_private_key,
+)
 
 from ...etcd_api.stream import Stream, stream_over
 from ...pki.authority import Credential
@@ -21,6 +29,8 @@ REQUEST = b"GET /version HTTP/1.1\r\nHost: probe\r\n\r\n"
 """A request that both of etcd's ports answer without a quorum."""
 CURVE = "prime256v1"
 """A key exchange group that etcd supports too. If OpenSSL 3.0 may choose, a handshake takes 7 ms longer."""
+_NO_CHECK_TIME = 0x200000
+"""OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which the ssl module has no name."""
 ANSWER = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 """The response of our stand-in for etcd. An application that writes to a node that is not a member yet must
 not mistake it for success."""
@@ -91,8 +101,7 @@ def _context(protocol: int, bundle: bytes, own: Credential, speaks: str = HTTP1)
     context.load_verify_locations(cadata=bundle.decode())
     context.set_ecdh_curve(CURVE)
     context.set_alpn_protocols([speaks])
-    with _file(own.certificate_pem + own.key_pem.reveal) as pair:
-        context.load_cert_chain(pair)
+    _present(context, own)
     return context
 
 
@@ -109,29 +118,42 @@ def offering(own: Credential | None, protocol: str = HTTP1) -> ssl.SSLContext:
     context.set_alpn_protocols([protocol])
     if own is None:
         return context
-    with _file(own.certificate_pem + own.key_pem.reveal) as pair:
-        context.load_cert_chain(pair)
+    _present(context, own)
     return context
 
 
-@contextmanager
-def _file(content: bytes) -> Iterator[Path]:
-    """Provide a file with this content: the ssl module reads keys only from files.
+@functools.lru_cache(maxsize=256)
+def expecting(server: bytes, own: Credential | None, speaks: str) -> ssl.SSLContext:
+    """Act as a client that accepts the certificates in `server`, and what they signed, whatever their names and dates."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN | _NO_CHECK_TIME
+    context.load_verify_locations(cadata=server.decode())
+    context.set_alpn_protocols([speaks])
+    if own:
+        _present(context, own)
+    return context
 
-    If the system allows, the file is in memory, so that even a killed run leaves no key behind. Otherwise
-    it is briefly in a private directory.
+
+def _present(context: ssl.SSLContext, own: Credential) -> None:
+    """Load a certificate and its key. The ssl module reads keys only from files.
+
+    If the system allows, the file is in memory. Otherwise it is encrypted with a password that only this process
+    knows. So even a killed run leaves no key behind.
     """
     if hasattr(os, "memfd_create") and Path("/proc/self/fd").is_dir():
         with os.fdopen(os.memfd_create("pair"), "wb") as stream:
-            stream.write(content)
+            stream.write(own.certificate_pem + own.key_pem.reveal)
             stream.flush()
-            yield Path(f"/proc/self/fd/{stream.fileno()}")
+            context.load_cert_chain(f"/proc/self/fd/{stream.fileno()}")
         return
+    password, key = secrets.token_hex().encode(), load_pem_private_key(own.key_pem.reveal, None)
+    encrypted = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(password))
     with tempfile.TemporaryDirectory(prefix="etcdctl-remote-") as private:
         pair = Path(private, "pair.pem")
         pair.touch(0o600)
-        pair.write_bytes(content)
-        yield pair
+        pair.write_bytes(own.certificate_pem + encrypted)
+        context.load_cert_chain(pair, password=password)
 
 
 def answer(tunnel: Tunnel, context: ssl.SSLContext, timeout: float) -> None:

@@ -82,7 +82,7 @@ class Row:
     file: File | None = None
     """Owner and mode on the node's disk."""
     renew_by: str = ""
-    """The command that renews it; only for applications and for intermediates of an external CA."""
+    """The command that renews it; not for those that `rotate-certs` renews."""
 
     @property
     def authority(self) -> bool:
@@ -144,6 +144,7 @@ class CertReport:
     """How long a new leaf would live; 0: not known here."""
     ca_days: int = 0
     """How long a new CA would live."""
+    managed: bool = True
 
     @property
     def verdict(self) -> Validity:

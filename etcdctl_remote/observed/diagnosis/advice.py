@@ -11,7 +11,7 @@ from ..alarms import NOSPACE, standing
 from ..health import StatusRow
 from ..quota import NEARLY, quota_of
 from ..state import ClusterState, quorum
-from . import data_loss
+from . import attached, data_loss
 from .faults import Diagnosis, Fault, diagnose
 from .obstacles import obstacles
 from .other_clusters import advise_other_clusters, several_clusters
@@ -39,6 +39,8 @@ def advise(
     `pending` are the nodes of an unfinished removal or replacement. Any other task for them could undo it.
     `explained` are the nodes whose connections fail for a cause that the caller names. Its effects are left out.
     """
+    if not cluster.managed:
+        return tuple(_for_attached(cluster, now, rows))
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
     cut_off = {*explained, *(row.node for row in expired)} & {*now.stalled}
     answers = now.has_quorum or now.denied
@@ -65,6 +67,25 @@ def advise(
     )
 
 
+def _for_attached(cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Coded]:
+    """Versions, addresses and the number of voters are the owner's choice. The caller advises on certificates."""
+    expired = {row.node for row in rows if (row.cert_days or 0) < 0} & {*now.stalled}
+    found = [each for each in diagnose(cluster, now) if each.row.node not in expired]
+    yield from _advice_for(found, Fault.DOWN)
+    if now.denied:
+        yield Coded(
+            "auth-denied", f"etcd's auth denies access on {', '.join(now.denied)}: {auth.GIVE_PASSWORD}"
+        )
+    elif not (now.has_quorum or now.uncertain):
+        yield Coded("no-quorum", f"no member that was asked has a quorum: {attached.QUORUM}")
+    yield from coded("not-in-inventory", _unlisted(now, rows))
+    if now.has_quorum:
+        yield from coded("alarm", map(str, standing(now, rows)))
+        yield from _advice_for(found, Fault.MEMBERSHIP)
+        yield from _room_and_lag(cluster, now, rows)
+    yield from _advice_for(found, Fault.RISK)
+
+
 def _advice_for(found: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:
     """Return the advice for one kind of fault. Advice that covers two members appears once."""
     return dict.fromkeys(each.advice for each in found if each.fault is fault)
@@ -81,6 +102,10 @@ def _upkeep(
     yield from _advice_for(found, Fault.MEMBERSHIP)
     yield from coded("mixed-versions", _versions(cluster, now))
     yield from coded("downgrade-unfinished", downgrade_notes(now))
+    yield from _room_and_lag(cluster, now, rows)
+
+
+def _room_and_lag(cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Coded]:
     if not any(NOSPACE in row.alarms for row in rows):  # the alarm has its own advice
         yield from coded("quota-nearly-full", _room(cluster, now))
     yield from coded("behind", _lag(rows))

@@ -10,6 +10,7 @@ from ...local.installed import page
 from ..disk import unmounted
 from ..health import StatusRow
 from ..state import ClusterState, Data, HostState, quorum
+from . import attached
 from .log_patterns import Topic
 from .obstacles import current_obstacle, damaged_database, just_failed, obstacles
 
@@ -229,6 +230,8 @@ def _put_back(cluster: ClusterSpec, now: ClusterState, lacking: list[str]) -> st
 
 def advise_start_or_replace(cluster: ClusterSpec, now: ClusterState) -> str:
     """Like `advise_start`, and add what to do if a required host never comes back."""
+    if not cluster.managed:
+        return attached.QUORUM
     fix = advise_start(cluster, now)
     if quorum_has_data(cluster, now) or not now.unreachable:
         return fix

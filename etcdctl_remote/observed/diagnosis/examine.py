@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 
@@ -36,12 +37,15 @@ def read_failure(seen: HostState, host: Host) -> Failure | None:
     read = Command(
         scripts.load("observe/complaints"), (str(LINES),), about="read the journal", writes=False, timeout=20
     )
-    settled = seen.unit.running and (seen.unit.active == "active" or (seen.unit.age or 0) >= YOUNG)
     with suppress(Problem):
-        return find_failure(
-            host.name, host.run(read, check=False).text.splitlines(), seen.clock if settled else 0.0
-        )
+        return failure_in(seen, host.run(read, check=False).text.splitlines())
     return None
+
+
+def failure_in(seen: HostState, journal: Iterable[str]) -> Failure | None:
+    """Find why a member fails, in the end of its journal."""
+    settled = seen.unit.running and (seen.unit.active == "active" or (seen.unit.age or 0) >= YOUNG)
+    return find_failure(seen.node, journal, seen.clock if settled else 0.0)
 
 
 def _own_members(cluster: ClusterSpec, held: Generation | None, host: Host) -> tuple[Member, ...]:

@@ -15,7 +15,7 @@ from ..health import StatusRow
 from ..member_state import Member
 from ..rows import rows
 from ..state import ClusterState, Data, HostState
-from . import data_loss
+from . import attached, data_loss
 from .copied_data import describe_copy
 from .member import describe_cause, describe_unhealthy
 from .obstacles import obstacles
@@ -65,6 +65,12 @@ def diagnose(cluster: ClusterSpec, now: ClusterState) -> tuple[Diagnosis, ...]:
         Fault.LEARNER: _learners,
         Fault.RISK: _risks,
     }
+    if not cluster.managed:
+        checks = {
+            Fault.MEMBERSHIP: attached.membership,
+            Fault.DOWN: attached.down,
+            Fault.RISK: attached.risks,
+        }
     return tuple(
         Diagnosis(row, fault, advice)
         for fault, check in checks.items()

@@ -6,7 +6,7 @@ Whatever cannot be adopted raises ValueError.
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ...desired.layout import certificate_flags
@@ -46,11 +46,11 @@ class CertificateFiles:
         own = self.leaves.get(Kind.CLIENT)
         return certificate_flags(self.ca_paths["client"], own.path, own.key_path) if own else ()
 
-    @property
-    def key_names(self) -> tuple[str, ...]:
-        """Where cfssl, openssl and kubeadm would put the keys of the CAs."""
-        stems = (posixpath.splitext(path) for path in dict.fromkeys(self.ca_paths.values()))
-        return tuple(name for stem, suffix in stems for name in (f"{stem}-key{suffix}", f"{stem}.key"))
+
+def key_names(cas: Iterable[str]) -> tuple[str, ...]:
+    """Say where cfssl, openssl and kubeadm would put the keys of these CAs."""
+    stems = map(posixpath.splitext, dict.fromkeys(cas))
+    return tuple(name for stem, suffix in stems for name in (f"{stem}-key{suffix}", f"{stem}.key"))
 
 
 def certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[bytes]]) -> CertificateFiles:

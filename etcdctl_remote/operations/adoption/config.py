@@ -6,6 +6,7 @@ parsed, and whatever cannot be read raises ValueError.
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Iterator, Mapping, Sequence
 
 import yaml
@@ -34,25 +35,30 @@ _ALLOWED = {
 _BOOLEANS = {**dict.fromkeys(("1", "t", "true"), "true"), **dict.fromkeys(("0", "f", "false"), "false")}
 
 
-def from_process(words: Sequence[str], environment: Sequence[str]) -> dict[str, str]:
-    """Read the arguments after the program's name, and `NAME=value` entries. A flag wins over a variable."""
+def from_process(words: Sequence[str], environment: Sequence[str], *, strict: bool = True) -> dict[str, str]:
+    """Read the arguments after the program's name, and `NAME=value` entries. A flag wins over a variable.
+
+    Unless `strict`, an unknown flag is skipped: it may be the reason why a member does not start.
+    """
     pairs = (entry.partition("=") for entry in environment if entry.startswith("ETCD_"))
     variables = {name[5:].lower().replace("_", "-"): value for name, _, value in pairs if name.isupper()}
     known = {name: value for name, value in variables.items() if name in settings.flags()}
-    return _checked(known | dict(_flags(list(words))))
+    return _checked(known | dict(_flags(list(words), strict=strict)))
 
 
-def _flags(words: list[str]) -> Iterator[tuple[str, str]]:
+def _flags(words: list[str], *, strict: bool) -> Iterator[tuple[str, str]]:
     """Parse as Go's package `flag`: one dash or two, `=` or the next word, and nothing after the first other word."""
     while words and words[0].startswith("-") and words[0] not in ("-", "--"):
         name, equals, value = words.pop(0).removeprefix("-").removeprefix("-").partition("=")
-        if name not in settings.flags():
+        known = settings.flags().get(name)
+        if strict and not known:
             raise ValueError(f"its flag --{untrusted.line(name, 60)} is unknown")
-        if not equals and settings.flags()[name].kind == "bool":
+        if not equals and known and known.kind == "bool":
             value = "true"
-        elif not equals and words:
+        elif not equals and words and (known or not words[0].startswith("-")):
             value = words.pop(0)
-        yield name, value
+        if known:
+            yield name, value
 
 
 def from_file(text: str) -> dict[str, str]:
@@ -70,6 +76,14 @@ def from_file(text: str) -> dict[str, str]:
             if (name := _ALLOWED.get(f"{prefix}{key}", f"{prefix}{key}")) in nested:
                 found[name] = value
     return _checked({name: _text(name, value) for name, value in found.items() if value is not None})
+
+
+def absolute(flags: Flags, cwd: str) -> dict[str, str]:
+    """Resolve paths as the process did, and name the data directory even if it is etcd's default."""
+    found = {"name": "default", **flags}
+    found.setdefault("data-dir", f"{found['name']}.etcd")
+    paths = [name for name in found if name.endswith(("-file", "-dir"))]
+    return found | {name: posixpath.normpath(posixpath.join(cwd, found[name])) for name in paths}
 
 
 def _text(name: str, value: object) -> str:

@@ -26,7 +26,7 @@ from ...values import untrusted
 from ...values.codes import Coded
 from ...values.secret import Login
 from . import config
-from .certificate_files import CertificateFiles, certificate_files
+from .certificate_files import CertificateFiles, certificate_files, key_names
 
 OLDEST = Version(3, 4, 0)
 IMPORT = "save a snapshot with its own etcdctl, and run `restore --from FILE --foreign` on other hosts"
@@ -83,7 +83,7 @@ def look(host: Host, root: Login | None = None) -> Installation:
         if path := found.config_file:
             (text,) = read_files(host, found.pid, [path])
             found = replace(found, flags=config.from_file(text.decode("utf-8", "replace")))
-        found = replace(found, flags=_absolute(found.flags, found.cwd))
+        found = replace(found, flags=config.absolute(found.flags, found.cwd))
         files = certificate_files(found.flags, lambda paths: read_files(host, found.pid, paths))
         return _asked(host, replace(found, certificates=files), root)
     except ValueError as error:
@@ -104,7 +104,7 @@ def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
 
 def read_process(output: str) -> Installation:
     """Read the output of `adoption/find.sh`; ValueError says why this host cannot be adopted."""
-    said = {name: _values(lines) for name, lines in sections(output).items()}
+    said = {name: said_values(lines) for name, lines in sections(output).items()}
     running = {name[8:]: facts for name, facts in said.items() if re.fullmatch("process [0-9]{1,9}", name)}
     if not running:
         raise ValueError("no etcd is running here: start the member, or name another host")
@@ -137,7 +137,8 @@ def read_process(output: str) -> Installation:
     )
 
 
-def _values(lines: Sequence[str]) -> dict[str, str]:
+def said_values(lines: Sequence[str]) -> dict[str, str]:
+    """Read the lines that `lib/say.sh` prints."""
     pairs = (line.partition("=") for line in lines)
     return {key: (untrusted.decoded(value) or b"").decode("utf-8", "replace") for key, _, value in pairs}
 
@@ -192,20 +193,12 @@ def _tools(version: Version, lines: str) -> dict[str, str]:
     return found
 
 
-def _absolute(flags: config.Flags, cwd: str) -> dict[str, str]:
-    """Resolve paths as the process did, and name the data directory even if it is etcd's default."""
-    found = {"name": "default", **flags}
-    found.setdefault("data-dir", f"{found['name']}.etcd")
-    paths = [name for name in found if name.endswith(("-file", "-dir"))]
-    return found | {name: posixpath.normpath(posixpath.join(cwd, found[name])) for name in paths}
-
-
 def _asked(host: Host, found: Installation, root: Login | None) -> Installation:
     """Ask the member at the URL that its clients use."""
     endpoint = untrusted.url(
         found.flags.get("advertise-client-urls", "http://localhost:2379").partition(",")[0].rstrip("/")
     )
-    data, keys = found.flags["data-dir"], found.certificates.key_names
+    data, keys = found.flags["data-dir"], key_names(found.certificates.ca_paths.values())
     etcdctl = (found.tools["etcdctl"], f"--endpoints={endpoint}", *found.certificates.etcdctl_flags)
     values = (str(found.pid), data, *keys, "--", *etcdctl)
     command = Command(scripts.load("adoption/ask"), values, about="ask the member", writes=False, timeout=90)

@@ -62,6 +62,9 @@ class Admin:
 
 def as_node(session: Session, node: str, limit: int) -> MemberApi:
     """Connect by gRPC as that node's etcdctl would, for answers of up to `limit` bytes."""
+    seen = session.contact.listening.get(node)
+    if seen and seen.installed and seen.installed.connect:
+        return seen.installed.connect(session.fleet.hosts[node], SECONDS)
     return connect(session, node, _own(require_certificates(session), node), limit=limit)
 
 

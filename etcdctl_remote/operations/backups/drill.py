@@ -55,16 +55,20 @@ class DrillSite:
                 problems.append(problem)
         if problems:
             raise NoRoom("; ".join(problem.message for problem in problems), problems[0].hint)
+        fix = "set `release.archive` to a release archive of that version, or `deploy` it"
+        if not self.session.cluster.managed:
+            fix = "run `backup.verify` on a computer with Linux"
         raise Refused(
             f"the test restore of {snapshot.name} needs etcd {self.version}, which is not on this computer or on any "
             "reachable node",
-            "set `release.archive` to a release archive of that version, or `deploy` it; as a last resort, "
-            "`backup --no-drill` takes a backup without the test",
+            f"{fix}; as a last resort, `backup --no-drill` takes a backup without the test",
         )
 
     @cached_property
     def _places(self) -> dict[str, Callable[[Path, Sent, int], Restored]]:
-        programs = local(self.session.cluster.release, self.version, cache_dir())
+        cluster, tell = self.session.cluster, self.session.ui.tell
+        # No deploy has fetched the release of an attached cluster, and its hosts have none of ours.
+        programs = local(cluster.release, self.version, cache_dir(), None if cluster.managed else tell)
         here = {LAPTOP: partial(self._here, programs)} if programs else {}
         return {**here, **{name: partial(self._on_node, name) for name in self._nodes()}}
 
@@ -123,7 +127,7 @@ def asked(at: DrillSite, source: HostState, mine: Content) -> tuple[Content | No
     hashed = mine.revision > mine.compacted and may_hash(at.now)
     try:
         host = at.session.fleet.hosts[source.node]
-        found = drill.content_at(host, source.installed.argv, mine.revision, hashed=hashed)
+        found = drill.content_at(host, source.installed.client, mine.revision, hashed=hashed)
     except drill.Compacted:
         return (
             None,

@@ -17,6 +17,7 @@ from __future__ import annotations
 import hashlib
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -33,10 +34,12 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.inventory.summary import recipient_key
 from ...errors import Problem, Refused, UsageError
 from ...local.disk import exclusive
+from ...observed.runners import StaticPod
 from ...observed.state import ClusterState
 from ...pki.archive import StoreArchive, pack, tree
 from ...pki.keyring import decrypt, encrypt, identities
 from ...pki.store import Store
+from ...plan.requests.choice import member_on
 from ...values.codes import Coded, coded
 from ...values.quantities import age
 from ...values.secret import Secret
@@ -97,10 +100,27 @@ def backup(
         found = replace(found, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())
     found = sign_and_record(session, found)
     stored, refused = _store(doing, stores, _files(found, path, pki))
+    if not cluster.managed:
+        _mention_kubernetes(session, now)
     home = cluster.source.parent.absolute()
     made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
     problems = (*_disagreement(found), *problems, *coded("backup-not-stored", refused))
     return Saved(found, stored, problems, tuple(made))
+
+
+def _mention_kubernetes(session: Session, now: ClusterState) -> None:
+    """Say what else its recovery needs. Those keys are the owner's, so we do not take them."""
+    kubernetes = any(isinstance(config.runner, StaticPod) for config in now.installed.values())
+    if not kubernetes and (node := min(now.serving, default="")):
+        with suppress(Problem):
+            member = member_on(session.fleet.hosts[node], now.installed[node].client, "look for Kubernetes")
+            kubernetes = member.count("/registry/namespaces/kube-system") > 0
+    if kubernetes:
+        session.ui.tell(
+            "note: to bring Kubernetes back, you also need its CAs and sa.key (/etc/kubernetes/pki; for k3s and RKE2, "
+            "server/token), and the file in the API server's --encryption-provider-config, if it has one. Without "
+            "that file its Secrets cannot be read. This backup has none of them"
+        )
 
 
 def _encrypts_for_former_operator(session: Session) -> bool:

@@ -21,8 +21,12 @@ def sign_and_record(session: Session, found: Manifest) -> Manifest:
         store = session.certs.store()
         key = store.root / FILE
         new = not key.exists()
-        found = signed(found, store.signer())
-        if new:
+        found = signed(found, store.signer(managed=session.cluster.managed))
+        if new and not session.cluster.managed:
+            session.ui.tell(
+                f"created {key}, which signs backups. Keep a copy, and give it to colleagues who take backups"
+            )
+        elif new:
             session.ui.tell(
                 f"created {key}, which signs backups from now on. Run `certs.backup`, and give the file to colleagues "
                 f"that have a copy of {store.root}"

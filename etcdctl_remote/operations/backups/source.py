@@ -86,11 +86,11 @@ def choose_member(now: ClusterState, node: str = "") -> str:
 
 
 def _denied(nodes: Sequence[str], seen: Mapping[str, str], etcdctl: str) -> Refused:
-    """Say whose certificate needs which role."""
+    """Say whose certificate needs which role. A host that we do not manage has no `etcdctl`."""
     return Refused(
         "etcd auth is enabled, and only users with the role root may take a snapshot; nothing was saved",
-        auth.advise_users(nodes, etcdctl),
-        seen,
+        auth.advise_users(nodes, etcdctl) if etcdctl else auth.GIVE_PASSWORD,
+        seen if etcdctl else {},
     )
 
 
@@ -100,7 +100,7 @@ def from_member(doing: StageReporter, now: ClusterState, node: str, path: Path) 
     refuse_full(path.parent, status.db_size)
     with doing.stage("save a snapshot", node, status.db_size) as sent:
         try:
-            sums = snapshot.fetch(session.fleet.hosts[node], config.argv, path, sent, status.db_size)
+            sums = snapshot.fetch(session.fleet.hosts[node], config.client, path, sent, status.db_size)
         except snapshot.Incomplete as error:
             if not (denial := DENIAL.search(error.why)):
                 raise

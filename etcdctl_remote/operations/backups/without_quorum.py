@@ -1,7 +1,7 @@
 """Save what the best member has, when there is no quorum. The member may run or not, and stays as it is.
 
 Its last writes are only in its log. So, as in `recover`, a temporary etcd applies the log to a copy of the data. Where that
-fails, for example on a full disk, the database file alone is saved.
+fails, for example on a full disk, the database file alone is saved. So it is on a host that we do not manage.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def _save(
     session: Session, now: ClusterState, node: str, log: Survivor | None, path: Path, found: Comparison
 ) -> Taken:
     cluster, host = session.cluster, now.hosts[node]
-    if log and _save_with_log(session, now, log, path):
+    if log and cluster.managed and _save_with_log(session, now, log, path):
         extent = f"what {node} had received by {log.written:%Y-%m-%d %H:%M:%S} UTC"
     else:
         snapshot.fetch_file(session.fleet.hosts[node], now.installed[node].data, path, lambda size: None)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 
-from ...errors import Problem, bare, gather
+from ...errors import Problem, answered, bare, gather
+from ...observed.certificates import attached
 from ...observed.certificates.judging import judge
 from ...observed.certificates.on_node import NodeCertificates, look
 from ...observed.certificates.verdicts import CertReport, Survey
@@ -23,6 +24,8 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
 
     `within`: what counts as expiring; None: the last third of a certificate's lifetime.
     """
+    if not session.cluster.managed:
+        return _of_attached(session, within)
     cluster, pki = session.cluster, session.cluster.pki
     held, damaged = _held(session)
     applications, unreadable = _applications(session, held)
@@ -39,6 +42,18 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
         damaged or unreadable,
         leaf_days=0 if pki.external else pki.leaf_days,
         ca_days=0 if pki.external else pki.ca_days,
+    )
+
+
+def _of_attached(session: Session, within: timedelta | None) -> CertReport:
+    """There is no store to compare them with."""
+    nodes, silent = answered(
+        session.fleet.spread(session.fleet.hosts, session.observer.certificates_of), "read certificates"
+    )
+    unreachable = {name: bare(name, problem) for name, problem in {**session.unreachable, **silent}.items()}
+    survey = Survey(session.cluster, None, nodes, unreachable, datetime.now(UTC), within)
+    return CertReport(
+        session.cluster.name, survey.now, tuple(attached.rows(survey)), (), unreachable, managed=False
     )
 
 

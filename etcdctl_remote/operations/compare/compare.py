@@ -54,7 +54,12 @@ def compare_hashes(session: Session, now: ClusterState) -> Comparison:
     others = (name for name in members or (node.name for node in cluster.nodes) if name not in serving)
     skipped = {name: now.unreachable.get(name) or _why_not_asked(now.hosts.get(name)) for name in others}
     found = Comparison(
-        cluster.name, now.size(len(cluster.nodes)), now.leader, skipped=skipped, serving=serving
+        cluster.name,
+        now.size(len(cluster.nodes)),
+        now.leader,
+        skipped=skipped,
+        serving=serving,
+        managed=cluster.managed,
     )
     if len(serving) > 1:
         return by_hashes(session, now, found)

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from ...backups.differences import Difference
+from ...observed.diagnosis.attached import OWNER
 from ...observed.state import quorum
 
 Group = tuple[str, ...]
@@ -34,6 +35,7 @@ class Comparison:
     serving: frozenset[str] = frozenset()
     keys: Mapping[str, tuple[Difference, ...]] = field(default_factory=dict)
     """Where each further group first differs from the first, by its first node. Empty unless databases were read."""
+    managed: bool = True
 
     @property
     def compared(self) -> Group:
@@ -80,6 +82,8 @@ class Comparison:
 
 def advise(found: Comparison) -> str:
     """Say how all members get the same data again."""
+    if not found.managed:
+        return _advise_owner(found)
     if not found.majority:
         return _advise_decision(found)
     sound = [name for name in found.majority if name in found.serving]
@@ -98,10 +102,19 @@ def advise(found: Comparison) -> str:
 
 def advise_replacement(found: Comparison, names: Group) -> str:
     """Say how these odd members get the data of a majority that serves."""
+    if not found.managed:
+        return _advise_owner(found)
     commands = [f"`replace-node --name {name} --confirm {found.cluster}`" for name in names]
     if len(found.odd) > 1 and found.leader in found.odd:  # a new member copies the leader's data
         commands.insert(0, f"`move-leader --to {min(found.serving.intersection(found.majority))}`")
     return f"run {', then '.join(commands)} to copy the data from the other members"
+
+
+def _advise_owner(found: Comparison) -> str:
+    if len(found.serving.intersection(found.majority)) < quorum(found.voters):
+        return f"run `backup`, decide whose data is right, and rebuild the other members from it with {OWNER}"
+    name = found.odd[0]
+    return f"stop etcd on {name}, run `remove-node --name {name}`, and add it again with {OWNER}"
 
 
 def _advise_decision(found: Comparison) -> str:

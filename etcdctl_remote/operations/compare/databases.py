@@ -71,7 +71,7 @@ class Databases:
         if name in self.now.serving and (status := self.now.endpoints.get(name)):
             refuse_full(self.folder, status.db_size)
             with suppress(snapshot.Incomplete):  # under the alarm CORRUPT, only the file can be had
-                snapshot.fetch(host, config.argv, path, lambda size: None, status.db_size)
+                snapshot.fetch(host, config.client, path, lambda size: None, status.db_size)
                 return path
         snapshot.fetch_file(host, config.data, path, lambda size: None)
         return path

@@ -8,13 +8,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from ... import scripts
 from ...errors import Failed, Unreachable, bare
-from ...observed import etcdctl
 from ...observed.member_state import CORRUPT
 from ...observed.state import ClusterState
 from ...observed.unit_state import UnitConfig
-from ...remote.host import Command, Host
+from ...plan.requests.choice import member_on
+from ...remote.host import Host
 from ..session import Session
 from .comparison import Comparison
 
@@ -90,12 +89,5 @@ def _ask_each(
 
 def hashed(host: Host, config: UnitConfig, revision: int) -> Hash:
     """Ask one member for its hash; Failed where it has compacted that revision, or not reached it."""
-    values, about = (str(revision), *config.argv), "compute the hash of its data"
-    text = host.run(
-        Command(scripts.load("etcdctl/hash"), values, about=about, writes=False, timeout=630.0)
-    ).text
-    try:
-        newest, compacted, value = etcdctl.hashed(text[text.index("[") :])  # warnings may come first
-    except ValueError as error:
-        raise Failed(f"{host.name}: `endpoint hashkv` returned no hash: {text[:200]!r}") from error
+    newest, compacted, value = member_on(host, config.client, "compute the hash of its data").hash(revision)
     return Hash(revision or newest, compacted, value)

@@ -18,6 +18,8 @@ from ..session import Session
 
 def perform(session: Session, consent: Consent, duties: Duties, operation: Operation) -> Plan:
     """Return the plan that was carried out, or would be in a dry run."""
+    if not session.cluster.managed:
+        return operation(session, consent)
     refuse_task(session, duties)
     reverts = inventory_check.reverted(duties, inventory_check.unseen(session))
     warnings = inventory_check.warnings(session, duties, reverts)

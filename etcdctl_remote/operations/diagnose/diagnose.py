@@ -82,10 +82,11 @@ def diagnose(session: Session, since: int) -> Findings:
     observing: Future[ClusterState | None] = started(
         lambda: session.observer.examined(settled(session, within=SHORT_SETTLE))
     )
+    placed = session.observer.placement
     counters = start("the host's counters", lambda host: _host_samples(session, host))
     pages = start("etcd's metrics", lambda host: _metric_samples(session, host))
-    logs = start("etcd's log", lambda host: log_events.read(host, since))
-    wals = start("the size of its write-ahead log", lambda host: measure(session.cluster.paths, host))
+    logs = start("etcd's log", lambda host: log_events.read(host, since, placed(host.name).runner))
+    wals = start("the size of its write-ahead log", lambda host: measure(placed(host.name).wal, host))
 
     now = result("the members' state", observing, None) or _last_seen(session)
     down = tuple(name for name, seen in now.hosts.items() if not seen.unit.running)
@@ -110,13 +111,14 @@ def diagnose(session: Session, since: int) -> Findings:
 
 def _host_samples(session: Session, host: Host) -> Samples:
     ports = session.cluster.ports
-    words = tuple(map(str, (APART, ports.peer, ports.client)))
+    words = tuple(map(str, (APART, ports.peer, ports.client, session.observer.placement(host.name).pid)))
     command = Command(scripts.load("diagnose/sample"), words, "read counters", writes=False, timeout=DEADLINE)
     return Samples.parse(untrusted.unpacked(host.run(command).stdout).decode("utf-8", "replace"))
 
 
 def _metric_samples(session: Session, host: Host) -> Samples:
-    address, port = session.cluster.node(host.name).bind, session.cluster.ports.client
+    running = session.observer.running(host.name)
+    address, port = running.node(host.name).bind, running.ports.client
     context = session.observer.tls_context(host.name, HTTP1)
     with closing(reached(host, address, port)) as tunnel:
         member = Gateway(tunnel, context, address, APART)

@@ -44,7 +44,7 @@ def _outages(cluster: ClusterSpec, now: ClusterState) -> Iterator[FoundCause]:
         joined = listed(now, row) or not now.members or (row.node in now.installed)
         if row.node and joined and (found := _outage(now, row)):
             cause, seen = found
-            advice = "; if it was only stopped, run `start`" if cause is STOPPED else ""
+            advice = "; if it was only stopped, run `start`" if cause is STOPPED and cluster.managed else ""
             yield FoundCause(cause, row.node, Sign(seen, f"`status` says why, and what to do{advice}"))
     for alarm in standing(now, members):
         yield FoundCause(ALARM, alarm.who, Sign(f"{alarm.kind} is active", alarm.fix))

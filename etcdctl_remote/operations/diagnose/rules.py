@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from ...observed import wal_size
+from ...observed.diagnosis.attached import advise_settings
 from ...observed.log_events import SLOW, EventKind, LogEvent
 from ...preflight import latency
 from ...values import untrusted
@@ -76,7 +77,8 @@ def busy_neighbour(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]
         yield Sign(said, "move the VM, or give it dedicated cores")
     elif waited >= 0.5 and host.ratio("waited", "ran") >= 4 and ticks >= 30:
         said = f"etcd's threads waited {seconds(waited)} a second for a CPU, while {name} used {ticks:.0f}% of a core"
-        help = f"move {name} to another host, or set `service: {{CPUWeight: 10000}}` in the inventory and run `deploy`"
+        weight = "set `service: {CPUWeight: 10000}` in the inventory and run `deploy`"
+        help = f"move {name} to another host, or {weight if evidence.cluster.managed else 'give etcd a larger CPU share'}"
         yield Sign(said + _pressure(member, "cpu"), help)
 
 
@@ -170,7 +172,10 @@ def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     wal, database = member.wal, int(member.metrics["database"])
     unusual = wal.size >= 7 * wal_size.FILE or wal.age < evidence.now - evidence.since
     if database and unusual and wal.outgrows(database):
-        yield Sign(f"its log takes {size(wal.size)}, beside a database of {size(database)}", wal_size.SHRINK)
+        yield Sign(
+            f"its log takes {size(wal.size)}, beside a database of {size(database)}",
+            wal_size.advise_shrinking(managed=evidence.cluster.managed),
+        )
 
 
 def short_timeouts(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
@@ -180,8 +185,11 @@ def short_timeouts(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]
         yield Sign(
             f"no round trip to {link.other} took less than {link.least:.0f} ms, with heartbeat-interval {beat} and "
             f"election-timeout {election}",
-            f"if that distance is normal, set `settings: {{heartbeat-interval: {better}, election-timeout: "
-            f"{10 * better}}}` in the inventory and run `deploy`",
+            "if that distance is normal, "
+            + advise_settings(
+                {"heartbeat-interval": better, "election-timeout": 10 * better},
+                managed=evidence.cluster.managed,
+            ),
         )
 
 

@@ -15,7 +15,6 @@ from ...plan.steps.leadership import MoveLeader
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import membership
-from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..rollout.restart_member import HAND_OVER
 from ..session import Session
@@ -24,7 +23,7 @@ from ..session import Session
 def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
     """Move leadership to `to`, or to the follower that has applied the most."""
     cluster = session.cluster
-    now = observe_members(session, require_certificates(session))
+    now = observe_members(session)
     todo = membership.with_risks(plan(cluster, now, to))
     if todo:
         carry_out(session, consent, todo, now)
@@ -51,7 +50,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
     name = cluster.node(to).name if to else membership.gate_name(now, successor)
     stage = Stage(
         f"Transfer leadership to {name}",
-        (MoveLeader(leader, name, successor.id, config.argv, stops=False),),
+        (MoveLeader(leader, name, successor.id, config.client, stops=False),),
         gate=planned(Intent(Act.MOVE_LEADER, leader), now=now, also=_fit_to_lead(successor)),
         until=_leads(name),
         deadline=HAND_OVER,

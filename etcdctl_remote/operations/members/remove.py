@@ -40,11 +40,14 @@ from ..rollout.uninstall import kept_log_files
 from ..session import Session
 from . import initial_cluster, leave
 from .leave import Leaver
+from .remove_dead import remove_dead
 from .target import Target, find, is_unknown
 
 
 def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     """Remove a node, or a member that has no node, by its name or id."""
+    if not session.cluster.managed:
+        return remove_dead(session, consent, name)
     cluster, held = session.cluster, require_certificates(session)
     now = observe_members(session, held)
     if is_unknown(cluster, now, name) and was_node(session.certs.store().root, name):

@@ -37,7 +37,6 @@ from ..backups.fetch import FetchedBackup
 from ..carry_out import carry_out
 from ..clients.patroni import in_cluster
 from ..consent import Consent
-from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..session import Session, resolved
 from .backup_checks import refuse_other_cluster
@@ -73,7 +72,7 @@ def restore_keys(session: Session, consent: Consent, request: KeyRequest) -> Pla
     cluster, source = resolved(session.cluster), request.source
     if not isinstance(source, int):
         refuse_other_cluster(cluster, source)
-    now = observe_members(session, require_certificates(session))
+    now = observe_members(session)
     node = now.leader if now.leader in now.serving else min(now.serving)
     connect = partial(admin.as_node, session, node, keys.LARGEST_ANSWER)
     read = partial(_read, node, connect, request.selection)

@@ -6,18 +6,22 @@ from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ..ownership import refuse_other_store
 from ..session import Session
+from .lost_certificates import require_certificates
 from .membership import refuse_no_quorum
 from .stability import settled
 from .uninstall import installed
 
 
-def observe_members(session: Session, held: Generation) -> ClusterState:
+def observe_members(session: Session, held: Generation | None = None) -> ClusterState:
     """Observe members, links and installed files, once no election or start is under way.
 
-    Raises Refused if the hosts do not belong to the `held` certificates, or have no quorum.
+    Raises Refused if the hosts do not belong to the `held` certificates (by default the store's), or have no quorum.
     """
     cluster, dials = session.cluster, tuple(session.fleet.hosts)
+    if cluster.managed:
+        held = held or require_certificates(session)
     now = session.observer.examined(settled(session, installed(cluster), dials))
-    refuse_other_store(cluster, held, now)
+    if held:
+        refuse_other_store(cluster, held, now)
     refuse_no_quorum(cluster, now)
     return now

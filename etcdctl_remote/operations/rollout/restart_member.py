@@ -126,7 +126,7 @@ def move_leader_steps(name: str, now: ClusterState, *, stops: bool = True) -> tu
     config = now.hosts[name].installed
     if not (others and config and now.hosts[name].endpoint):
         return ()
-    return (MoveLeader(name, others[0].name, others[0].id, config.argv, stops),)
+    return (MoveLeader(name, others[0].name, others[0].id, config.client, stops),)
 
 
 def once_handed_over(name: str, now: ClusterState) -> ClusterState:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
+from contextlib import closing
 from dataclasses import replace
 from functools import partial
 
 from ... import scripts
 from ...desired.inventory.model import NodeSpec
-from ...errors import Problem, Unreachable, answered, bare, none_reached
-from ...observed import etcdctl
+from ...errors import Problem, Unreachable, answered, bare, in_full, none_reached
+from ...etcd_api.gateway import ERRORS
+from ...observed import answers, etcdctl
 from ...observed.etcdctl import argv
 from ...observed.health import EndpointHealth
 from ...observed.member_state import Endpoint
@@ -27,7 +30,8 @@ _STATUS = "\n@@status\n"
 def health(session: Session) -> HealthReport:
     """Check every member of the inventory; an unreachable node is unhealthy, never left out."""
     session.require_a_host()
-    asked, silent = answered(session.fleet.spread(session.fleet.hosts, partial(_ask, session)), "health")
+    ask = _ask if session.cluster.managed else _ask_directly
+    asked, silent = answered(session.fleet.spread(session.fleet.hosts, partial(ask, session)), "health")
     lost = {**session.unreachable, **silent}
     if not asked:
         none = none_reached(lost)
@@ -73,6 +77,26 @@ def _ask(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]
     answer, _, status = result.text.partition(_STATUS)
     found = _read(session, node, answer, result.stderr.decode("utf-8", "replace"))
     return replace(found, asked=result.exit != _NOT_INSTALLED), _status(status)
+
+
+def _ask_directly(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]:
+    """Do the same through etcd's API, where there is no etcdctl of ours."""
+    running = session.observer.running(host.name)
+    address, port = running.node(host.name).bind, running.ports.client
+    connections = session.contact.connections or answers.MemberConnections(session.observer.tls_context)
+    endpoint, began = running.endpoint(address), time.monotonic()
+    try:
+        with closing(connections.connect(host, address, port, TIMEOUT)) as etcd:
+            found = answers.asked(etcd)
+    except Unreachable:
+        raise
+    except ERRORS as error:
+        return EndpointHealth(
+            host.name, endpoint, False, None, Coded("unhealthy", in_full(host.name, error))
+        ), None
+    took = round(1000 * (time.monotonic() - began), 3)
+    why = Coded("unhealthy", "a learner serves no reads") if found.endpoint.learner else ""
+    return EndpointHealth(host.name, endpoint, not why, took, why), found.endpoint
 
 
 def _status(answer: str) -> Endpoint | None:

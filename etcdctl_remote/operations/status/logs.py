@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from ...desired.etcd.logs import only_files
 from ...errors import at
 from ...observed.log_entry import LogEntry
-from ...remote import units
+from ...observed.runners import OUR_UNIT, Runner
 from ...remote.host import Host
 from ...values import untrusted
 from ..session import Session
@@ -40,7 +40,10 @@ def streams(session: Session, wanted: LogFilter, node: str = "") -> Mapping[str,
     """Open the journal of one node, or of all that can be reached."""
     first = choose(session, node)
     names = [first] if node else list(session.fleet.hosts)
-    return {name: entries(session.fleet.hosts[name], wanted) for name in names}
+    return {
+        name: entries(session.fleet.hosts[name], wanted, session.observer.placement(name).runner)
+        for name in names
+    }
 
 
 def elsewhere(session: Session, names: Iterable[str]) -> Iterator[str]:
@@ -50,12 +53,13 @@ def elsewhere(session: Session, names: Iterable[str]) -> Iterator[str]:
             yield f"{name}: etcd logs to {', '.join(found)} on that host (`log-outputs`), not to the journal"
 
 
-def entries(host: Host, wanted: LogFilter) -> Iterator[Entry]:
+def entries(host: Host, wanted: LogFilter, runner: Runner = OUR_UNIT) -> Iterator[Entry]:
     """Read one node's journal, oldest first."""
     searching = bool(wanted.level) and not wanted.follow
-    command = units.journal(max(wanted.lines, SEARCHED * searching), follow=wanted.follow, since=wanted.since)
+    lines = max(wanted.lines, SEARCHED) if searching else wanted.lines
     with at(host.name):
-        found = (entry for line in host.lines(command) if (entry := _entry(host.name, line)))
+        log = runner.log(host, lines, follow=wanted.follow, since=wanted.since)
+        found = (entry for line in log if (entry := _entry(host.name, line)))
         if wanted.level:
             found = (entry for entry in found if LogEntry.read(entry[2]).reaches(wanted.level))
         yield from deque(found, wanted.lines) if searching else found

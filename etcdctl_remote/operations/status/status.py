@@ -11,9 +11,11 @@ from ...desired.layout import Layout
 from ...errors import NotOurs
 from ...local.background import started
 from ...observed import log_events
+from ...observed.certificates import attached
 from ...observed.certificates.fitness import bundle
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.unusable import with_unusable
+from ...observed.certificates.verdicts import Survey
 from ...observed.diagnosis.data_loss import never_deployed
 from ...observed.diagnosis.other_clusters import describe_clone
 from ...observed.log_events import SLOW, Log
@@ -25,6 +27,7 @@ from ...pki.profiles import Kind
 from ...pki.rotation import title, waits
 from ...plan import fault_tolerance
 from ...preflight import client_port
+from ...remote.fleet import Fleet
 from ...values.codes import Coded, coded
 from ..deploy.destroyed import destroyed_note
 from ..deploy.former_backups import backups_note
@@ -48,9 +51,9 @@ def status(session: Session) -> Status:
     cluster = session.cluster
     paths = {node.name: (cluster.paths.restore_note, Layout.PENDING_CHANGE) for node in cluster.nodes}
     held = session.certs.readable()
-    dials = tuple(session.fleet.hosts) if held else ()
+    dials = tuple(session.fleet.hosts) if held or not cluster.managed else ()
     slow, on_disk = started(_slow_members, session), started(session.observer.certificates)
-    suspects = started(client_port.suspects, cluster, session.fleet)
+    suspects = started(client_port.suspects, cluster, session.fleet if cluster.managed else Fleet({}))
     now = session.observer.examined(settled(session, paths, dials, within=SHORT_SETTLE))
     certificates = on_disk.result()
     now = with_unusable(now, held, certificates)
@@ -64,26 +67,46 @@ def status(session: Session) -> Status:
         cut = (name for link in fault_tolerance.broken_links(now) for name in (link.one, link.other))
         unhealthy = tuple(dict.fromkeys((*found.unhealthy, *cut, *network.explained)))
         found = replace(found, tolerates=fault_tolerance.tolerates(now), unhealthy=unhealthy)
-    advice = () if restore_state.unfinished(cluster, now) else found.advice
-    if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
-        # If this cluster has not formed, the usual advice to deploy would replace the other etcd.
-        advice = advice if now.formed else tuple(Coded("not-ours", " ".join(line.split())) for line in theirs)
-    advice = (*dict.fromkeys(pending.values()), *advice)
     _mention_old_ca(session, held)
     if names := slow.result():
         session.ui.tell(
             f"note: {', '.join(names)} logged slow work in the last minute: `diagnose` looks for the cause"
         )
+    if not cluster.managed:
+        dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
+        return replace(found, advice=(*dates, *network.advice, *found.advice))
     closed = coded(
         "client-port-closed", client_port.unreached(cluster, session.fleet, now, suspects.result())
     )
+    advice = (
+        *network.advice,
+        *dict.fromkeys(pending.values()),
+        *_applicable(session, now, found.advice),
+        *closed,
+    )
+    return replace(
+        found, advice=_with_own_advice(session, held, now, advice), last_change=session.records.last
+    )
+
+
+def _applicable(session: Session, now: ClusterState, advice: tuple[Coded, ...]) -> tuple[Coded, ...]:
+    """Leave out the usual advice where it would do harm."""
+    theirs = [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]
+    if theirs and not now.formed:  # a deploy would replace the other etcd
+        return tuple(Coded("not-ours", " ".join(line.split())) for line in theirs)
+    return () if restore_state.unfinished(session.cluster, now) else advice
+
+
+def _with_own_advice(
+    session: Session, held: Generation | None, now: ClusterState, advice: tuple[Coded, ...]
+) -> tuple[Coded, ...]:
+    """Add what concerns our installation, our store and our unfinished tasks."""
     waiting = coded("ca-replacement-unfinished", _waiting(held))
     first = (*_first(session, now), *_paused(session, held, now))
     if any(each.code == "destroyed" for each in first):  # it also says what `deploy` would do
         advice = tuple(each for each in advice if each.code != "not-installed")
-    last = (*_schedule(session, now), *_without_tls(cluster), *_folder(session))
-    advice = (*first, *network.advice, *advice, *closed, *waiting, *last)
-    return replace(found, advice=advice, last_change=session.records.last)
+    last = (*_schedule(session, now), *_without_tls(session.cluster), *_folder(session))
+    return *first, *advice, *waiting, *last
 
 
 def _folder(session: Session) -> Iterator[Coded]:
@@ -102,7 +125,10 @@ def _folder(session: Session) -> Iterator[Coded]:
 
 def _slow_members(session: Session) -> list[str]:
     """Name the members that logged slow work in the last minute."""
-    logs = session.fleet.spread(session.fleet.hosts, lambda host: log_events.read(host, 60))
+    logs = session.fleet.spread(
+        session.fleet.hosts,
+        lambda host: log_events.read(host, 60, session.observer.placement(host.name).runner),
+    )
     return [name for name, log in logs.items() if isinstance(log, Log) and len(log.of(*SLOW)) >= SLOW_EVENTS]
 
 
@@ -186,4 +212,5 @@ def days_left(seen: NodeCertificates) -> int | None:
     """Return the days until the first certificate on the node's disk expires."""
     leaves = [bundle(file.pem)[:1] for name, file in seen.files.items() if name in _LEAVES]
     ends = [leaf.not_after for first in leaves for leaf in first]
+    ends += [each.leaf.not_after for each in seen.owners if each.leaf]
     return (min(ends) - datetime.now(UTC)).days if ends else None

@@ -124,9 +124,20 @@ def _from_distribution(running: dict[str, Version], offers: dict[str, Offer]) ->
 
 def _advice(running: dict[str, Version], now: ClusterState, cluster: ClusterSpec) -> tuple[Coded, ...]:
     """Say what to do. Say nothing if no reachable node runs etcd but unreachable ones may."""
+    if not cluster.managed:
+        return tuple(_for_owner(running))
     if not running and len(now.hosts) < len(cluster.nodes):
         return ()
     return *coded("downgrade-unfinished", downgrade_notes(now)), *_fix(running, cluster.version)
+
+
+def _for_owner(running: dict[str, Version]) -> Iterator[Coded]:
+    """The version of an attached cluster is its owner's choice, so only known bugs are a reason for advice."""
+    if running and (clean := _clean(min(running.values()), max(running.values()))):
+        yield Coded(
+            "known-bugs",
+            f"etcd {clean} fixes all advisories in the built-in list: upgrade with the cluster's own tool",
+        )
 
 
 def _fix(running: dict[str, Version], wanted: Version) -> Iterator[Coded]:

@@ -10,25 +10,23 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from statistics import median_high
 
-from ... import scripts
 from ...errors import CommandFailed, Failed, Refused, UsageError
 from ...observed.state import ClusterState
 from ...plan.events import AtRevision
+from ...plan.requests.choice import member_on
+from ...plan.requests.interface import COMPACTED, Requests
 from ...plan.step import Fact, Plan, Stage
-from ...plan.steps.upkeep import Compact, asked
-from ...remote.host import Command
+from ...plan.steps.upkeep import Compact
 from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..laptop_clock import denied, refuse_wrong_clock
 from ..rollout import membership
-from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..session import Session
 from . import revision_times
@@ -37,7 +35,6 @@ KUBERNETES = "compact_rev_key"
 """The key through which kube-apiservers coordinate their compactions."""
 REGISTRY = "/registry/"
 """The prefix of all Kubernetes objects. It is in use from the start; the key above appears minutes later."""
-GONE = "required revision has been compacted"
 
 
 @dataclass(frozen=True)
@@ -50,8 +47,7 @@ class CompactRequest:
 
 def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
     """Compact to a revision, or to what was current at an age; return what was planned."""
-    held = require_certificates(session)
-    now = observe_members(session, held)
+    now = observe_members(session)
     current, revision, by = _revision(session, now, wanted)
     todo = Plan(f"compact {session.cluster.name} to revision {revision}{by}")
     if compacted(session, now, revision):
@@ -64,9 +60,7 @@ def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
         notes=(*dangers, lost(revision, current), *_absent(now)),
         dangers=dangers,
     )
-    if carry_out(session, consent, todo, now) and not compacted(
-        session, observe_members(session, held), revision
-    ):
+    if carry_out(session, consent, todo, now) and not compacted(session, observe_members(session), revision):
         raise Failed(f"the history before revision {revision} still exists", "run the task again")
     return todo
 
@@ -101,7 +95,7 @@ def reached(now: ClusterState) -> tuple[int, int]:
 def stage(now: ClusterState, revision: int) -> Stage:
     """Compact through every voter. The first request starts it everywhere; each returns when its member is done."""
     steps = tuple(
-        Compact(name, host.installed.argv, revision)
+        Compact(name, host.installed.client, revision)
         for name, host in sorted(now.serving.items())
         if host.installed
     )
@@ -129,8 +123,8 @@ def _absent(now: ClusterState) -> Iterator[str]:
 
 def apiserver(session: Session, now: ClusterState) -> tuple[Coded, ...]:
     """Warn that a kube-apiserver compacts this cluster, or will; empty if there are no Kubernetes keys."""
-    for key, *flags in ((KUBERNETES,), (REGISTRY, "--prefix", "--keys-only", "--limit=1")):
-        if _read(session, now, key, *flags):
+    for key in (KUBERNETES, REGISTRY):
+        if _voter(session, now, key).count(key, prefix=key == REGISTRY):
             said = f"a kube-apiserver uses this cluster ({key} exists) and compacts it, by default every five minutes"
             return (Coded("apiserver", said),)
     return ()
@@ -141,21 +135,14 @@ def compacted(session: Session, now: ClusterState, revision: int) -> bool:
     if revision == 1:
         return True
     try:
-        _read(session, now, KUBERNETES, f"--rev={revision - 1}")
+        _voter(session, now, KUBERNETES).count(KUBERNETES, revision=revision - 1)
     except CommandFailed as error:
-        if GONE in error.stderr:
+        if COMPACTED in error.stderr:
             return True
         raise
     return False
 
 
-def _read(session: Session, now: ClusterState, key: str, *flags: str) -> list[object]:
-    """Read a key, or what else the flags of `etcdctl get` ask for."""
-    node, argv = membership.voter_to_ask(now)
-    words = (*argv, "get", key, *flags, "-w", "json")
-    command = Command(scripts.load("etcdctl/read"), words, about=f"read {key}", writes=False)
-    result = asked(session.fleet.hosts[node], command)
-    try:
-        return list(json.loads(result.text[result.text.index("{") :]).get("kvs") or ())
-    except (ValueError, TypeError, AttributeError, RecursionError) as error:
-        raise Failed(f"{node}: unexpected output from `etcdctl get`: {result.text[:200]!r}") from error
+def _voter(session: Session, now: ClusterState, key: str) -> Requests:
+    node, _ = membership.voter_to_ask(now)
+    return member_on(session.fleet.hosts[node], now.installed[node].client, f"read {key}")

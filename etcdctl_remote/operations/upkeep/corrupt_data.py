@@ -34,9 +34,10 @@ def refuse_different(session: Session, consent: Consent, now: ClusterState) -> s
     }
     for name, id in silent.items():
         if CORRUPT in raised(now).get(id, ()):
+            copies = " to copy the data from the other members"
             raise Refused(
                 f"{name} raised the alarm {CORRUPT} and does not respond, so its data cannot be checked",
-                _again(f"run `{_replace(session, name)}` to copy the data from the other members"),
+                _again(f"run `{_replace(session, name)}`{copies if session.cluster.managed else ''}"),
             )
     found = compare_hashes(session, now) if consent.dry_run else compare_serving(session, now)
     if found.differs:
@@ -83,4 +84,5 @@ def _again(fix: str) -> str:
 
 
 def _replace(session: Session, name: str) -> str:
-    return f"replace-node --name {name} --confirm {session.cluster.name}"
+    task = "replace-node" if session.cluster.managed else "remove-node"
+    return f"{task} --name {name} --confirm {session.cluster.name}"

@@ -26,7 +26,6 @@ from ...values.quantities import size
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import membership
-from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..session import Session
 from . import defrag_steps, defrag_time
@@ -58,21 +57,21 @@ def defrag(
     session: Session, consent: Consent, worth: Thresholds, budget: float, nodes: Collection[str] = ()
 ) -> Plan:
     """Defragment the members that are worth it, among all or those named; return what was planned."""
-    held = require_certificates(session)
-    now = observe_members(session, held)
+    now = observe_members(session)
     asked = nodes or [node.name for node in session.cluster.nodes]
     at = defrag_steps.observe_databases(session, now, asked, DefragLimits.of(session, budget))
     todo = membership.with_risks(plan(session.cluster, at, worth, asked))
     if due := defrag_steps.steps(todo):
-        defrag_steps.refuse_risky_release(now)
+        defrag_steps.refuse_risky_release(now, managed=session.cluster.managed)
         defrag_steps.refuse_no_room(at, todo)
+        defrag_steps.refuse_beyond_probe(due, now)
         defrag_steps.refuse_long(due, at.known)
 
     def run(session: Session) -> None:
         if tidy := Plan(todo.title, tuple(defrag_steps.remove_leftover_copies(at))):
             session.execute(tidy)
         names = [each.host for each in due]
-        defrag_steps.one_by_one(session, lambda: observe_members(session, held), names, at.known, risks(todo))
+        defrag_steps.one_by_one(session, lambda: observe_members(session), names, at.known, risks(todo))
 
     if todo:
         carry_out(session, consent, todo, now, run)
@@ -89,6 +88,7 @@ def plan(cluster: ClusterSpec, at: DefragState, worth: Thresholds, asked: Collec
         (*defrag_steps.remove_leftover_copies(at), *defrag_steps.turns(at.now, due, at.known)),
         (
             *(f"the downtime of each member is estimated from {each}" for each in by),
+            *defrag_steps.api_server_notes(at.now, due),
             *_left_alone(at, [name for name in asked if name not in (*due, *silent)], worth),
             *(f"{name} is skipped: {why}" for name, why in silent.items()),
         ),

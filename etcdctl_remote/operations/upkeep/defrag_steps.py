@@ -14,7 +14,9 @@ from ...desired.etcd import advisories
 from ...desired.inventory.model import Version
 from ...errors import Failed, Problem, Refused, gather
 from ...observed.database_copies import DatabaseCopies, look
+from ...observed.diagnosis.attached import OWNER
 from ...observed.diagnosis.data_loss import describe_missing, runs_without_data, runs_without_data_advice
+from ...observed.runners import StaticPod
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.events import Defragmented, Event, StepDone, broadcast
@@ -80,6 +82,8 @@ def observe_databases(
     found = session.fleet.each(
         lambda host: look(host, now.installed[host.name].data), asked, doing="checking free space"
     )
+    if not cluster.managed:  # a copy may be that of the owner's own job, at work
+        found = {name: replace(each, left=0) for name, each in found.items()}
     return DefragState(now, found, known)
 
 
@@ -124,7 +128,7 @@ def step(host: HostState, known: DefragLimits) -> Defragment:
     stalls = defrag_time.estimate(host.node, used, known.seen).seconds
     version = host.endpoint.version
     sync = not version or advisories.has(advisories.UNSYNCED, Version.leading(version))
-    return Defragment(host.node, host.installed.argv, host.installed.data, size, used, stalls, sync)
+    return Defragment(host.node, host.installed.client, host.installed.data, size, used, stalls, sync)
 
 
 def steps(todo: Plan) -> list[Defragment]:
@@ -144,7 +148,7 @@ def refuse_no_room(at: DefragState, todo: Plan) -> None:
         raise gather(wrong, "checking free space for a copy of the database")
 
 
-def refuse_risky_release(now: ClusterState) -> None:
+def refuse_risky_release(now: ClusterState, *, managed: bool = True) -> None:
     """Refuse versions whose data can diverge if they are killed during a defragmentation."""
     versions = {name: host.endpoint.version for name, host in now.hosts.items() if host.endpoint}
     running = {name: Version.leading(version) for name, version in versions.items() if version}
@@ -152,7 +156,9 @@ def refuse_risky_release(now: ClusterState) -> None:
         raise Refused(
             "in this etcd version, a member that is killed during a defragmentation may end up with wrong data "
             f"({advisories.KILLED}); nothing was changed",
-            "first run `upgrade --to 3.5.6`, or upgrade to a newer version",
+            "first run `upgrade --to 3.5.6`, or upgrade to a newer version"
+            if managed
+            else f"first upgrade to 3.5.6 or newer, with {OWNER}",
             {name: f"etcd {versions[name]}" for name in bad},
         )
 
@@ -168,6 +174,27 @@ def refuse_long(steps: Sequence[Defragment], known: DefragLimits) -> None:
             f"this is estimated from {'; '.join(by)}. At a quiet time, run `defrag --budget {longest}`. Start with one "
             "follower (`--node`): later estimates use the time that it takes",
             {each.host: f"{size(each.used)} to copy: up to {seconds(each.stall)}" for each in long},
+        )
+
+
+def refuse_beyond_probe(steps: Sequence[Defragment], now: ClusterState) -> None:
+    """Refuse if kubelet could kill a member in the middle: its liveness probe waits for the database too."""
+    for each in steps:
+        pod = now.installed[each.host].runner
+        if isinstance(pod, StaticPod) and pod.patience is not None and each.stall > pod.patience:
+            raise Refused(
+                f"{each.host} may need {seconds(each.stall)}, but kubelet kills an etcd that is silent for "
+                f"{seconds(pod.patience)}; the member was not defragmented",
+                f"raise `livenessProbe.failureThreshold` in {pod.manifest}, on one host at a time: that restarts its member",
+            )
+
+
+def api_server_notes(now: ClusterState, nodes: Collection[str]) -> Iterator[str]:
+    """Warn that a quorum does not keep every API server of Kubernetes working."""
+    if pods := [name for name in nodes if isinstance(now.installed[name].runner, StaticPod)]:
+        yield (
+            f"the API server on {', '.join(pods)} uses only the member on its own host, so it stalls for as long as "
+            "that member is defragmented. After about 15 s, controllers that use it lose their leases and restart"
         )
 
 
@@ -190,6 +217,7 @@ def one_by_one(
         name = order(left, now)[0]
         left.remove(name)
         todo = Plan(f"defragment {name}", tuple(turn(name, now, known)))
+        refuse_beyond_probe(steps(todo), now)
         refuse_long(steps(todo), known)
         known = replace(known, seen=(*known.seen, _taken(session, within(todo, taken), now, name)))
 

@@ -21,6 +21,7 @@ from functools import partial
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.alarms import NOSPACE
+from ...observed.diagnosis.attached import OWNER
 from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member_state import CORRUPT
 from ...observed.quota import NEARLY, filled, full, quota_of
@@ -35,7 +36,6 @@ from ...values.quantities import size
 from ..carry_out import carry_out
 from ..consent import Consent
 from ..rollout import membership
-from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..rollout.restart_member import order
 from ..session import Session
@@ -58,7 +58,7 @@ class Case:
 
 def resolve(session: Session, consent: Consent) -> Plan:
     """Resolve every active alarm; return what was planned."""
-    observe = partial(observe_members, session, require_certificates(session))
+    observe = partial(observe_members, session)
     now = observe()
     case = judged(session.cluster, now)
     if not case.kinds:
@@ -73,7 +73,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
     refuse_short(session.cluster, now, todo)
     todo = membership.with_risks(todo)
     if case.full:
-        defrag_steps.refuse_risky_release(now)
+        defrag_steps.refuse_risky_release(now, managed=session.cluster.managed)
 
     def run(session: Session) -> None:
         if first := Plan(todo.title, tuple(_first(at, case))):
@@ -114,7 +114,11 @@ def _disarmed(now: ClusterState) -> ClusterState:
 def plan(cluster: ClusterSpec, at: DefragState, case: Case, *dangers: Coded) -> Plan:
     """Plan all steps, assuming that the compaction does not make the databases smaller."""
     current, _ = compact.reached(at.now)
-    notes = (*dangers, *([compact.lost(current, current)] if case.full else []))
+    notes = (
+        *dangers,
+        *([compact.lost(current, current)] if case.full else []),
+        *defrag_steps.api_server_notes(at.now, case.full),
+    )
     stages = (
         *_first(at, case),
         *defrag_steps.turns(at.now, case.full, at.known),
@@ -140,14 +144,16 @@ def disarm_stage(now: ClusterState, case: Case) -> Iterator[Stage]:
     """Disarm, and check that every voter accepts writes. One that is still too big would raise the alarm again."""
     yield _disarming(now, agreed=CORRUPT in case.kinds and not case.full)
     steps = tuple(
-        ProveWrites(name, host.installed.argv) for name, host in sorted(now.serving.items()) if host.installed
+        ProveWrites(name, host.installed.client)
+        for name, host in sorted(now.serving.items())
+        if host.installed
     )
     yield Stage("Check that every member accepts writes", steps, until=_no_alarm, deadline=DISARM_DEADLINE)
 
 
 def _disarming(now: ClusterState, *, agreed: bool) -> Stage:
-    node, etcdctl = membership.voter_to_ask(now)
-    return Stage("Disarm the alarms", (DisarmAlarms(node, etcdctl, agreed),))
+    node, _ = membership.voter_to_ask(now)
+    return Stage("Disarm the alarms", (DisarmAlarms(node, now.installed[node].client, agreed),))
 
 
 def _no_alarm(now: ClusterState) -> str | None:
@@ -164,8 +170,10 @@ def refuse_short(cluster: ClusterSpec, now: ClusterState, todo: Plan) -> None:
     down = [name for name in away if name in now.hosts and now.hosts[name].data is Data.MEMBER]
     lost = [name for name in away if name not in down]
     fixes = ["run `start`"] if down else []
+    if not cluster.managed:
+        fixes = [now.installed[name].runner.advise_start(name) for name in down]
     if lost:
-        instead = {place.lost: place.command for place in vacancies(cluster, now)}
+        instead = {place.lost: place.command for place in vacancies(cluster, now) if cluster.managed}
         removing = ", ".join(instead.get(name) or f"`remove-node --name {name}`" for name in lost)
         fixes.append(f"bring back {' and '.join(lost)} (if permanently lost, run {removing})")
     raise Refused(
@@ -183,9 +191,11 @@ def refuse_full(cluster: ClusterSpec, now: ClusterState, nodes: Collection[str])
         if node.name in nodes and (host := now.hosts.get(node.name)) and host.endpoint and full(node, host)
     }
     if over:
+        fix = "delete keys (`etcdctl -c 'del …'` still works), or raise `settings.quota-backend-bytes` and run `deploy`"
+        if not cluster.managed:
+            fix = f"delete keys (see `usage`), or raise etcd's --quota-backend-bytes with {OWNER}"
         raise Failed(
             "the keys fill the whole quota even after compaction and defragmentation, so the alarm stays active",
-            "delete keys (`etcdctl -c 'del …'` still works), or raise `settings.quota-backend-bytes` and run `deploy`; "
-            "then run `alarms.resolve` again",
+            f"{fix}; then run `alarms.resolve` again",
             over,
         )

@@ -14,7 +14,6 @@ from ...etcd_api.gateway import ERRORS, Gateway
 from ...etcd_api.responses import DIAL_SECONDS
 from ...local.background import start_thread
 from ...observed import answers
-from ...observed.certificates import on_node
 from ...observed.certificates.tls import HTTP1
 from ...remote.fleet import Fleet
 from ...remote.host import Host, Tunnel
@@ -55,12 +54,13 @@ class NodeReader:
         alone = replace(
             cluster, nodes=(replace(node, ssh=replace(node.ssh, timeout=min(node.ssh.timeout, 5))),)
         )
+        known = node.address and (cluster.managed or problem is None)  # where its member listens
         while True:
             if problem:
-                again = "" if node.address else "; start the view again when it is back"
+                again = "" if known else "; start the view again when it is back"
                 self._failed(f"{bare(self._name, problem)}{again}")
             pause = AFTER_REFUSAL if isinstance(problem, LoginFailed | HostKeyRefused) else PERIOD
-            if isinstance(problem, NotOurs) or not node.address or self._stop.wait(pause):
+            if isinstance(problem, NotOurs) or not known or self._stop.wait(pause):
                 return
             fleet, problems = Fleet.connect(alone, read_only=True, require_all=False, password=self._password)
             with closing(fleet):
@@ -69,7 +69,7 @@ class NodeReader:
 
     def _read_through(self, host: Host) -> None:
         """Return when the host does not answer."""
-        cluster = self._session.cluster
+        cluster = self._session.observer.running(self._name)
         address, port = cluster.node(self._name).bind, cluster.ports.client
         while not self._stop.is_set():
             try:
@@ -116,7 +116,7 @@ class NodeReader:
 
     def _read_certificates(self, host: Host) -> None:
         with suppress(Problem):
-            self.certificate_days = days_left(on_node.read(self._session.cluster, host))
+            self.certificate_days = days_left(self._session.observer.certificates_of(host))
 
     def _failed(self, error: str, *, down: bool = False) -> None:
         self.latest = MemberReading(time.monotonic(), error=error, down=down)

@@ -4,19 +4,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ... import scripts
 from ...errors import CommandFailed
 from ...etcd_api.denial import DENIAL
 from ...observed.state import ClusterState
-from ...remote.host import Command, Host
+from ...observed.unit_state import Client
+from ...remote.host import Host
 from ...values import untrusted
+from ..requests.choice import member_on
+from ..requests.interface import LEADERLESS, STILL_LEADER
 from ..step import Progress
-
-STILL_LEADER = 69
-"""Exit code of the script if etcd did not transfer leadership (EX_UNAVAILABLE)."""
-
-LEADERLESS = 68
-"""Its exit code if the member has had no leader for three seconds (EX_NOHOST), so it is not the leader either."""
 
 
 @dataclass(frozen=True)
@@ -29,8 +25,7 @@ class MoveLeader:
     host: str
     to: str
     member_id: int
-    etcdctl: tuple[str, ...]
-    """The etcdctl call on this host up to the sub-command."""
+    client: Client
     stops: bool = True
     """Whether this member stops next. Then etcd transfers leadership even if we may not ask for it."""
     diff: str = ""
@@ -45,9 +40,8 @@ class MoveLeader:
         return self.stops and seen is not None and seen.leader not in (0, seen.member_id)
 
     def run(self, host: Host, progress: Progress) -> str | None:
-        values = (f"{self.member_id:x}", *self.etcdctl)
         try:
-            host.run(Command(scripts.load("etcdctl/move_leader"), values, about=str(self), timeout=60))
+            member_on(host, self.client, str(self)).move_leader(self.member_id)
         except CommandFailed as error:
             said = untrusted.line((error.stderr.strip() or "no message").split("\n")[-1])
             if error.exit_status == LEADERLESS and self.stops:
@@ -69,6 +63,7 @@ class MoveLeader:
         return None
 
     def _denied(self, error: CommandFailed, said: str) -> CommandFailed:
+        etcdctl = f"{self.client[0]}.sh" if isinstance(self.client, tuple) else "etcdctl"
         return CommandFailed(
             self.host,
             str(self),
@@ -76,5 +71,5 @@ class MoveLeader:
             f"etcd's auth denies `move-leader` ({said})",
             f"{self.host} is still the leader, and nothing was stopped. This needs an etcd user with the role root: "
             f"on {self.host}, run "
-            f"`sudo {self.etcdctl[0]}.sh --user root move-leader {self.member_id:x}`",
+            f"`sudo {etcdctl} --user root move-leader {self.member_id:x}`",
         )

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TypeVar
 
 from ... import scripts
 from ...desired.host.identity import Identity
@@ -12,12 +11,12 @@ from ...desired.host.spec import FileSpec
 from ...errors import CommandFailed, Failed, Refused, TooSoon
 from ...observed import etcdctl as answers
 from ...observed.member_state import Member
+from ...observed.unit_state import Client
 from ...remote import files
 from ...remote.host import Command, Host
+from ..requests.by_etcdctl import ByEtcdctl
+from ..requests.choice import member_on
 from ..step import Progress
-
-T = TypeVar("T")
-
 
 UNHEALTHY = "etcdserver: unhealthy cluster"
 """etcd's error while voters have not been connected for 5 s (`HealthInterval`). Before 3.5.30 and 3.6.11, one such
@@ -63,7 +62,7 @@ class JoinAsLearner:
                 f"{self.host}: {self.peer_url} already belongs to member {mine.id:x}, which has run before",
                 f"see `members`; if its data is lost, run `replace-node --name {self.host}`",
             )
-        whose, _ = _read(host, self.etcdctl, answers.listed_by)
+        whose = ByEtcdctl(host, self.etcdctl, "read the member list").cluster_id()
         marker = Identity(self.cluster, f"{whose:x}", f"{mine.id:x}", self.host)
         files.write(host, files=(FileSpec(self.identity, marker.encode()),))
 
@@ -139,7 +138,7 @@ class RemoveMember:
     target: str
     """The node of the member, or its id in hex."""
     member_id: int
-    etcdctl: tuple[str, ...]
+    client: Client
     diff: str = ""
 
     def __str__(self) -> str:
@@ -147,13 +146,12 @@ class RemoveMember:
         return f"remove {self.target}{named} from the member list"
 
     def run(self, host: Host, progress: Progress) -> None:
-        if not _has(listed(host, self.etcdctl), self.member_id):
+        if not _has(listed(host, self.client), self.member_id):
             return
-        words = (*self.etcdctl, "member", "remove", f"{self.member_id:x}")
         try:
-            host.run(Command(scripts.load("etcdctl/change"), words, about=str(self), timeout=30))
+            member_on(host, self.client, str(self)).remove(self.member_id)
         except CommandFailed as error:
-            if _has(listed(host, self.etcdctl), self.member_id):
+            if _has(listed(host, self.client), self.member_id):
                 raise _explained(error, _WHY_NOT_REMOVED) from error
 
 
@@ -196,29 +194,9 @@ class MoveMember:
             ) from error
 
 
-def listed(host: Host, etcdctl: Sequence[str]) -> tuple[Member, ...]:
+def listed(host: Host, client: Client) -> tuple[Member, ...]:
     """Ask for the member list."""
-    return _read(host, etcdctl, answers.members)
-
-
-def _read(host: Host, etcdctl: Sequence[str], reader: Callable[[str], T]) -> T:
-    try:
-        return reader(_asked(host, etcdctl))
-    except ValueError as error:
-        raise Failed(
-            f"{host.name}: {error}", "run the task again; `etcdctl -c 'member list'` shows more"
-        ) from error
-
-
-def _asked(host: Host, etcdctl: Sequence[str]) -> str:
-    words = (*etcdctl, "-w", "json", "member", "list")
-    about = "read the member list"
-    command = Command(scripts.load("etcdctl/read"), words, about=about, writes=False, timeout=30)
-    try:
-        text = host.run(command).text
-    except CommandFailed as error:
-        raise _explained(error, {}) from error
-    return next((line for line in text.split("\n") if line.startswith('{"header"')), text)
+    return member_on(host, client, "read the member list").members()
 
 
 def _retrying(

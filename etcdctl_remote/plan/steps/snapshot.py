@@ -23,12 +23,13 @@ from pathlib import Path
 from typing import BinaryIO
 
 from ... import scripts
-from ...desired.layout import Layout
 from ...errors import Damaged, Failed, Refused, unchanged
+from ...observed.unit_state import Client
 from ...remote import compression
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
 from ...values.quantities import size
+from ..requests.choice import member_on
 
 _LONGEST = 1000
 _MEMBER = re.compile(rb'{"id":\d+,"peerURLs":\[([^]]{1,500})\][^{}]{0,200}?"name":"([^"\\]{1,200})"')
@@ -75,6 +76,18 @@ class Sums:
     sha256: str
 
 
+@dataclass(frozen=True)
+class Download:
+    """A snapshot that a host is about to send."""
+
+    host: str
+    about: str
+    run: Callable[[Callable[[bytes], None]], str]
+    """Passes on the pieces, and returns the sender's errors."""
+    size: int | None
+    """Of the database, if that is known."""
+
+
 def members(path: Path) -> dict[str, str]:
     """Return the peer URLs of a snapshot's members, by name. Free pages are read too, so removed members may appear."""
     found: dict[str, str] = {}
@@ -87,10 +100,11 @@ def members(path: Path) -> dict[str, str]:
     return dict(sorted(found.items()))
 
 
-def fetch(host: Host, etcdctl: tuple[str, ...], into: Path, sent: Callable[[int], None], size: int) -> Sums:
+def fetch(host: Host, client: Client, into: Path, sent: Callable[[int], None], size: int) -> Sums:
     """Write a member's snapshot to a new file that only its owner can read; Failed unless it is complete."""
-    command = Command(scripts.load("backups/snapshot"), (Layout.TEMPORARY, *etcdctl), about="save a snapshot")
-    return received(host, command, into, sent, size)
+    about = "save a snapshot"
+    member = member_on(host, client, about)
+    return _saved(Download(host.name, about, lambda take: member.snapshot(take, size), size), into, sent)
 
 
 def fetch_file(host: Host, data: str, into: Path, sent: Callable[[int], None]) -> Sums:
@@ -110,15 +124,23 @@ def received(
     size: int | None = None,
     stdin: BinaryIO | None = None,
 ) -> Sums:
-    """Write a command's output to a new file; Failed unless it is a complete snapshot.
+    """Write a command's output to a new file; Failed unless it is a complete snapshot."""
 
-    The size is limited: to what a database of `size` bytes can have grown to, and to the free space on this disk.
-    """
+    def run(take: Callable[[bytes], None]) -> str:
+        errors = ErrorTail()
+        compression.download(host, command, size, take, errors.take, stdin)
+        return str(errors)
+
+    return _saved(Download(host.name, command.about, run, size), into, sent)
+
+
+def _saved(download: Download, into: Path, sent: Callable[[int], None]) -> Sums:
+    """Limit the size to what the database can have grown to, and to the free space on this disk."""
     try:
         free = shutil.disk_usage(into.parent).free
         room = free - free // 20
-        most = room if size is None else min(room, 2 * size + GROWTH)
-        return _received(host, command, into, sent, size, most, stdin)
+        most = room if download.size is None else min(room, 2 * download.size + GROWTH)
+        return _written(download, into, sent, most)
     except OSError as error:
         raise Failed(
             f"{into.parent}: the snapshot cannot be written: {error.strerror or error}",
@@ -126,34 +148,26 @@ def received(
         ) from error
 
 
-def _received(
-    host: Host,
-    command: Command,
-    into: Path,
-    sent: Callable[[int], None],
-    about: int | None,
-    most: int,
-    stdin: BinaryIO | None,
-) -> Sums:
-    trailed, errors = TrailerCheck(), ErrorTail()
+def _written(download: Download, into: Path, sent: Callable[[int], None], most: int) -> Sums:
+    trailed, errors = TrailerCheck(), ""
     with os.fdopen(os.open(into, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
 
         def take(data: bytes) -> None:
             trailed.take(data)
             if trailed.size > most:
                 raise Failed(
-                    f"{host.name}: {command.about}: the download exceeded its limit of {size(most)}",
+                    f"{download.host}: {download.about}: the download exceeded its limit of {size(most)}",
                     f"if `status` shows that the database is that large, free some space in {into.parent}, or set "
-                    f"XDG_CACHE_HOME to another folder; otherwise see `logs --node {host.name}`, and use another member",
+                    f"XDG_CACHE_HOME to another folder; otherwise see `logs --node {download.host}`, and use another member",
                 )
             file.write(data)
             sent(len(data))
 
         with suppress(zlib.error):  # the snapshot's own checksum decides
-            compression.download(host, command, about, take, errors.take, stdin)
+            errors = download.run(take)
     if not trailed.sound:
-        why = said(str(errors)) if trailed.size < _LEAST else "the download is incomplete or damaged"
-        raise Incomplete(host.name, command.about, why, trailed.size)
+        why = said(errors) if trailed.size < _LEAST else "the download is incomplete or damaged"
+        raise Incomplete(download.host, download.about, why, trailed.size)
     return Sums(trailed.size, trailed.whole)
 
 

@@ -7,26 +7,19 @@ from dataclasses import dataclass
 
 from ... import scripts
 from ...errors import CommandFailed, Failed, Refused, worded
-from ...etcd_api.denial import DENIAL
 from ...etcd_api.gateway import ERRORS, MemberApi
-from ...observed import auth, database_copies, etcdctl
+from ...observed import database_copies
 from ...observed.member_state import CORRUPT
-from ...remote.host import Command, Host, Result
+from ...observed.unit_state import Client
+from ...remote.host import Command, Host
 from ...values.quantities import seconds, size
+from ..requests.by_api import ALARM
+from ..requests.choice import member_on
+from ..requests.interface import RAISED
 from ..step import Progress
 
 LOG = 64 << 20
 """Bytes that etcd allocates for its next log file. So many must stay free beside a copy of the database."""
-
-MAX_WAIT = 3600
-"""Seconds to wait for work that etcd finishes in any case: a shorter timeout would not stop it."""
-
-
-_LONG_TIMEOUT = f"--command-timeout={MAX_WAIT}s"
-ALARM = "/v3/maintenance/alarm"
-
-RAISED = 65
-"""Exit code of the script if an alarm is active that must not be disarmed (EX_DATAERR)."""
 
 
 @dataclass(frozen=True)
@@ -53,7 +46,7 @@ class Defragment:
     """
 
     host: str
-    etcdctl: tuple[str, ...]
+    client: Client
     data: str
     size: int
     used: int
@@ -70,9 +63,7 @@ class Defragment:
 
     def run(self, host: Host, progress: Progress) -> None:
         self.refuse_full(database_copies.look(host, self.data))
-        words = (*self.etcdctl, _LONG_TIMEOUT, "defrag")
-        command = Command(scripts.load("etcdctl/change"), words, about="defragment", timeout=MAX_WAIT + 30.0)
-        asked(host, command, "check `health` and `logs`, then run the task again")
+        member_on(host, self.client, "defragment").defragment()
         if self.sync:
             about = "sync the directory of the defragmented database"
             host.run(Command(scripts.load("data/sync_database"), (self.data,), about=about))
@@ -92,7 +83,7 @@ class Compact:
     """Discard history before a revision, and wait until this member has removed it from its database."""
 
     host: str
-    etcdctl: tuple[str, ...]
+    client: Client
     revision: int
     diff: str = ""
 
@@ -100,8 +91,7 @@ class Compact:
         return f"discard history before revision {self.revision}, and wait until it is removed"
 
     def run(self, host: Host, progress: Progress) -> None:
-        words = (*self.etcdctl, _LONG_TIMEOUT, "compaction", "--physical", str(self.revision))
-        asked(host, Command(scripts.load("etcdctl/compact"), words, about=str(self), timeout=MAX_WAIT + 30.0))
+        member_on(host, self.client, str(self)).compact(self.revision)
 
 
 @dataclass(frozen=True)
@@ -109,7 +99,7 @@ class DisarmAlarms:
     """Disarm all alarms; etcdctl cannot disarm just one."""
 
     host: str
-    etcdctl: tuple[str, ...]
+    client: Client
     agreed: bool = False
     """Whether the members were seen to hold the same data. If not, a CORRUPT alarm is never disarmed."""
     diff: str = ""
@@ -120,7 +110,7 @@ class DisarmAlarms:
     def run(self, host: Host, progress: Progress) -> None:
         never = "" if self.agreed else CORRUPT
         try:
-            asked(host, Command(scripts.load("etcdctl/disarm"), (never, *self.etcdctl), about=str(self)))
+            member_on(host, self.client, str(self)).disarm(never)
         except CommandFailed as error:
             if error.exit_status != RAISED:
                 raise
@@ -170,22 +160,11 @@ class ProveWrites:
     """Check that a member accepts writes, with a transaction that etcd checks but never applies."""
 
     host: str
-    etcdctl: tuple[str, ...]
+    client: Client
     diff: str = ""
 
     def __str__(self) -> str:
         return "check that it accepts writes"
 
     def run(self, host: Host, progress: Progress) -> None:
-        asked(host, Command(scripts.load("etcdctl/try_write"), self.etcdctl, about=str(self)))
-
-
-def asked(host: Host, command: Command, hint: str = "see `alarms`") -> Result:
-    """Run etcdctl. On failure, report etcd's error without its log; if access was denied, say which role is needed."""
-    try:
-        return host.run(command)
-    except CommandFailed as error:
-        said = etcdctl.error_line(error.stderr) or error.stderr
-        program = next((arg for arg in command.args if arg.endswith("/etcdctl")), "")
-        fix = auth.advise_users([host.name], program) if program and DENIAL.search(said) else hint
-        raise CommandFailed(error.host, error.about, error.exit_status, said, fix) from error
+        member_on(host, self.client, str(self)).try_write()

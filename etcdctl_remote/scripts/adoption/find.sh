@@ -7,14 +7,8 @@
 
 . lib/as_process.sh
 . lib/owned.sh
+. lib/say.sh
 . lib/section.sh
-
-# $1 the key; the value comes on standard input
-say() {
-  printf '%s=' "$1"
-  head -c 65536 | base64 -w0
-  echo
-}
 
 # $1 a process, $2 a directory: the tools there, each with its version
 tools() {

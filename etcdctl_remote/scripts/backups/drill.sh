@@ -13,7 +13,6 @@
 
 . lib/client.sh
 . lib/etcd_log.sh
-. lib/key_count.sh
 . lib/temporary_root.sh
 
 sweep() {
@@ -115,12 +114,18 @@ start_etcd() {
   done
 }
 
+# $1 a revision. Prints the hash, and the number of keys. 860 MB of small values took 12 s.
+holds() {
+  ask --command-timeout=600s endpoint hashkv --rev="$1" -w json &&
+    ask --command-timeout=600s get "" --prefix --limit=1 --keys-only --rev="$1" -w json
+}
+
 print_content() {
   revision=$(ask endpoint status -w json | tr ',{}' '\n' | sed -n 's/^"revision"://p')
   [ "$compact" = 0 ] || ask compact --physical "$compact" >/dev/null || exit
   echo "$revision"
   # Older versions hash the revision of a compaction only as "the newest".
-  content=$(holds "$revision" yes ask 2>/dev/null) || content=$(holds 0 yes ask) || exit
+  content=$(holds "$revision" 2>/dev/null) || content=$(holds 0) || exit
   printf '%s\n' "$content"
   ask alarm list || exit
   ! ask --user=etcdctl-remote-probe:none get x 2>&1 | grep -q 'authentication failed' || echo 'Authentication Status: true'

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Print the lines of etcd's journal that contain one of some texts, newest first, thinned out if there are many.
-# Arguments: $1 how many seconds back, $2 the seconds that this may take, $3 the texts, with | between them.
+# Arguments: $1 how many seconds back, $2 the seconds that this may take, $3 the texts, with | between them, $4 the unit.
 # Writes: nothing.
 #
 # Of each text, three lines in a second and a thousand in all are kept. The last line says whether time ran out.
@@ -10,7 +10,7 @@ command -v awk >/dev/null || {
   echo "there is no awk command" >&2
   exit 1
 }
-{ timeout "$2" nice journalctl -q --no-pager --all -r -u etcd.service -o short-unix --since="-$1s" || echo cut; } |
+{ timeout "$2" nice journalctl -q --no-pager --all -r -u "${4:-etcd.service}" -o short-unix --since="-$1s" || echo cut; } |
   awk -v texts="$3" '
     BEGIN { count = split(texts, text, "|") }
     /cut$/ { cut = 1; next }

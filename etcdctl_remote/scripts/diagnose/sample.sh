@@ -1,6 +1,7 @@
 #!/bin/sh
 # Print the counters of the host, of etcd's process and of its cgroup, twice. Each line is a name and a number.
-# Arguments: $1 the seconds between both, $2 the peer port, $3 the client port.
+# Arguments: $1 the seconds between both, $2 the peer port, $3 the client port, $4 etcd's process id, unless our
+# unit runs it.
 # Writes: nothing.
 # shellcheck disable=SC2016 # awk's variables
 
@@ -67,7 +68,7 @@ command -v awk >/dev/null || {
   echo "there is no awk command" >&2
   exit 1
 }
-pid=$(systemctl show -p MainPID --value etcd.service)
+pid=${4:-$(systemctl show -p MainPID --value etcd.service)}
 
 {
   cpu=$(cgroup cpu cpu.max cpu.cfs_quota_us)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Functions that print what `$data`, and `$wal` if it is set, hold.
+# Functions that print what `$data`, and `$wal` if it is set, hold. `$log_directory` may name another place of the log.
 #
 # What cannot be read is unknown, never empty. The log's first bytes are sent only where no etcd is ready, or `$config`
 # does not say which member it is. Root reads, since an etcd that ran as root may have left the files; `read_bytes`
@@ -43,7 +43,7 @@ EOF
 }
 
 data_holds() {
-  log=${wal:-$data/member}/wal
+  log=${log_directory:-${wal:-$data/member}/wal}
   db=$data/member/snap/db
   first=0000000000000000-0000000000000000.wal
   holds "$data" member

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -28,9 +28,28 @@ from ...remote.fleet import Fleet
 from ...remote.lock import hold, hold_most
 
 
+def checked(session: Session, path: Path, duties: Duties) -> AbstractContextManager[Session]:
+    """Make a connected session ready for its task."""
+    cluster = session.cluster
+    session = replace(session, guards=replace(session.guards, unedited=lambda: _refuse_edited(path, cluster)))
+    return _managed(session, duties) if cluster.managed else _attached(session, duties)
+
+
 @contextmanager
-def checked(session: Session, path: Path, duties: Duties) -> Iterator[Session]:
-    """Make a connected session ready for its task. After a change, complete the hosts' record of it."""
+def _attached(session: Session, duties: Duties) -> Iterator[Session]:
+    """There is no store to judge, and the hosts get no record."""
+    from ...operations.attach.session import attached
+
+    if duties.mode != "read":
+        git_secrets.guard(session.cluster, session.ui)
+    session = attached(session)
+    with _locked(session, duties) if duties.mode == "change" else nullcontext(session) as ready:
+        yield ready
+
+
+@contextmanager
+def _managed(session: Session, duties: Duties) -> Iterator[Session]:
+    """After a change, complete the hosts' record of it."""
     cluster, ui, changes = session.cluster, session.ui, duties.mode == "change"
     if session.unreachable and duties.needs_all_hosts:
         raise unreachable_hosts.problem(session)
@@ -42,7 +61,6 @@ def checked(session: Session, path: Path, duties: Duties) -> Iterator[Session]:
     with ExitStack() as stack:
         session = replace(
             session,
-            guards=replace(session.guards, unedited=lambda: _refuse_edited(path, cluster)),
             contact=replace(session.contact, connections=connections),
             client_hosts=cache(lambda: stack.enter_context(_client_hosts(cluster, ui, duties.mode))),
         )

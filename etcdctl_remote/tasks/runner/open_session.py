@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Interrupted, Problem, Unreachable, unwrapped
-from ...operations.duties import Duties, StoreUse, looking
+from ...operations.duties import Duties, StoreUse, looking, refuse_attached
 from ...operations.user_interface import UserInterface
-from ...pki.keyring import Keyring
+from ...pki.keyring import Keyring, Passphrase
 from .deferred import Deferred, load
 
 if TYPE_CHECKING:
@@ -44,11 +44,16 @@ def session(
     from ...remote.fleet import Fleet
 
     ui, cluster = ui or UserInterface(), reader.load(path)
+    refuse_attached(cluster, duties.task)
     with ExitStack() as stack:
         read_only = duties.mode == "read"
         journal = None if read_only else stack.enter_context(_run(cluster, duties.task, arguments or {}, ui))
         # Before any connection is opened: a connection could reuse the number of a passphrase's file descriptor.
         keys = Keyring(cluster.pki.ca_key, ui.password)
+        source = cluster.attach.root_password
+        root = (
+            Passphrase(source, ui.password, by="`attach.root_password`", noun="password") if source else None
+        )
         fleet, unreachable = Fleet.connect(
             cluster,
             read_only=read_only,
@@ -61,7 +66,9 @@ def session(
         from ...operations.local_certificates import StoreAccess
         from ...operations.session import Session
 
-        connected = Session(cluster, fleet, journal, ui, unreachable, access=StoreAccess(keys))
+        connected = Session(
+            cluster, fleet, journal, ui, unreachable, access=StoreAccess(keys, root_password=root)
+        )
         yield stack.enter_context(_checked(connected, path, duties))
 
 
@@ -133,6 +140,7 @@ def recorded(
 ) -> Iterator[tuple[ClusterSpec, Journal]]:
     """Load an inventory and open its journal. Contacts no host."""
     cluster = reader.load(path)
+    refuse_attached(cluster, task)
     with _run(cluster, task, arguments, ui) as journal:
         yield cluster, journal
 

@@ -174,7 +174,7 @@ def test_missing_etcd_log_prints_no_error(tmp_path: Path) -> None:
     assert (done.returncode > 0, done.stderr) == (True, b"")
 
 
-@runs("etcdctl/key_count")
+@runs("etcdctl/hash")
 def test_hashkv_gets_a_ten_minute_timeout(tmp_path: Path) -> None:
     """860 MB of small values took 12 s: etcdctl gives up after 5 unless it is told."""
     tool = tmp_path / "etcdctl"

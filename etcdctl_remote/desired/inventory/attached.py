@@ -1,0 +1,66 @@
+"""The keys of an inventory with `managed: false`, and the checks across them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Annotated
+from urllib.parse import urlsplit
+
+from pydantic import AfterValidator, Field
+
+from ...values import untrusted
+from .schema_types import RemotePath, Section, Source
+from .yamltree import Finding, mapping
+
+ONLY_ATTACHED = ("cluster_id", "attach")
+ONLY_MANAGED = ("settings", "service", "paths", "listen", "user", "pki", "auth", "clients")
+
+
+def endpoint(text: str) -> str:
+    """Check the URL of a client port."""
+    url = untrusted.url(text.rstrip("/"))
+    if not (url.startswith("http") and urlsplit(url).port):
+        raise ValueError(f"{text!r} is not an endpoint; expected a URL such as https://127.0.0.1:2379")
+    return url
+
+
+def _cluster_id(text: str) -> str:
+    if not untrusted.HEX.fullmatch(text):
+        raise ValueError(f"{text!r} is not a cluster ID; expected up to 16 hex digits in lower case")
+    return text
+
+
+ClusterId = Annotated[str, AfterValidator(_cluster_id)]
+
+
+class Attach(Section):
+    """With `managed: false`: what cannot be found on the hosts."""
+
+    endpoint: Annotated[str, AfterValidator(endpoint)] | None = Field(
+        None, description="URL at which each host reaches its own member"
+    )
+    cert: RemotePath | None = Field(None, description="client certificate on each host")
+    key: RemotePath | None = Field(None, description="private key of that certificate on each host")
+    root_password: Source | None = Field(
+        None, description="with etcd's auth on: where to read root's password: ask, env:NAME or fd:NUMBER"
+    )
+
+
+def errors(data: object) -> Iterator[Finding]:
+    """Find keys that would have no effect, and keys that lack another."""
+    given = data if isinstance(data, Mapping) else {}
+    if given.get("managed") is not False:
+        for key in given.keys() & ONLY_ATTACHED:
+            yield (
+                (key,),
+                True,
+                f"`{key}` needs `managed: false`; to take the cluster over, keep that and run `adopt`",
+            )
+        return
+    for key in given.keys() & ONLY_MANAGED:
+        yield (key,), True, f"`{key}` has no effect with `managed: false`; remove it"
+    if given.get("cluster_id") is None:
+        yield ("managed",), True, "`managed: false` needs `cluster_id`; `attach` writes both"
+    attach = mapping(data, "attach")
+    if (attach.get("cert") is None) != (attach.get("key") is None):
+        yield ("attach",), True, "only one of `cert` and `key` is set; expected both"

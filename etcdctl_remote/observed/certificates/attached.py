@@ -1,0 +1,45 @@
+"""Judge the certificates of a cluster that we do not manage: whether they can be read, and their dates. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import timedelta
+
+from ...values.codes import Coded
+from .fitness import dates
+from .on_node import OwnersCertificate
+from .verdicts import DISK, Flaw, Row, Survey, Validity
+
+SOON = timedelta(days=30)
+"""Their owner may renew them late, as kubeadm does with each upgrade."""
+_CODES = {Validity.EXPIRED: "certificate-expired", Validity.EXPIRING: "certificate-expiring"}
+
+
+def rows(survey: Survey) -> Iterator[Row]:
+    """List them for `certs`."""
+    for node, seen in survey.nodes.items():
+        for each in seen.owners:
+            left = each.leaf.not_after - survey.now if each.leaf else None
+            yield Row(
+                node, each.role, DISK, each.leaf, left, tuple(_flaws(survey, node, each)), renew_by=each.renew
+            )
+    for node, why in survey.unreachable.items():
+        yield Row(node, "server", DISK, faults=(Flaw(Validity.NOT_SEEN, why, "see `status`"),))
+
+
+def advice(survey: Survey) -> Iterator[Coded]:
+    """Yield a line of `status` for each file that needs attention."""
+    for node, seen in survey.nodes.items():
+        for each in {each.path: each for each in seen.owners}.values():
+            for flaw in _flaws(survey, node, each):
+                yield Coded(
+                    _CODES.get(flaw.verdict, "needs-repair"), f"{node}: {each.path}: {flaw.seen}; {flaw.do}"
+                )
+
+
+def _flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:
+    if file.leaf is None:
+        yield Flaw(Validity.UNREADABLE, "it is missing, or etcd cannot read it", f"put {file.path} back")
+        return
+    fix = f"run `{file.renew}` on {node}" if file.renew else f"renew {file.path} with the tool that issued it"
+    yield from dates(survey, node, file.leaf, None, survey.within or SOON, fix)

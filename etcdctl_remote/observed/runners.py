@@ -1,0 +1,124 @@
+"""What runs a member: a systemd unit, such as ours, a static pod, or a container."""
+
+from __future__ import annotations
+
+import json
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime
+
+from .. import scripts
+from ..remote import units
+from ..remote.host import Command, Host
+from ..scripts import Script
+
+KUBEADM_MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
+WEEK = 7 * 86400.0
+"""Seconds for following a log, which has no end."""
+
+
+class Runner(ABC):
+    """As text, it says where the member's settings are."""
+
+    @abstractmethod
+    def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
+        """Read the end of the member's log, as journald's JSON entries. `since` is in seconds before now."""
+
+    @abstractmethod
+    def advise_start(self, node: str) -> str:
+        """Say how the member is started by hand."""
+
+
+@dataclass(frozen=True)
+class Unit(Runner):
+    """A systemd service."""
+
+    name: str
+
+    def __str__(self) -> str:
+        return self.name
+
+    def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
+        return host.lines(units.journal(lines, self.name, follow=follow, since=since))
+
+    def advise_start(self, node: str) -> str:
+        return f"run `sudo systemctl start --no-block {self.name}` on {node}"
+
+
+OUR_UNIT = Unit(units.UNIT)
+
+
+@dataclass(frozen=True)
+class StaticPod(Runner):
+    """A pod that kubelet runs from a file."""
+
+    manifest: str
+    patience: float | None = None
+    """Seconds without an answer after which kubelet may kill etcd; None without a liveness probe."""
+
+    def __str__(self) -> str:
+        return f"the static pod {self.manifest}"
+
+    @property
+    def by_kubeadm(self) -> bool:
+        return self.manifest == KUBEADM_MANIFEST
+
+    def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
+        read = _log_command(scripts.load("attach/pod_log"), lines, follow=follow)
+        return _entries(_whole_lines(host.lines(read)), since)
+
+    def advise_start(self, node: str) -> str:
+        kubelet = "kubelet" if self.by_kubeadm else "rke2-server"
+        return (
+            f"kubelet starts it again by itself, within five minutes. If it does not, `sudo journalctl -u {kubelet} -n 50` "
+            f"on {node} shows why"
+        )
+
+
+@dataclass(frozen=True)
+class Container(Runner):
+    """A container of root's `docker` or `podman`."""
+
+    engine: str
+    name: str
+
+    def __str__(self) -> str:
+        return f"the {self.engine} container {self.name}"
+
+    def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
+        read = _log_command(
+            scripts.load("attach/container_log"), lines, self.engine, self.name, follow=follow
+        )
+        return _entries(host.lines(read), since)
+
+    def advise_start(self, node: str) -> str:
+        return f"run `sudo {self.engine} start {self.name}` on {node}"
+
+
+def _log_command(script: Script, lines: int, *more: str, follow: bool) -> Command:
+    values = (str(lines), "follow" if follow else "", *more)
+    return Command(script, values, "read etcd's log", writes=False, timeout=WEEK if follow else 60.0)
+
+
+def _whole_lines(lines: Iterable[str]) -> Iterator[str]:
+    """Turn kubelet's `TIME STREAM MARK TEXT` into `TIME TEXT`. The mark P stands before a part of a long line."""
+    begun = ""
+    for line in lines:
+        with suppress(ValueError):
+            stamp, _, mark, text = line.split(" ", 3)
+            begun += text
+            if mark != "P":
+                yield f"{stamp} {begun}"
+                begun = ""
+
+
+def _entries(lines: Iterable[str], since: int) -> Iterator[str]:
+    oldest = time.time() - since if since else 0
+    for line in lines:
+        stamp, _, text = line.partition(" ")
+        with suppress(ValueError, OverflowError):
+            if (at := datetime.fromisoformat(stamp).timestamp()) >= oldest:
+                yield json.dumps({"__REALTIME_TIMESTAMP": f"{at * 1e6:.0f}", "MESSAGE": text})

@@ -1,0 +1,181 @@
+"""Write the inventory of a cluster that stays with the tool that runs it. Only the named hosts are contacted, and read.
+
+The cluster may be in any state. What its members cannot answer is taken from their settings and their logs.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from contextlib import closing
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+from urllib.parse import SplitResult, urlsplit
+
+import yaml
+
+from ... import scripts
+from ...desired.inventory import words
+from ...desired.inventory.model import AttachSpec, ClusterSpec, Version
+from ...errors import Refused
+from ...observed.runners import Unit
+from ...observed.state import ClusterState
+from ...remote.fleet import Fleet
+from ...remote.host import Command
+from ...values import untrusted
+from ..adoption.look import LookRequest, named_hosts, parsed, ssh_section
+from ..deploy.init import anchored, refuse_existing, write_new
+from ..session import Session
+from ..user_interface import UserInterface
+from .connections import AttachedConnections, AttachedMember
+from .session import denied, find_members, with_members
+
+HEAD = "# Written by `attach`. Another tool runs this cluster; tasks read its settings from the hosts each time.\n"
+Members = Mapping[str, AttachedMember]
+"""By SSH host."""
+
+
+@dataclass(frozen=True)
+class Attached:
+    """What was found, by SSH host, and the inventory that was written."""
+
+    cluster: ClusterSpec
+    members: Members
+    now: ClusterState
+    notes: tuple[str, ...]
+    text: str
+
+
+def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface, *, dry_run: bool) -> Attached:
+    """An existing file is never overwritten."""
+    named = replace(named_hosts("attach", path, asked), managed=False, attach=AttachSpec(endpoint or None))
+    refuse_existing(path)
+    fleet, unreachable = Fleet.connect(
+        named, read_only=True, require_all=False, password=ui.password, tell=ui.tell
+    )
+    with closing(fleet):
+        session, members = find_members(Session(named, fleet, None, ui, unreachable))
+        session.require_a_host()
+        password = asked.root_password if denied(AttachedConnections(members, None), session.fleet) else None
+        session = with_members(
+            replace(session, access=replace(session.access, root_password=password)), members
+        )
+        now = session.observe()
+        version = _version(session, members, now)
+    peers = _peers(members, now)
+    sections = {
+        "cluster_id": f"{_cluster_id(now):x}",
+        "version": str(version),
+        "ssh": ssh_section(anchored(asked.login, path)),
+        "nodes": _nodes(named, members, now, peers),
+        **_ports(members, peers),
+        "attach": _given(endpoint=endpoint, root_password=password and password.source),
+    }
+    text = HEAD + yaml.safe_dump(
+        {"cluster": asked.name, "managed": False, **_given(**sections)}, sort_keys=False
+    )
+    cluster = parsed(text, path)
+    if not dry_run:
+        write_new(path, text)
+    return Attached(cluster, members, now, tuple(_notes(cluster, now, peers)), text)
+
+
+def _given(**values: Any) -> dict[str, Any]:
+    return {key: value for key, value in values.items() if value}
+
+
+def _cluster_id(now: ClusterState) -> int:
+    """Take the id that most hosts have. `status` then reports a host of another cluster."""
+    ids = {
+        name: host.cluster_id or (host.marker.cluster_id if host.marker else 0)
+        for name, host in now.hosts.items()
+    }
+    counts = Counter(filter(None, ids.values()))
+    if not counts:
+        raise Refused(
+            "no member answers, and no host has a member's data; nothing was written", "name other hosts"
+        )
+    ((id, count),) = counts.most_common(1)
+    if 2 * count <= counts.total():
+        raise Refused(
+            "the hosts belong to different clusters; nothing was written",
+            "name only the hosts of one cluster",
+            {name: f"has a member of the cluster {each:x}" for name, each in ids.items() if each},
+        )
+    return id
+
+
+def _version(session: Session, members: Members, now: ClusterState) -> Version:
+    """Ask the members, or else their programs, or else read the tag of their image."""
+    if said := [end.version for end in now.endpoints.values() if end.version]:
+        return min(map(Version.leading, said))
+    for name, member in members.items():
+        etcd, text = member.etcd, member.etcd.program
+        if isinstance(etcd.runner, Unit) and etcd.program:
+            ask = Command(
+                scripts.load("attach/version"), (etcd.user, etcd.program), "read etcd's version", writes=False
+            )
+            text = session.fleet.hosts[name].run(ask, check=False).text
+        if found := re.search(r": ?v?(3\.[0-9]{1,2}\.[0-9]{1,3})", text):
+            return Version.parse(found[1])
+    raise Refused(
+        "no member answers, and no host tells etcd's version; nothing was written", "start one member"
+    )
+
+
+def _peers(members: Members, now: ClusterState) -> dict[str, SplitResult]:
+    """Return each member's peer URL by its name. The settings may be stale, so they count only if no member answers."""
+    urls = {each.name or f"{each.id:x}": url for each in now.last_members for url in each.peer_urls[:1]}
+    if not urls:
+        flags = [member.etcd.flags for member in members.values()]
+        urls = dict(
+            pair.partition("=")[::2] for each in flags for pair in each.get("initial-cluster", "").split(",")
+        )
+        urls |= {
+            each["name"]: each.get("initial-advertise-peer-urls", "http://localhost:2380") for each in flags
+        }
+    return {
+        name: urlsplit(url) for name, text in urls.items() if (url := untrusted.url(text.partition(",")[0]))
+    }
+
+
+def _nodes(
+    named: ClusterSpec, members: Members, now: ClusterState, peers: Mapping[str, SplitResult]
+) -> dict[str, Any]:
+    """Name each host after its member. A silent host is matched by its address or name, or else keeps its own name."""
+    listed = {now.node_of(each): each.name for each in now.last_members}
+    nodes: dict[str, Any] = {}
+    for host in (node.host for node in named.nodes):
+        if host in members:
+            member = listed.get(host) or members[host].etcd.flags["name"]
+        else:
+            member = next((name for name, url in peers.items() if host in (name, url.hostname)), "")
+        address = (peers[member].hostname or host) if member in peers else host
+        address = "127.0.0.1" if address == "localhost" else address
+        name = member if words.NAME.fullmatch(member) and member not in nodes else host.replace(":", "-")
+        nodes[name] = address if address == host else {"address": address, "host": host}
+    return nodes
+
+
+def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]:
+    """Return the sections `ports` and `tls`, without our defaults."""
+    client = next(iter(members.values())).endpoint
+    peer = next(iter(peers.values()), urlsplit(""))
+    ports = _given(client=client.port != 2379 and client.port, peer=peer.port != 2380 and peer.port)
+    return {
+        "ports": ports,
+        "tls": {kind: "off" for kind, url in (("clients", client), ("peers", peer)) if url.scheme == "http"},
+    }
+
+
+def _notes(cluster: ClusterSpec, now: ClusterState, peers: Mapping[str, SplitResult]) -> Iterator[str]:
+    for host, why in now.unreachable.items():
+        yield "; ".join(
+            filter(None, (f"{host} is in the inventory, but was not read: {why}", now.hints.get(host)))
+        )
+    known = {word for node in cluster.nodes for word in (node.name, node.advertised)}
+    for name, url in peers.items():
+        if known.isdisjoint((name, url.hostname)):
+            yield f"the member {name} at {url.hostname} is on none of these hosts: add it under `nodes`"

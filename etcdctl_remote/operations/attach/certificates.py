@@ -1,0 +1,140 @@
+"""Read a member's certificates, and borrow one with which to ask it. Its key stays in memory; a CA's is never read."""
+
+from __future__ import annotations
+
+import posixpath
+import shlex
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from ssl import SSLContext
+
+from ...desired.inventory.model import AttachSpec
+from ...errors import Failed
+from ...observed.certificates import tls
+from ...observed.certificates.fitness import bundle
+from ...observed.certificates.on_node import OwnersCertificate
+from ...observed.certificates.verdicts import CLIENT_CA, PEER_CA
+from ...observed.runners import StaticPod
+from ...pki import chain
+from ...pki.authority import Credential
+from ...pki.inspect import Leaf, is_ca
+from ...remote.host import Host
+from ...values.secret import Secret
+from ..adoption.certificate_files import key_names
+from .candidates import Candidate
+from .locate import Located, read_files
+
+_FLAGS = {
+    CLIENT_CA: "trusted-ca-file",
+    PEER_CA: "peer-trusted-ca-file",
+    "server": "cert-file",
+    "peer": "peer-cert-file",
+}
+_KUBEADM = {
+    "server": "etcd-server",
+    "peer": "etcd-peer",
+    "client": "etcd-healthcheck-client",
+    "apiserver": "apiserver-etcd-client",
+}
+"""What `kubeadm certs renew` calls them."""
+_CLIENTS = ("healthcheck-client", "server-client")
+"""The client certificates that kubeadm, and k3s and RKE2, put beside the CA."""
+
+
+@dataclass(frozen=True)
+class Access:
+    """What a TLS connection to one member needs."""
+
+    server: bytes = b""
+    """The certificates by which the member is recognised."""
+    client: Credential | None = None
+    lacking: str = ""
+    """Why no connection is possible."""
+
+    def context(self, speaks: str) -> SSLContext:
+        if self.lacking:
+            raise Failed(self.lacking)
+        return tls.expecting(self.server, self.client, speaks)
+
+
+def borrow(host: Host, member: Located, named: AttachSpec) -> Access:
+    """Take the client certificate that the inventory names, or else the first that the member would accept."""
+    if member.endpoint.scheme == "http":
+        return Access()
+    flags, user = member.etcd.flags, "0" if named.cert else member.etcd.user
+    own = flags.get("cert-file", f"{member.data}/fixtures/client/cert.pem")  # that of `auto-tls`
+    ca = flags.get("trusted-ca-file", "")
+    pairs = {named.cert: named.key} if named.cert and named.key else _pairs(flags)
+    files = {
+        path: bundle(pem) for path, pem in read_files(host, user, "certificates", [own, ca, *pairs]).items()
+    }
+    trusted = chain.pem(each.certificate for each in files.get(ca, ()))
+    server = chain.pem(each.certificate for each in files.get(own, ())) + trusted
+    if not server or (ca and not trusted):
+        return Access(lacking=f"{ca or own} cannot be read, or has no certificate")
+    if not ca:
+        return Access(server)
+    for path, key_path in pairs.items():
+        if files.get(path) and _accepted(files[path], trusted):
+            key = read_files(host, user, "whole", [key_path], secret=True).get(key_path)
+            if key:
+                return Access(
+                    server, Credential(chain.pem(each.certificate for each in files[path]), Secret(key))
+                )
+    where = "name one as `attach.cert` and `attach.key` in the inventory"
+    return Access(lacking=f"no valid client certificate was found on its host: renew it, or {where}")
+
+
+def _pairs(flags: Mapping[str, str]) -> dict[str, str]:
+    """List the paths of certificates with those of their keys. One that was made for a client comes first."""
+    folder = posixpath.dirname(flags.get("trusted-ca-file", ""))
+    clients = {f"{folder}/{stem}.crt": f"{folder}/{stem}.key" for stem in _CLIENTS}
+    own = ((flags.get(f"{kind}cert-file"), flags.get(f"{kind}key-file")) for kind in ("client-", "", "peer-"))
+    return clients | {certificate: key for certificate, key in own if certificate and key}
+
+
+def _accepted(file: tuple[Leaf, ...], trusted: bytes) -> bool:
+    leaf, *above = file
+    if is_ca(leaf.certificate) or leaf.usages == ("server",) or leaf.not_after <= datetime.now(UTC):
+        return False
+    return chain.leads_to(leaf.certificate, [each.certificate for each in above], chain.load(trusted))
+
+
+def read_certificates(host: Host, etcd: Candidate) -> tuple[OwnersCertificate, ...]:
+    """Read those that the member uses, and under kubeadm also those of its two clients."""
+    paths = {role: etcd.flags[flag] for role, flag in _FLAGS.items() if flag in etcd.flags}
+    kubeadm = isinstance(etcd.runner, StaticPod) and etcd.runner.by_kubeadm and CLIENT_CA in paths
+    if kubeadm:
+        folder = posixpath.dirname(paths[CLIENT_CA])
+        paths["client"] = f"{folder}/healthcheck-client.crt"
+        paths["apiserver"] = f"{posixpath.dirname(folder)}/apiserver-etcd-client.crt"
+    files = read_files(host, etcd.user, "certificates", list(paths.values()))
+    cas = [paths[role] for role in (CLIENT_CA, PEER_CA) if role in paths]
+    keys = {} if kubeadm else read_files(host, etcd.user, "exists", key_names(cas))
+    found = []
+    for role, path in paths.items():
+        leaves = bundle(files.get(path))
+        if role in (CLIENT_CA, PEER_CA):
+            last = max(leaves, key=lambda each: each.not_after, default=None)
+            found.append(OwnersCertificate(role, path, last))
+        elif kubeadm:
+            renew = f"sudo kubeadm certs renew {_KUBEADM[role]}"
+            found.append(OwnersCertificate(role, path, next(iter(leaves), None), renew))
+        else:
+            ca = paths.get(PEER_CA if role == "peer" else CLIENT_CA, "")
+            alone = (
+                len(leaves) == 1 and path not in _pairs(etcd.flags).values()
+            )  # no chain or key would be lost
+            renew = _signing_again(path, ca, keys) if alone else ""
+            found.append(OwnersCertificate(role, path, next(iter(leaves), None), renew))
+    return tuple(found)
+
+
+def _signing_again(path: str, ca: str, keys: Collection[str]) -> str:
+    """Spell the command that gives a certificate another year; empty unless its CA's key is on the host."""
+    key = next((name for name in key_names([ca]) if name in keys), "")
+    if not key or any(shlex.quote(each) != each for each in (path, ca)):
+        return ""
+    sign = f"openssl x509 -in {path} -CA {ca} -CAkey {key} -CAcreateserial -days 365 -out {path}.new"
+    return f"sudo sh -c '{sign} && cp -p {path} {path}.old && cat {path}.new >{path}'"

@@ -1,0 +1,92 @@
+"""Prepare a session for a cluster that we do not manage. It does for that what the ownership checks do for ours."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import closing
+from dataclasses import replace
+from functools import partial
+
+from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...errors import UsageError, answered, gather
+from ...etcd_api.gateway import ERRORS, Denied
+from ...observed import answers
+from ...remote.fleet import Fleet
+from ...remote.host import Host
+from ..adoption.survey import root_login
+from ..session import Session
+from .certificates import borrow
+from .connections import AttachedConnections, AttachedMember
+from .locate import locate
+from .observer import AttachedObserver, read_host
+
+_NUMBERS = ("election-timeout", "heartbeat-interval")
+_TEXTS = ("logger", "log-outputs")
+"""The settings that tasks read from a node."""
+
+
+def attached(session: Session) -> Session:
+    """Find each host's member. A host without one of this cluster is left out, like an unreachable one."""
+    return with_members(*find_members(session))
+
+
+def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
+    """Also return the session without the hosts that have no member."""
+    cluster = session.cluster
+
+    def find(host: Host) -> AttachedMember:
+        member = locate(cluster, host)
+        read_host(cluster, member, host)
+        return AttachedMember(member.etcd, member.endpoint, borrow(host, member, cluster.attach))
+
+    members, problems = answered(session.fleet.spread(session.fleet.hosts, find), "look for etcd")
+    if problems and not members:
+        raise gather(problems, "look for etcd")
+    return session.without(problems), members
+
+
+def with_members(session: Session, members: Mapping[str, AttachedMember]) -> Session:
+    """Have the session observe these members. If it has a source of root's password, read and try that."""
+    password = session.access.root_password
+    connections = AttachedConnections(members, root_login(password) if password else None)
+    if password and denied(connections, session.fleet):
+        raise UsageError(
+            "etcd does not accept that password of its root user; nothing was changed",
+            f"run the task again with the right one; {password.by} says where it is read from",
+        )
+    return replace(
+        session,
+        cluster=_as_found(session.cluster, members),
+        access=replace(session.access, ignored=True),
+        contact=replace(session.contact, connections=connections),
+        make_observer=partial(AttachedObserver, connections=connections),
+    )
+
+
+def denied(connections: AttachedConnections, fleet: Fleet) -> bool:
+    """Whether etcd's auth denies us what only root may do. False if no member can say."""
+    for host in fleet.hosts.values():
+        try:
+            with closing(connections.open(host, answers.TIMEOUT)) as etcd:
+                etcd.ask("/v3/auth/user/list", {})
+        except Denied:
+            return True
+        except ERRORS:
+            continue
+        break
+    return False
+
+
+def _as_found(cluster: ClusterSpec, members: Mapping[str, AttachedMember]) -> ClusterSpec:
+    """Give each node its owner's settings instead of our defaults. We bind nothing, so a name will do as an address."""
+
+    def found(node: NodeSpec) -> NodeSpec:
+        flags = members[node.name].etcd.flags if node.name in members else {}
+        settings = {
+            name: value
+            for name, value in flags.items()
+            if name in _TEXTS or (name in _NUMBERS and value.isdecimal())
+        }
+        return replace(node, address=node.address or node.dns_name or node.host, settings=settings)
+
+    return replace(cluster, nodes=tuple(map(found, cluster.nodes)))

@@ -1,0 +1,129 @@
+"""Make requests through etcd's API, on a host that has no etcdctl of ours. `interface` describes them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from ... import scripts
+from ...errors import CommandFailed, Problem, worded
+from ...etcd_api import protobuf
+from ...etcd_api.gateway import ERRORS, STATUS, Denied, encoded
+from ...observed import answers, auth, etcdctl
+from ...observed.answers import READ
+from ...observed.member_state import Member
+from ...observed.unit_state import Connect
+from ...remote.host import Command, Host
+from ...values import untrusted
+from .interface import COMPACTED, HASH_WAIT, LEADERLESS, MAX_WAIT, RAISED
+
+if TYPE_CHECKING:
+    from ...etcd_api.grpc import Grpc
+
+WAIT = 30.0
+"""Seconds for an answer. etcd gives up on a request by itself before that."""
+ALARM = "/v3/maintenance/alarm"
+_ALARMS = {1: "NOSPACE", 2: "CORRUPT"}
+_DEACTIVATE = 2
+_NEVER_TRUE = {"result": 2, "target": 2, "mod_revision": 0}
+"""Compares whether a key's last revision is less than 0."""
+_BLOB = 3
+"""The field of a snapshot's messages that has its bytes."""
+_KEY = {"key": encoded("etcdctl-remote")}
+
+
+@dataclass(frozen=True)
+class ByApi:
+    """Each request has its own connection."""
+
+    host: Host
+    connect: Connect
+    about: str
+
+    def members(self) -> tuple[Member, ...]:
+        with self._reading() as etcd:
+            return answers.asked(etcd).members or ()
+
+    def count(self, key: str, *, prefix: bool = False, revision: int = 0) -> int:
+        request = {"key": encoded(key or "\0"), "limit": 1, "keys_only": True, "revision": revision}
+        if prefix:
+            request["range_end"] = encoded(key[:-1] + chr(ord(key[-1]) + 1) if key else "\0")
+        with self._reading(HASH_WAIT) as etcd:
+            return untrusted.number(etcd.ask(READ, request).get("count", 0), untrusted.SIGNED)
+
+    def hash(self, revision: int) -> tuple[int, int, int]:
+        with suppress(CommandFailed), self._reading() as etcd:  # it fails under the alarm CORRUPT
+            etcd.ask(READ, _KEY)
+        with self._reading(HASH_WAIT) as etcd:
+            return etcdctl.hash_of(etcd.ask("/v3/maintenance/hashkv", {"revision": revision}))
+
+    def snapshot(self, take: Callable[[bytes], None], size: int) -> str:
+        def receive(message: bytes) -> None:
+            if isinstance(blob := dict(protobuf.fields(message)).get(_BLOB), bytes):
+                take(blob)
+
+        try:
+            with self._reading() as etcd:
+                etcd.ask(READ, _KEY)
+                etcd.ask("/v3/maintenance/snapshot", {}, receive)
+        except CommandFailed as error:
+            return error.stderr
+        return ""
+
+    def defragment(self) -> None:
+        with self._changing(MAX_WAIT) as etcd:
+            etcd.ask("/v3/maintenance/defragment", {})
+
+    def compact(self, revision: int) -> None:
+        try:
+            with self._changing(MAX_WAIT) as etcd:
+                etcd.ask("/v3/kv/compaction", {"revision": revision, "physical": True})
+        except CommandFailed as error:
+            if COMPACTED not in error.stderr:
+                raise
+
+    def disarm(self, never: str) -> None:
+        with self._changing() as etcd:
+            raised = etcd.ask(ALARM, {}).get("alarms", [])
+            if any(_ALARMS.get(each.get("alarm")) == never for each in raised):
+                raise CommandFailed(self.host.name, self.about, RAISED, f"the alarm {never} is active")
+            for each in raised:
+                etcd.ask(ALARM, {"action": _DEACTIVATE, **each})
+
+    def try_write(self) -> None:
+        with self._changing() as etcd:
+            etcd.ask("/v3/kv/txn", {"compare": [_KEY | _NEVER_TRUE], "success": [{"request_put": _KEY}]})
+
+    def move_leader(self, member_id: int) -> None:
+        with self._changing() as etcd:
+            status = etcdctl.status(etcd.ask(STATUS, {}))
+            if not status.leader:
+                raise CommandFailed(self.host.name, self.about, LEADERLESS, "the member has no leader")
+            if status.leads:
+                etcd.ask("/v3/maintenance/transfer-leadership", {"targetID": member_id})
+
+    def remove(self, member_id: int) -> None:
+        with self._changing() as etcd:
+            etcd.ask("/v3/cluster/member/remove", {"ID": member_id})
+
+    @contextmanager
+    def _reading(self, wait: float = WAIT) -> Iterator[Grpc]:
+        try:
+            with closing(self.connect(self.host, wait)) as etcd:
+                yield etcd
+        except Problem:
+            raise
+        except (*ERRORS, LookupError) as error:
+            hint = (
+                auth.GIVE_PASSWORD if isinstance(error, Denied) else "see `status`, then run the task again"
+            )
+            raise CommandFailed(self.host.name, self.about, 1, worded(error), hint) from error
+
+    @contextmanager
+    def _changing(self, wait: float = WAIT) -> Iterator[Grpc]:
+        """The host checks first that this is no dry run, that we have its lock, and that the gate's time is not up."""
+        with self._reading(wait) as etcd:
+            self.host.run(Command(scripts.load("lock/check"), about=self.about))
+            yield etcd

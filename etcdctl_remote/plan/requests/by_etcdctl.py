@@ -1,0 +1,130 @@
+"""Make requests with the etcdctl that we installed on a member's host. `interface` describes them."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from ... import scripts
+from ...desired.layout import Layout
+from ...errors import CommandFailed, Failed
+from ...etcd_api.denial import DENIAL
+from ...observed import auth, etcdctl
+from ...observed.member_state import Member
+from ...remote import compression
+from ...remote.exchange import ErrorTail
+from ...remote.host import Command, Host
+from ...scripts import Script
+from ...values import untrusted
+from .interface import HASH_WAIT, MAX_WAIT
+
+_LONG_TIMEOUT = f"--command-timeout={MAX_WAIT}s"
+
+
+@dataclass(frozen=True)
+class ByEtcdctl:
+    """`argv` is the call up to the sub-command."""
+
+    host: Host
+    argv: tuple[str, ...]
+    about: str
+
+    def members(self) -> tuple[Member, ...]:
+        with self._parsing("member list"):
+            return etcdctl.members(self._member_list())
+
+    def cluster_id(self) -> int:
+        with self._parsing("member list"):
+            return etcdctl.listed_by(self._member_list())[0]
+
+    def count(self, key: str, *, prefix: bool = False, revision: int = 0) -> int:
+        words = (
+            "get",
+            key,
+            *(["--prefix"] if prefix else []),
+            "--limit=1",
+            "--keys-only",
+            f"--rev={revision}",
+        )
+        with self._explaining():
+            text = self._read(*words, "-w", "json", f"--command-timeout={HASH_WAIT}s", timeout=HASH_WAIT + 30)
+        with self._parsing("get"):
+            return untrusted.number(json.loads(text[text.index("{") :]).get("count", 0), untrusted.SIGNED)
+
+    def hash(self, revision: int) -> tuple[int, int, int]:
+        values = (str(revision), *self.argv)
+        command = Command(
+            scripts.load("etcdctl/hash"), values, self.about, writes=False, timeout=HASH_WAIT + 30
+        )
+        text = self.host.run(command).text
+        with self._parsing("endpoint hashkv"):
+            return etcdctl.hashed(text[text.index("[") :])  # warnings may come first
+
+    def snapshot(self, take: Callable[[bytes], None], size: int) -> str:
+        errors = ErrorTail()
+        command = Command(scripts.load("backups/snapshot"), (Layout.TEMPORARY, *self.argv), self.about)
+        compression.download(self.host, command, size, take, errors.take, None)
+        return str(errors)
+
+    def defragment(self) -> None:
+        with self._explaining("check `health` and `logs`, then run the task again"):
+            self._change(
+                scripts.load("etcdctl/change"), *self.argv, _LONG_TIMEOUT, "defrag", timeout=MAX_WAIT + 30
+            )
+
+    def compact(self, revision: int) -> None:
+        words = (*self.argv, _LONG_TIMEOUT, "compaction", "--physical", str(revision))
+        with self._explaining():
+            self._change(scripts.load("etcdctl/compact"), *words, timeout=MAX_WAIT + 30)
+
+    def disarm(self, never: str) -> None:
+        with self._explaining():
+            self._change(scripts.load("etcdctl/disarm"), never, *self.argv)
+
+    def try_write(self) -> None:
+        with self._explaining():
+            self._change(scripts.load("etcdctl/try_write"), *self.argv)
+
+    def move_leader(self, member_id: int) -> None:
+        self._change(scripts.load("etcdctl/move_leader"), f"{member_id:x}", *self.argv)
+
+    def remove(self, member_id: int) -> None:
+        self._change(
+            scripts.load("etcdctl/change"), *self.argv, "member", "remove", f"{member_id:x}", timeout=30
+        )
+
+    def _member_list(self) -> str:
+        with self._explaining("see `members` and `status`"):
+            text = self._read("-w", "json", "member", "list", timeout=30)
+        return next((line for line in text.split("\n") if line.startswith('{"header"')), text)
+
+    def _read(self, *words: str, timeout: float) -> str:
+        command = Command(
+            scripts.load("etcdctl/read"), (*self.argv, *words), self.about, writes=False, timeout=timeout
+        )
+        return self.host.run(command).text
+
+    def _change(self, script: Script, *values: str, timeout: float = 60) -> None:
+        self.host.run(Command(script, values, self.about, timeout=timeout))
+
+    @contextmanager
+    def _explaining(self, hint: str = "see `alarms`") -> Iterator[None]:
+        """Report etcd's error without its log. If access was denied, say which role is needed."""
+        try:
+            yield
+        except CommandFailed as error:
+            said = etcdctl.error_line(error.stderr) or error.stderr
+            fix = auth.advise_users([self.host.name], self.argv[0]) if DENIAL.search(said) else hint
+            raise CommandFailed(error.host, error.about, error.exit_status, said, fix) from error
+
+    @contextmanager
+    def _parsing(self, asked: str) -> Iterator[None]:
+        try:
+            yield
+        except (ValueError, TypeError, AttributeError, RecursionError) as error:
+            raise Failed(
+                f"{self.host.name}: unexpected output from `etcdctl {asked}`: {untrusted.line(error, 200)}",
+                "see `health`, then run the task again",
+            ) from error

@@ -1,0 +1,14 @@
+"""Choose the way to a member."""
+
+from __future__ import annotations
+
+from ...observed.unit_state import Client
+from ...remote.host import Host
+from .by_api import ByApi
+from .by_etcdctl import ByEtcdctl
+from .interface import Requests
+
+
+def member_on(host: Host, client: Client, about: str) -> Requests:
+    """`about` says what the requests are for, in errors and in the host's lock."""
+    return ByEtcdctl(host, client, about) if isinstance(client, tuple) else ByApi(host, client, about)

@@ -1,0 +1,59 @@
+"""The requests that both ways to a member can make."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Protocol
+
+from ...observed.member_state import Member
+
+MAX_WAIT = 3600
+"""Seconds to wait for work that etcd finishes in any case: a shorter timeout would not stop it."""
+HASH_WAIT = 600
+"""Seconds for a hash."""
+COMPACTED = "required revision has been compacted"
+
+RAISED = 65
+"""Exit status if an alarm is active that must not be disarmed (EX_DATAERR)."""
+LEADERLESS = 68
+"""Exit status if the member has had no leader for three seconds (EX_NOHOST), so it is not the leader either."""
+STILL_LEADER = 69
+"""Exit status if etcd did not transfer leadership (EX_UNAVAILABLE)."""
+
+
+class Requests(Protocol):
+    """One member. A request that fails raises CommandFailed, with etcd's words in `stderr`."""
+
+    def members(self) -> tuple[Member, ...]: ...
+
+    def count(self, key: str, *, prefix: bool = False, revision: int = 0) -> int:
+        """Count the keys with this name or prefix. Revision 0 is the newest."""
+        ...
+
+    def hash(self, revision: int) -> tuple[int, int, int]:
+        """Let the member catch up. Return its newest revision, its compacted one, and its hash up to `revision`."""
+        ...
+
+    def snapshot(self, take: Callable[[bytes], None], size: int) -> str:
+        """After a linearizable read, pass on a snapshot of about `size` bytes. Return etcd's errors, if any."""
+        ...
+
+    def defragment(self) -> None: ...
+
+    def compact(self, revision: int) -> None:
+        """Wait until the history is removed. If it is compacted already, that is no error."""
+        ...
+
+    def disarm(self, never: str) -> None:
+        """Disarm all alarms, or fail with `RAISED` if one is of the kind `never`."""
+        ...
+
+    def try_write(self) -> None:
+        """Send a transaction that etcd checks like a write, but never applies."""
+        ...
+
+    def move_leader(self, member_id: int) -> None:
+        """Do nothing if the member is not the leader. May fail with `LEADERLESS` or `STILL_LEADER`."""
+        ...
+
+    def remove(self, member_id: int) -> None: ...

@@ -1,0 +1,49 @@
+#!/bin/sh
+# Print the sections of `observe/host.sh` that also describe a member which we do not manage.
+# Arguments: $1 its unit, or nothing in a container; $2 its data directory; $3 its `wal-dir`, or nothing; $4 the id of
+# its process as last seen, or 0.
+# Writes: nothing.
+
+. lib/basics.sh
+. lib/disk.sh
+. lib/etcd_processes.sh
+. lib/host_activity.sh
+
+# $1 a process id. A member keeps running if its data is deleted, so the known process counts without a database.
+take_if_member() {
+  if [ "$1" = "$known_pid" ]; then
+    pid=$1
+    return
+  fi
+  for descriptor in "/proc/$1"/fd/*; do
+    [ ! "$descriptor" -ef "$data/member/snap/db" ] || pid=$1
+  done
+}
+
+service=$1
+data=$2
+wal=
+log_directory=$3
+known_pid=$4
+pid=0
+each_etcd_process take_if_member
+
+section host
+uname -m
+date +%s.%N
+section unit
+if [ -n "$service" ]; then
+  systemctl show -p ActiveState -p SubState -p MainPID -p UnitFileState -p Result -p Job -p NRestarts \
+    -p ExecMainStartTimestampMonotonic -p FreezerState -- "$service" || exit
+elif [ "$pid" != 0 ]; then
+  ticks=$(sed 's/.*) //' "/proc/$pid/stat" | cut -d ' ' -f 20)
+  print_safe "ActiveState=active${nl}SubState=running${nl}MainPID=$pid${nl}ExecMainStartTimestampMonotonic=${ticks}0000"
+fi
+section state
+sed -n 's/^State:.\(.\).*/\1/p' "/proc/$pid/status" 2>/dev/null
+section data
+data_holds
+disks
+section around
+host_activity 2>/dev/null
+exit 0

@@ -1,0 +1,25 @@
+#!/bin/sh
+# Print files, one line of base64 each; an empty line for one that cannot be read.
+# Arguments: $1 the user who reads, by name or id; $2 `whole`, `certificates` for only those in each file, or `exists` for
+# no content; then the files.
+# Writes: nothing.
+#
+# A member's settings choose the paths, so they are read with its rights. A CA's file may hold the CA's key as well.
+
+. lib/as_user.sh
+
+content() {
+  case $part in
+    exists) echo yes ;;
+    certificates) as_user "$user" sed -n '/-----BEGIN CERTIFICATE-----/,/-----END CERTIFICATE-----/p' -- "$1" ;;
+    whole) as_user "$user" cat -- "$1" ;;
+  esac
+}
+
+user=$1
+part=$2
+shift 2
+for file; do
+  [ ! -f "$file" ] || content "$file" 2>/dev/null | head -c 1048576 | base64 -w0
+  echo
+done

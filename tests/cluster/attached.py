@@ -1,0 +1,61 @@
+"""Run the tasks of an attached cluster as an operator does."""
+
+from __future__ import annotations
+
+import re
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.waiting import until
+
+from . import adopting, drive
+
+OUR_INSTALLATION = re.compile(r"`(deploy|start|restart|upgrade|rotate-certs|replace-node|add-node|check)\b")
+
+
+def run(lab, command, code=0):
+    """Run a task. What it prints must name no task that would be refused."""
+    done = drive.run(lab, *command.split())
+    print(f"$ {command}\n{done}")  # shown if the test then fails
+    assert done.code == code, done
+    assert not OUR_INSTALLATION.search(done.out + done.err), done
+    return done
+
+
+def status(lab):
+    return run(lab, "status -o json").json()
+
+
+def await_healthy(lab):
+    until(lambda: status(lab)["state"] == "healthy", "a healthy cluster", pause=1.0)
+    assert status(lab)["advice"] == []
+
+
+def look_with_every_task(lab):
+    """Return what each task printed. The hosts stay as they were, and none of their keys comes here."""
+    before = adopting.files(lab), processes(lab)
+    tasks = (
+        "status",
+        "health",
+        "members",
+        "logs --lines 3",
+        "usage",
+        "compare",
+        "versions",
+        "certs",
+        "alarms",
+    )
+    said = {task.split()[0]: run(lab, task) for task in (*tasks, "backup", "backup.verify", "overview")}
+    assert "test restore passed" in said["backup"].out
+    assert len(said["logs"].out.splitlines()) == 3 * len(lab.nodes)
+    said["diagnose"] = drive.run(lab, "diagnose")
+    print(said["diagnose"])
+    assert " leader" in said["diagnose"].out, "the first election is in the log"
+    assert (adopting.files(lab), processes(lab)) == before
+    stored = {path.name for path in (lab.inventory.parent / "certs").rglob("*") if path.is_file()}
+    assert stored <= {".gitignore", ".lock", "backups.key"}
+    return said
+
+
+def processes(lab):
+    return each(lab.nodes, lambda node: execute(node, "pgrep -x etcd; :").split())

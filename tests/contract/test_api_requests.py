@@ -1,0 +1,67 @@
+"""Requests through etcd's API give what etcdctl gives, on every release."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+import pytest
+
+from etcdctl_remote.errors import CommandFailed, Refused
+from etcdctl_remote.etcd_api.gateway import encoded
+from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.observed import etcdctl
+from etcdctl_remote.operations.auth import admin
+from etcdctl_remote.plan.requests.by_api import ALARM, ByApi
+from etcdctl_remote.plan.steps import snapshot
+from tests.contract.tls_member import running_member
+
+pytestmark = pytest.mark.contract
+
+SMALL = 1 << 18
+"""The largest answer. A snapshot must pass although it is larger."""
+
+
+class GuardedHost:
+    name, locked = "n1", True
+
+    def run(self, command):
+        if command.writes and not self.locked:
+            raise Refused("the lock is lost")
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_requests_through_the_api(programs, tmp_path, version):
+    with running_member(programs(version), tmp_path, version) as etcd:
+        session, host = etcd.session([]), GuardedHost()
+        member = ByApi(host, lambda host, wait: admin.as_node(session, "n1", SMALL), "ask")
+
+        def ask(path, body):
+            with closing(member.connect(host, 0)) as connection:
+                connection.ask(path, body)
+
+        for key in ("/a/1", "/a/2", "/a0", "/a0", "/a0"):
+            ask("/v3/kv/put", {"key": encoded(key), "value": encoded("x" * SMALL)})
+        assert [member.count(prefix, prefix=True) for prefix in ("", "/a/")] == [3, 2]
+        assert member.hash(0) == etcdctl.hashed(etcd.etcdctl("endpoint", "hashkv", "-w", "json"))
+        before = snapshot.fetch(host, member.connect, tmp_path / "before", lambda size: None, 0)
+
+        host.locked = False
+        with pytest.raises(Refused):
+            member.compact(6)
+        assert member.count("/a/1", revision=2) == 1
+        host.locked = True
+        member.compact(6)
+        member.compact(6)
+        member.defragment()
+        assert (
+            snapshot.fetch(host, member.connect, tmp_path / "after", lambda size: None, 0).size < before.size
+        )
+
+        ask(ALARM, {"action": 1, "memberID": member.members()[0].id, "alarm": 1})
+        with pytest.raises(CommandFailed, match="NOSPACE is active"):
+            member.disarm("NOSPACE")
+        with pytest.raises(CommandFailed, match="space exceeded"):
+            member.try_write()
+        member.disarm("CORRUPT")
+        member.try_write()
+        assert member.count("", prefix=True) == 3

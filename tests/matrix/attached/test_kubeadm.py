@@ -1,0 +1,82 @@
+"""Three of kubeadm's members under real kubelets, with an API server."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, applications, attached, kubelet
+from tests.cluster.attached import run
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
+
+
+@pytest.fixture(scope="module")
+def k8s(tmp_path_factory):
+    with kubelet.lab(tmp_path_factory.mktemp("kubeadm"), 3) as lab:
+        kubelet.start_stacked(lab, "3.6.18")
+        lab.inventory.unlink(missing_ok=True)
+        print(adopting.attach(lab))
+        yield lab
+
+
+def test_looking_changes_nothing_and_finds_no_fault_in_the_defaults(k8s):
+    attached.await_healthy(k8s)
+    said = attached.look_with_every_task(k8s)
+    assert "--encryption-provider-config" in said["backup"].err
+    assert "`sudo kubeadm certs renew etcd-server`" in run(k8s, "certs --fail-within 400d", 1).out
+    run(k8s, "may --act restart --node n2")
+
+
+def test_a_deleted_config_map_comes_back(k8s):
+    node = k8s.nodes[0]
+    execute(
+        node, f'{MAPS} --json "$1"', json.dumps({"metadata": {"name": "precious"}, "data": {"a": "kept"}})
+    )
+    run(k8s, "backup")
+    execute(node, f"{MAPS}/precious -X DELETE")
+    assert "kept" not in execute(node, f"{MAPS}/precious; :")
+    run(k8s, "restore --from latest --prefix /registry/configmaps/default/ -y")
+    assert json.loads(execute(node, f"{MAPS}/precious"))["data"] == {"a": "kept"}
+
+
+def test_first_aid_restarts_nothing(k8s):
+    node = k8s.nodes[0]
+    before = attached.processes(k8s), kubelet.api_server(node)
+    large = """printf '{"metadata": {"name": "large"}, "data": {"a": "%900000s"}}' x"""
+    execute(node, f"for _ in 1 2 3; do {large} | {MAPS} --json @-; {MAPS}/large -X DELETE; done >/dev/null")
+    revision = json.loads(execute(node, MAPS))["metadata"]["resourceVersion"]
+    run(k8s, f"compact --revision {revision} --confirm {k8s.name}")
+    kubelet.await_write(node)
+    full = attached.status(k8s)
+    assert "stalls" in run(k8s, "defrag --size 1 --free 1 -y").err
+    now = attached.status(k8s)
+    assert all(
+        new["db_size"] < old["db_size"] for old, new in zip(full["members"], now["members"], strict=True)
+    )
+    follower = "n2" if now["leader"] == "n1" else "n1"
+    run(k8s, f"move-leader --to {follower} -y")
+    assert attached.status(k8s)["leader"] == follower
+    assert "n3 is running" in run(k8s, f"remove-node --name n3 --confirm {k8s.name}", 4).err
+    assert (attached.processes(k8s), kubelet.api_server(node)) == before
+
+
+def test_a_crashing_member_is_found_and_explained(k8s):
+    node = k8s.nodes[2]
+    edit = 'cd /etc/kubernetes; sed "$1" manifests/etcd.yaml >edited; mv edited manifests/etcd.yaml'
+    execute(node, edit, r"s/- --name=n3/&\n    - --no-such-flag/")
+    until(
+        lambda: execute(node, "grep -ls no-such-flag /var/log/pods/*etcd*/etcd/*; :"), "the crash", pause=1.0
+    )
+    k8s.inventory.unlink()
+    adopting.attach(k8s)
+    (advice,) = attached.status(k8s)["advice"]
+    assert "does not support the flag --no-such-flag" in advice
+    assert "/etc/kubernetes/manifests/etcd.yaml" in advice
+    execute(node, edit, "/no-such-flag/d")
+    attached.await_healthy(k8s)

@@ -1,0 +1,109 @@
+"""Clusters under other tools' units: from `attach`, by the printed advice, to healthy and then adopted."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute, write
+from tests.cluster import adopting, attached, drive, installers
+from tests.cluster.attached import run
+from tests.cluster.follow_advice import next_command
+from tests.cluster.installers import INSTALLERS, installed
+
+pytestmark = pytest.mark.cluster
+
+DEBIAN = replace(INSTALLERS["debian"], ca_key="/etc/etcd/ca-key.pem", nodes=3)
+
+
+def follow_advice(lab):
+    """Type the first command of each line of `status`, and return them."""
+    commands = [command for line in attached.status(lab)["advice"] if (command := next_command([line], lab))]
+    for command in commands:
+        if command.words[0] == "sudo":
+            execute(lab.node(command.host), command.text)
+        elif not command.looks:
+            run(lab, f"{command.text} --confirm {lab.name}")
+    attached.await_healthy(lab)
+    return [command.text for command in commands]
+
+
+def adopt(lab, installer):
+    assert "Next: `adopt" in drive.must(lab, "adopt").out
+    drive.must(lab, "adopt", "--confirm", lab.name)
+    drive.assert_converged(lab)
+    assert installers.etcdctl(lab.nodes[0], installer, "get", "precious").split() == ["precious", "kept"]
+
+
+def test_a_full_cluster(lab3, tmp_path):
+    installer = replace(DEBIAN, settings={"quota-backend-bytes": 8 << 20})
+    with installed(lab3, installer, tmp_path):
+        node = lab3.nodes[0]
+        write(
+            node, "/usr/local/bin/fill", b"#!/bin/sh\nwhile printf %900000s x | etcdctl $@; do :; done", 0o755
+        )
+        installers.etcdctl(node, installer, "put", "large", program="/usr/local/bin/fill")
+        adopting.attach(lab3)
+        assert set(follow_advice(lab3)) == {"alarms.resolve"}
+        attached.look_with_every_task(lab3)
+        adopt(lab3, installer)
+
+
+def test_a_dead_host(lab3, tmp_path):
+    with installed(lab3, DEBIAN, tmp_path):
+        execute(lab3.nodes[2], "systemctl stop etcd ssh.socket ssh; :")
+        try:
+            adopting.attach(lab3)
+            assert follow_advice(lab3) == ["remove-node --name n3"]
+            adopt(lab3, DEBIAN)
+        finally:
+            execute(lab3.nodes[2], "systemctl start ssh")
+
+
+def test_expired_certificates(lab3, tmp_path):
+    expire = "cd /etc/etcd; openssl x509 -in etcd.pem -CA ca.pem -CAkey ca-key.pem -days 0 -out new; mv new etcd.pem"
+    with installed(lab3, DEBIAN, tmp_path):
+        for node in lab3.nodes:
+            execute(node, f"set -e; {expire}")
+        adopting.attach(lab3)
+        assert [command.split()[3] for command in follow_advice(lab3)] == ["'openssl"] * 3
+        adopt(lab3, DEBIAN)
+
+
+@pytest.mark.parametrize("name", ["how-to", "percona", "etcdadm"])
+def test_stopped_members_are_found_saved_and_started(lab3, tmp_path, name):
+    installer = INSTALLERS[name]
+    with installed(lab3, installer, tmp_path):
+        for node in lab3.nodes:
+            execute(node, 'systemctl stop "$1"', installer.unit)
+        with drive.untouched(lab3):
+            assert f"etcd {installer.version}" in adopting.attach(lab3).out
+            saved = run(lab3, "backup", 1)
+        assert "there was no quorum" in saved.err
+        starts = re.findall(r"`(sudo [^`]*)` on (n\d)", " ".join(attached.status(lab3)["advice"]))
+        assert starts == [
+            (f"sudo systemctl start --no-block {installer.unit}", node.name) for node in lab3.nodes
+        ]
+        for command, host in starts:
+            execute(lab3.node(host), command)
+        attached.await_healthy(lab3)
+
+
+def test_auth_and_another_cluster_id(lab3, tmp_path):
+    installer, password = INSTALLERS["kubespray"], {"ROOT": "the password"}
+    with installed(lab3, installer, tmp_path):
+        adopting.attach(lab3)
+        for words in (("user", "add", "root:the password"), ("auth", "enable")):
+            installers.etcdctl(lab3.nodes[0], installer, *words)
+        assert "root_password: ask" in run(lab3, "backup", 4).err
+        adopting.edit(lab3, attach={"root_password": "env:ROOT"})
+        assert "does not accept that password" in drive.run(lab3, "status", env={"ROOT": "wrong"}).err
+        for words in (["backup"], ["move-leader", "-y"]):
+            done = drive.run(lab3, *words, env=password)
+            assert done.code == 0, done
+        adopting.edit(lab3, cluster_id="abc", attach=None)
+        assert "belongs to the cluster" in run(lab3, "defrag -y", 4).err
+        lab3.inventory.unlink()
+        assert "password of etcd's root user is required" in adopting.look(lab3, task="attach").err
