@@ -23,6 +23,7 @@ from ..observed import etcdctl
 from ..observed.unit_state import Client
 from ..pki.temporary_root import temporary_root
 from ..plan.requests.choice import member_on
+from ..plan.requests.interface import HASH_WAIT
 from ..plan.steps.restore import MARGIN, restore_timeout
 from ..plan.steps.snapshot import said
 from ..remote import compression
@@ -143,7 +144,9 @@ def content_at(host: Host, client: Client, revision: int, *, hashed: bool) -> Co
     member = member_on(host, client, f"count the keys at revision {revision}")
     try:
         _, compacted, hash = member.hash(revision) if hashed else (0, 0, 0)
-        return Content(revision, compacted, member.count("", prefix=True, revision=revision), hash)
+        return Content(
+            revision, compacted, member.count("", prefix=True, revision=revision, wait=HASH_WAIT), hash
+        )
     except CommandFailed as error:
         if "compacted" in error.stderr:
             raise Compacted(error.host, error.about, error.exit_status, error.stderr, error.hint) from error

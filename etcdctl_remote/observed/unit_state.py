@@ -91,7 +91,7 @@ class UnitConfig:
     """`--initial-cluster` as `NAME=URL` entries; empty if unknown. Tasks keep it equal to the member list."""
     runner: Runner = OUR_UNIT
     connect: Connect | None = field(default=None, compare=False, repr=False)
-    """Set for a member that we do not manage. Its host has no `config` and no `etcdctl` of ours."""
+    """Set for a member that we do not manage. Its host has no `config` or `etcdctl` of ours, and `wal` is its `wal-dir`."""
 
     @property
     def client(self) -> Client:

@@ -20,6 +20,7 @@ from . import access, checks
 from .life import PREFIX, REFUSED
 
 EXCUSED = {
+    "attach": "it only writes a first inventory",
     "init": "it only writes a first inventory",
     "help": "it knows no cluster",
     "completion": "it knows no cluster",

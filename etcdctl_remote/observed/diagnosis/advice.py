@@ -15,6 +15,7 @@ from . import attached, data_loss
 from .faults import Diagnosis, Fault, diagnose
 from .obstacles import obstacles
 from .other_clusters import advise_other_clusters, several_clusters
+from .split import describe_split
 
 LAG = 1000
 """How many raft entries a member must be behind to be reported. A cluster under load is always a few hundred
@@ -69,6 +70,9 @@ def advise(
 
 def _for_attached(cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Coded]:
     """Versions, addresses and the number of voters are the owner's choice. The caller advises on certificates."""
+    if split := describe_split(now):
+        yield Coded("several-clusters", split)
+        return
     expired = {row.node for row in rows if (row.cert_days or 0) < 0} & {*now.stalled}
     found = [each for each in diagnose(cluster, now) if each.row.node not in expired]
     yield from _advice_for(found, Fault.DOWN)

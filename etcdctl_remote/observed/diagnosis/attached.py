@@ -47,7 +47,7 @@ def membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
                 ),
             )
         elif row.role == "not a member":
-            fix = f"add it again with {OWNER}, or delete it under `nodes`"
+            fix = f"keep its data, which may have writes that the others lack. If it was removed on purpose, {remove}"
             yield row, Coded("not-a-member", f"{name} is in the inventory but not in the member list: {fix}")
         elif row.role == "learner":
             yield (

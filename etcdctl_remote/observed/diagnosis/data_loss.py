@@ -13,6 +13,7 @@ from ..state import ClusterState, Data, HostState, quorum
 from . import attached
 from .log_patterns import Topic
 from .obstacles import current_obstacle, damaged_database, just_failed, obstacles
+from .split import describe_split
 
 _PAGE = page("docs/troubleshooting.md")
 NEVER_START = "Never start it without its data. If its disk is just not mounted, mount it. Otherwise"
@@ -231,7 +232,7 @@ def _put_back(cluster: ClusterSpec, now: ClusterState, lacking: list[str]) -> st
 def advise_start_or_replace(cluster: ClusterSpec, now: ClusterState) -> str:
     """Like `advise_start`, and add what to do if a required host never comes back."""
     if not cluster.managed:
-        return attached.QUORUM
+        return describe_split(now) or attached.QUORUM
     fix = advise_start(cluster, now)
     if quorum_has_data(cluster, now) or not now.unreachable:
         return fix

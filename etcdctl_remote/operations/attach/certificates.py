@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 import shlex
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from ssl import SSLContext
@@ -112,29 +112,30 @@ def read_certificates(host: Host, etcd: Candidate) -> tuple[OwnersCertificate, .
     files = read_files(host, etcd.user, "certificates", list(paths.values()))
     cas = [paths[role] for role in (CLIENT_CA, PEER_CA) if role in paths]
     keys = {} if kubeadm else read_files(host, etcd.user, "exists", key_names(cas))
-    found = []
-    for role, path in paths.items():
+
+    def described(role: str, path: str) -> OwnersCertificate:
         leaves = bundle(files.get(path))
-        if role in (CLIENT_CA, PEER_CA):
-            last = max(leaves, key=lambda each: each.not_after, default=None)
-            found.append(OwnersCertificate(role, path, last))
-        elif kubeadm:
-            renew = f"sudo kubeadm certs renew {_KUBEADM[role]}"
-            found.append(OwnersCertificate(role, path, next(iter(leaves), None), renew))
-        else:
-            ca = paths.get(PEER_CA if role == "peer" else CLIENT_CA, "")
-            alone = (
-                len(leaves) == 1 and path not in _pairs(etcd.flags).values()
-            )  # no chain or key would be lost
-            renew = _signing_again(path, ca, keys) if alone else ""
-            found.append(OwnersCertificate(role, path, next(iter(leaves), None), renew))
-    return tuple(found)
+        if role in (CLIENT_CA, PEER_CA) or not leaves:
+            return OwnersCertificate(role, path, max(leaves, key=lambda each: each.not_after, default=None))
+        if kubeadm:
+            return OwnersCertificate(role, path, leaves[0], f"sudo kubeadm certs renew {_KUBEADM[role]}")
+        issuer = next((ca for ca in cas if _issued_alone(leaves, bundle(files.get(ca)))), "")
+        signing_key = next((name for name in key_names([issuer]) if name in keys), "")
+        renew = _signing_again(path, _pairs(etcd.flags).get(path, ""), issuer, signing_key)
+        return OwnersCertificate(role, path, leaves[0], renew)
+
+    return tuple(described(role, path) for role, path in paths.items())
 
 
-def _signing_again(path: str, ca: str, keys: Collection[str]) -> str:
-    """Spell the command that gives a certificate another year; empty unless its CA's key is on the host."""
-    key = next((name for name in key_names([ca]) if name in keys), "")
-    if not key or any(shlex.quote(each) != each for each in (path, ca)):
+def _issued_alone(file: tuple[Leaf, ...], ca: tuple[Leaf, ...]) -> bool:
+    """Whether the first CA in its file signed the certificate, and no chain would be lost by signing it again."""
+    return len(file) == 1 and chain.leads_to(file[0].certificate, [], [each.certificate for each in ca[:1]])
+
+
+def _signing_again(path: str, key: str, ca: str, ca_key: str) -> str:
+    """Spell the command of OpenSSL 3 that gives a certificate another year; empty if a file is lacking or unusual."""
+    if path == key or any(shlex.quote(each) != each for each in (path, key, ca, ca_key)):
         return ""
-    sign = f"openssl x509 -in {path} -CA {ca} -CAkey {key} -CAcreateserial -days 365 -out {path}.new"
-    return f"sudo sh -c '{sign} && cp -p {path} {path}.old && cat {path}.new >{path}'"
+    request = f"openssl x509 -x509toreq -in {path} -signkey {key} -copy_extensions copy"
+    sign = f"openssl x509 -req -CA {ca} -CAkey {ca_key} -copy_extensions copy -days 365 -out {path}.new"
+    return f"sudo sh -c '{request} | {sign} && cp -p {path} {path}.old && cat {path}.new >{path}'"

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from ssl import SSLContext
 
-from ...etcd_api.gateway import WAIT, MemberApi, Token, opening
+from ...etcd_api.gateway import ERRORS, WAIT, Gateway, MemberApi, Token, opening
 from ...etcd_api.grpc import Grpc
 from ...observed import keys
-from ...observed.answers import MemberConnections
-from ...observed.certificates.tls import HTTP2
+from ...observed.answers import TIMEOUT, MemberConnections
+from ...observed.certificates.tls import HTTP1, HTTP2
 from ...observed.certificates.wire import reached
 from ...remote.host import Host
 from ...values.secret import Login
@@ -44,6 +45,12 @@ class AttachedConnections(MemberConnections):
     def connect(self, host: Host, address: str, port: int, wait: float = WAIT) -> MemberApi:
         """The member is at its own endpoint, whatever our units would listen on."""
         return self.open(host, wait)
+
+    def metrics(self, host: Host, address: str, port: int) -> str | None:
+        """Use a new connection, which also works where sshd forbids forwarding."""
+        with suppress(*ERRORS), closing(reached(host, address, port)) as tunnel:
+            return Gateway(tunnel, self.context(host.name, HTTP1), address, TIMEOUT).get("/metrics")
+        return None
 
     def open(self, host: Host, wait: float) -> Grpc:
         """Connect to a host's member. Raises `gateway.ERRORS`."""

@@ -18,6 +18,7 @@ from ...observed import answers
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.wire import LINK_SECONDS, active_peers
 from ...observed.diagnosis.examine import LINES, failure_in
+from ...observed.diagnosis.split import without_split
 from ...observed.file_state import Marker
 from ...observed.host_answer import parse
 from ...observed.matching import case_matched
@@ -56,9 +57,8 @@ class AttachedObserver(Observer):
         lost = {name: bare(name, problem) for name, problem in silent.items()}
         hints = {name: problem.hint for name, problem in silent.items()}
         theirs = frozenset(name for name, problem in silent.items() if isinstance(problem, NotOurs))
-        return self._links_tried(
-            None, case_matched(self.cluster, ClusterState(hosts, lost, began, hints, theirs))
-        )
+        now = case_matched(self.cluster, ClusterState(hosts, lost, began, hints, theirs))
+        return self._links_tried(None, without_split(now))
 
     def refreshed(self, seen: ClusterState) -> ClusterState | None:
         """Our lock means nothing to the owner's tools, so the hosts are always read again."""
@@ -99,7 +99,7 @@ class AttachedObserver(Observer):
     def _open(self, stack: ExitStack, host: Host) -> Opened:
         """The first questions need no quorum. They also log in, which is slow."""
         member = self.connections.members[host.name]
-        wal = member.wal.removesuffix("/wal") if "wal-dir" in member.etcd.flags else ""
+        wal = member.etcd.flags.get("wal-dir", "")
         config = UnitConfig(
             member.data,
             wal,

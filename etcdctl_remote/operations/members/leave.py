@@ -139,14 +139,19 @@ def listed_as(
     return None
 
 
-def member_notes(target: Target, now: ClusterState) -> Iterator[str]:
-    """Say what outlasts the member: its alarms, which etcd keeps, and a process that cannot be stopped."""
-    member_id = target.member.id if target.member else None
-    if member_id is not None and (alarms := rows.raised(now).get(member_id)):
+def alarm_notes(target: Target, now: ClusterState) -> Iterator[str]:
+    """Warn that etcd keeps the alarms of a member that is removed."""
+    if target.member and (alarms := rows.raised(now).get(target.member.id)):
         yield (
             f"etcd keeps the alarm {' and '.join(alarms)} of {target.name}: the cluster accepts no writes until "
             "you run `alarms.resolve` afterwards"
         )
+
+
+def member_notes(target: Target, now: ClusterState) -> Iterator[str]:
+    """Say what outlasts the member: its alarms, and a process that cannot be stopped."""
+    yield from alarm_notes(target, now)
+    member_id = target.member.id if target.member else None
     if target.node is None or target.node.name not in now.unreachable:
         return
     name = target.node.name

@@ -67,7 +67,7 @@ def plan(cluster: str, now: ClusterState, target: Target) -> Plan:
         deadline=membership.CONFIRMED,
     )
     note = f"the host of {target.name} stays as it is, but its data can never join again. Add a new member with {OWNER}"
-    return Plan(title, (stage,), (note,))
+    return Plan(title, (stage,), (note, *leave.alarm_notes(target, now)))
 
 
 def _dead(name: str) -> Gate:

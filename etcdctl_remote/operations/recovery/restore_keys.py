@@ -243,7 +243,8 @@ def _refuse_without_room(cluster: ClusterSpec, now: ClusterState, weight: int) -
         quota = quota_of(cluster.node(name), now.hosts[name])
         if quota and max(end.db_size, end.db_in_use + 2 * weight) >= quota:
             said = f"{size(weight)} more may fill the database of {name}, whose quota is {size(quota)}"
-            raise unchanged(Refused(said, "see `usage`, or raise `quota-backend-bytes` under `settings`"))
+            where = "under `settings`" if cluster.managed else f"in {now.installed[name].runner}"
+            raise unchanged(Refused(said, f"see `usage`, or raise `quota-backend-bytes` {where}"))
 
 
 def _verify(written: Iterable[KeyValue], present: Keys) -> None:

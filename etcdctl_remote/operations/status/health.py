@@ -13,6 +13,7 @@ from ...desired.inventory.model import NodeSpec
 from ...errors import Problem, Unreachable, answered, bare, in_full, none_reached
 from ...etcd_api.gateway import ERRORS
 from ...observed import answers, etcdctl
+from ...observed.diagnosis.split import describe_split
 from ...observed.etcdctl import argv
 from ...observed.health import EndpointHealth
 from ...observed.member_state import Endpoint
@@ -37,7 +38,7 @@ def health(session: Session) -> HealthReport:
         none = none_reached(lost)
         raise Unreachable("the health check could not run on any host", none.hint, none.hosts)
     said = {name: status for name, (_, status) in asked.items() if status}
-    different = _clusters(said)
+    different = _clusters(said) or ("" if session.cluster.managed else describe_split(session.observe()))
     endpoints = tuple(
         asked[node.name][0].with_status(said.get(node.name), different or _twice(said, node.name))
         if node.name in asked

@@ -67,6 +67,8 @@ def observe_databases(
     Raises Refused if a member runs without its data: it has no directory for a copy, and must be replaced.
     """
     cluster = session.cluster
+    if not cluster.managed and any(runs_without_data(cluster, host) for host in now.hosts.values()):
+        raise Refused("a member runs without its data; no member was defragmented", "see `status`")
     if removed := {
         name: runs_without_data_advice(name, describe_missing(cluster, host))
         for name, host in sorted(now.hosts.items())
@@ -158,7 +160,8 @@ def refuse_risky_release(now: ClusterState, *, managed: bool = True) -> None:
             f"({advisories.KILLED}); nothing was changed",
             "first run `upgrade --to 3.5.6`, or upgrade to a newer version"
             if managed
-            else f"first upgrade to 3.5.6 or newer, with {OWNER}",
+            else f"upgrade to 3.5.6 or newer with {OWNER}. If the database is full, first double --quota-backend-bytes "
+            "there, and run `alarms.resolve`",
             {name: f"etcd {versions[name]}" for name in bad},
         )
 
@@ -194,7 +197,8 @@ def api_server_notes(now: ClusterState, nodes: Collection[str]) -> Iterator[str]
     if pods := [name for name in nodes if isinstance(now.installed[name].runner, StaticPod)]:
         yield (
             f"the API server on {', '.join(pods)} uses only the member on its own host, so it stalls for as long as "
-            "that member is defragmented. After about 15 s, controllers that use it lose their leases and restart"
+            "that member is defragmented. After about 15 s, controllers that use it lose their leases and restart. The task "
+            "stops before a member that would need longer than kubelet's liveness probe allows"
         )
 
 

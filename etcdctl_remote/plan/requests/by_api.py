@@ -46,11 +46,11 @@ class ByApi:
         with self._reading() as etcd:
             return answers.asked(etcd).members or ()
 
-    def count(self, key: str, *, prefix: bool = False, revision: int = 0) -> int:
+    def count(self, key: str, *, prefix: bool = False, revision: int = 0, wait: int = 5) -> int:
         request = {"key": encoded(key or "\0"), "limit": 1, "keys_only": True, "revision": revision}
         if prefix:
             request["range_end"] = encoded(key[:-1] + chr(ord(key[-1]) + 1) if key else "\0")
-        with self._reading(HASH_WAIT) as etcd:
+        with self._reading(wait) as etcd:
             return untrusted.number(etcd.ask(READ, request).get("count", 0), untrusted.SIGNED)
 
     def hash(self, revision: int) -> tuple[int, int, int]:

@@ -39,7 +39,7 @@ class ByEtcdctl:
         with self._parsing("member list"):
             return etcdctl.listed_by(self._member_list())[0]
 
-    def count(self, key: str, *, prefix: bool = False, revision: int = 0) -> int:
+    def count(self, key: str, *, prefix: bool = False, revision: int = 0, wait: int = 5) -> int:
         words = (
             "get",
             key,
@@ -49,7 +49,7 @@ class ByEtcdctl:
             f"--rev={revision}",
         )
         with self._explaining():
-            text = self._read(*words, "-w", "json", f"--command-timeout={HASH_WAIT}s", timeout=HASH_WAIT + 30)
+            text = self._read(*words, "-w", "json", f"--command-timeout={wait}s", timeout=wait + 30)
         with self._parsing("get"):
             return untrusted.number(json.loads(text[text.index("{") :]).get("count", 0), untrusted.SIGNED)
 

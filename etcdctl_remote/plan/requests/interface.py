@@ -26,8 +26,8 @@ class Requests(Protocol):
 
     def members(self) -> tuple[Member, ...]: ...
 
-    def count(self, key: str, *, prefix: bool = False, revision: int = 0) -> int:
-        """Count the keys with this name or prefix. Revision 0 is the newest."""
+    def count(self, key: str, *, prefix: bool = False, revision: int = 0, wait: int = 5) -> int:
+        """Count the keys with this name or prefix. Revision 0 is the newest, and `wait` is in seconds."""
         ...
 
     def hash(self, revision: int) -> tuple[int, int, int]:

@@ -7,6 +7,13 @@
 . lib/say.sh
 . lib/section.sh
 
+secret='(PASSWORD|SECRET|TOKEN|ACCESS_KEY|ETCDCTL_USER)[A-Z_]*'
+
+# Empties the variables that are named like secrets, quoted or not. No task needs them, and sudo may record our output.
+without_secrets() {
+  sed -E -e 's/("[A-Z0-9_]*'"$secret"')=([^"\\]|\\.)*/\1=/g' -e "s/($secret)=[^ \"\\]*/\\1=/g"
+}
+
 # $1 a process id. Adds its service to `services`.
 describe_process() {
   database=$(find "/proc/$1/fd" -lname '*/member/snap/db*' -printf '%l' -quit)
@@ -34,9 +41,9 @@ list_services() {
 describe_service() {
   shown=$(systemctl show -p Id -p MainPID -p User -p WorkingDirectory -p ExecStart -p Environment -p EnvironmentFiles -- "$1") || return 0
   section "unit $1"
-  printf %s "$shown" | say show
+  printf %s "$shown" | without_secrets | say show
   printf '%s\n' "$shown" | sed -n 's/^EnvironmentFiles=\(.*\) (ignore_errors=.*/\1/p' | while IFS= read -r file; do
-    [ ! -f "$file" ] || timeout 5 grep -v -e '^[^=]*PASSWORD' -e '^[^=]*SECRET' -e '^K3S_' -- "$file" | say "file $file"
+    [ ! -f "$file" ] || timeout 5 cat -- "$file" | grep -vE "^[^=]*$secret=" | say "file $file"
   done
 }
 
@@ -44,7 +51,7 @@ describe_service() {
 describe_containers() {
   for container in $(timeout 10 "$1" ps -a --no-trunc --format '{{.ID}} {{.Image}} {{.Names}} {{.Command}}' | sed -n '/etcd/s/ .*//p'); do
     section "container $1 $container"
-    timeout 10 "$1" inspect "$container" | say inspect
+    timeout 10 "$1" inspect "$container" | without_secrets | say inspect
   done
 }
 

@@ -19,6 +19,7 @@ used() {
 }
 
 log=${2:-$1/member}/wal
+[ -d "$log" ] || log=${2:-$log} # the `wal-dir` of an attached member
 back=$3
 database=$1/member/snap/db
 set -- "$log"/[0-9a-f]*.wal

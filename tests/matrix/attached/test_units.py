@@ -12,6 +12,7 @@ from tests.cluster import adopting, attached, drive, installers
 from tests.cluster.attached import run
 from tests.cluster.follow_advice import next_command
 from tests.cluster.installers import INSTALLERS, installed
+from tests.lab import faults
 
 pytestmark = pytest.mark.cluster
 
@@ -63,7 +64,8 @@ def test_a_dead_host(lab3, tmp_path):
 
 
 def test_expired_certificates(lab3, tmp_path):
-    expire = "cd /etc/etcd; openssl x509 -in etcd.pem -CA ca.pem -CAkey ca-key.pem -days 0 -out new; mv new etcd.pem"
+    expire = """cd /etc/etcd; openssl x509 -x509toreq -in etcd.pem -signkey etcd-key.pem -copy_extensions copy |
+        openssl x509 -req -CA ca.pem -CAkey ca-key.pem -copy_extensions copy -days 0 -out new; mv new etcd.pem"""
     with installed(lab3, DEBIAN, tmp_path):
         for node in lab3.nodes:
             execute(node, f"set -e; {expire}")
@@ -89,6 +91,19 @@ def test_stopped_members_are_found_saved_and_started(lab3, tmp_path, name):
         for command, host in starts:
             execute(lab3.node(host), command)
         attached.await_healthy(lab3)
+
+
+def test_a_member_that_runs_alone_with_the_same_cluster_id_stops_all_changes(lab3, tmp_path):
+    with installed(lab3, INSTALLERS["kubespray"], tmp_path):
+        adopting.attach(lab3)
+        execute(lab3.nodes[2], "systemctl stop etcd")
+        faults.isolate(lab3, lab3.nodes[0])
+        execute(lab3.nodes[0], "echo ETCD_FORCE_NEW_CLUSTER=true >>/etc/etcd.env; systemctl restart etcd")
+        (advice,) = drive.run(lab3, "status", "-o", "json").json()["advice"]
+        assert advice.startswith("the cluster is split: n1 serves")
+        assert "is split" in run(lab3, "health", 1).out
+        assert "is split" in run(lab3, "compact --revision 2 -y", 4).err
+        assert "does not count as a backup" in run(lab3, "backup", 1).err
 
 
 def test_auth_and_another_cluster_id(lab3, tmp_path):

@@ -41,13 +41,20 @@ def test_only_the_certificates_of_a_file_leave_the_host(tmp_path):
 def test_a_stopped_unit_is_found_and_a_stopped_docker_is_not_asked(tmp_path):
     (tmp_path / "store.service").write_text("ExecStart=/opt/etcd --name a\n")
     show = "echo Id=store.service; echo MainPID=0; echo 'ExecStart={ argv[]=/opt/etcd --name a ; ignore_errors=no }'"
+    show += """; echo 'Environment=ETCD_ROOT_PASSWORD=hidden "AWS_SECRET_KEY=also hidden" ETCD_DATA_DIR=/d'"""
     program(tmp_path / "systemctl", f'[ "$1" = show ] || exit 3; {show}')
     program(tmp_path / "docker", f"touch {tmp_path}/asked")
     swapped = dict.fromkeys(
         ("/etc/systemd/system", "/lib/systemd/system", "/proc", "/var/lib/containers"), tmp_path
     )
-    (found,) = candidates(printed("attach/find", swapped=swapped, programs=tmp_path))
-    assert (str(found.runner), found.program, found.flags) == ("store.service", "/opt/etcd", {"name": "a"})
+    output = printed("attach/find", swapped=swapped, programs=tmp_path)
+    assert b"hidden" not in base64.b64decode(output.partition("show=")[2])
+    (found,) = candidates(output)
+    assert (str(found.runner), found.program, found.flags) == (
+        "store.service",
+        "/opt/etcd",
+        {"name": "a", "data-dir": "/d"},
+    )
     assert not (tmp_path / "asked").exists()
 
 
@@ -77,8 +84,9 @@ def test_the_log_of_a_container_includes_its_standard_error(tmp_path):
 
 
 @runs("attach/version")
-def test_the_version_comes_from_the_program(tmp_path):
-    assert printed("attach/version", os.getuid(), program(tmp_path / "etcd", 'echo "$1"')) == "--version\n"
+def test_a_binary_is_asked_for_its_version_but_a_script_is_not_run(tmp_path):
+    assert "version" in printed("attach/version", os.getuid(), "/bin/bash")
+    assert printed("attach/version", os.getuid(), program(tmp_path / "etcd", "echo started")) == ""
 
 
 @runs("lock/check")

@@ -45,6 +45,7 @@ PRINTING = {
     "logs",
     "audit",
     "init",
+    "attach",
     "lab.up",
     "lab.list",
     "lab.down",

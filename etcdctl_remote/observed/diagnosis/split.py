@@ -1,0 +1,51 @@
+"""Recognise members that have one cluster id, but no longer form one cluster. Pure.
+
+Our own unit prevents this. kubeadm's first member lists only itself, so without its data it starts again as an empty
+cluster of one, with its old ids. `--force-new-cluster` keeps the ids, too.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import permutations
+
+from ...values.codes import Coded
+from ..state import ClusterState, HostState
+
+CODE = "several-clusters"
+
+
+def without_split(now: ClusterState) -> ClusterState:
+    """Drop all answers of a split cluster. We cannot know which side is right, so no task may act on either."""
+    for one, other in permutations(now.hosts.values(), 2):
+        if one.endpoint and other.endpoint and _has_left(one, other):
+            said = Coded(
+                CODE,
+                f"the cluster is split: {one.node} serves at revision {one.endpoint.revision} without {other.node}, "
+                f"which is at revision {other.endpoint.revision} and still lists it",
+            )
+            hosts = {
+                name: replace(host, endpoint=None, members=None, own_members=(), endpoint_error=said)
+                for name, host in now.hosts.items()
+            }
+            return replace(now, hosts=hosts)
+    return now
+
+
+def describe_split(now: ClusterState) -> str:
+    """Say what `without_split` has found, and what to do; empty if nothing."""
+    for error in (host.endpoint_error for host in now.hosts.values()):
+        if isinstance(error, Coded) and error.code == CODE:
+            return (
+                f"{error}. A member was started without its data, or with --force-new-cluster. Delete no data. Stop "
+                "etcd on the side whose data is wrong, then run `backup`"
+            )
+    return ""
+
+
+def _has_left(one: HostState, other: HostState) -> bool:
+    """During a member change the lists differ for a moment too, but under one leader."""
+    if not (one.members and one.endpoint and other.endpoint) or one.endpoint.leader == other.endpoint.leader:
+        return False
+    dropped = all(member.id != other.member_id for member in one.members)
+    return dropped and any(member.id == one.member_id for member in other.own_members)
