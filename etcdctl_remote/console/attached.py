@@ -7,26 +7,24 @@ from ..operations.attach.attach import Attached
 from .tables import Cell, Table
 
 
-def table(found: Attached, *, written: bool) -> Table:
+def table(found: Attached) -> Table:
     """Show one row for each host, then what to know, then what to do."""
     cluster = found.cluster
     rows = tuple(tuple(value or "-" for value in _facts(found, node).values()) for node in cluster.nodes)
     last = f"{cluster.source} written. No host was changed. Next: `status`, `backup`"
-    if not written:
-        last = f"dry run: {cluster.source} would be\n{found.text}"
     return Table(
         ("NODE", "HOST", "STATE", "RUN BY", "DATA"),
         rows,
         before=(Cell(f"{cluster.name}: etcd {cluster.version}, cluster {cluster.cluster_id:x}", "bold"),),
-        after=(*(Cell(note, "yellow") for note in found.notes), *map(Cell, last.splitlines())),
+        after=(*(Cell(note, "yellow") for note in found.notes), Cell(last)),
     )
 
 
-def document(found: Attached, *, written: bool) -> dict[str, object]:
+def document(found: Attached) -> dict[str, object]:
     """Return the same as JSON."""
     cluster = found.cluster
     return {
-        "inventory": str(cluster.source) if written else None,
+        "inventory": str(cluster.source),
         "cluster": cluster.name,
         "cluster_id": f"{cluster.cluster_id:x}",
         "version": str(cluster.version),

@@ -32,6 +32,7 @@ OFF = "the member's JSON gateway is disabled (`enable-grpc-gateway`)"
 
 STATUS = "/v3/maintenance/status"
 """What a member answers by itself, without a quorum."""
+ALARM = "/v3/maintenance/alarm"
 AUTHENTICATE = "/v3/auth/authenticate"
 NO_USER = "CommonName of client"
 """What the gateway answers when auth is enabled, because it does not take the user from a certificate."""

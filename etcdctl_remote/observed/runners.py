@@ -13,7 +13,6 @@ from datetime import datetime
 from .. import scripts
 from ..remote import units
 from ..remote.host import Command, Host
-from ..scripts import Script
 
 KUBEADM_MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 WEEK = 7 * 86400.0
@@ -67,7 +66,14 @@ class StaticPod(Runner):
         return self.manifest == KUBEADM_MANIFEST
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
-        read = _log_command(scripts.load("attach/pod_log"), lines, follow=follow)
+        values = (str(lines), "follow" if follow else "")
+        read = Command(
+            scripts.load("attach/pod_log"),
+            values,
+            "read etcd's log",
+            writes=False,
+            timeout=WEEK if follow else 60,
+        )
         return _entries(_whole_lines(host.lines(read)), since)
 
     def advise_start(self, node: str) -> str:
@@ -89,18 +95,18 @@ class Container(Runner):
         return f"the {self.engine} container {self.name}"
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
-        read = _log_command(
-            scripts.load("attach/container_log"), lines, self.engine, self.name, follow=follow
+        values = (str(lines), "follow" if follow else "", self.engine, self.name)
+        read = Command(
+            scripts.load("attach/container_log"),
+            values,
+            "read etcd's log",
+            writes=False,
+            timeout=WEEK if follow else 60,
         )
         return _entries(host.lines(read), since)
 
     def advise_start(self, node: str) -> str:
         return f"run `sudo {self.engine} start {self.name}` on {node}"
-
-
-def _log_command(script: Script, lines: int, *more: str, follow: bool) -> Command:
-    values = (str(lines), "follow" if follow else "", *more)
-    return Command(script, values, "read etcd's log", writes=False, timeout=WEEK if follow else 60.0)
 
 
 def _whole_lines(lines: Iterable[str]) -> Iterator[str]:

@@ -13,10 +13,10 @@ from ..errors import Failed, UsageError
 from ..operations.cache import work_folder
 from ..operations.duties import Duties
 from .certificate_store import passphrase_from
-from .runner.flags import helps, inventory_path
+from .runner.flags import command, helps, inventory_path
 from .runner.inventory_choice import DEFAULT
 from .runner.printed_commands import naming
-from .runner.running import ChangeFlags, change, changing, changing_without_question, screen, user_interface
+from .runner.running import ChangeFlags, change, changing, screen, user_interface
 
 if TYPE_CHECKING:
     from ..desired.inventory.model import ClusterSpec
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 ADOPT = Duties("adopt", clients=None, keeps_schedule=False, needs_users=False, adopts=True)
 
 
-@changing_without_question
+@command
 @helps(
     cluster="the name for the cluster (required)",
     host="a host with a member, as SSH reaches it; repeat the flag for each member (required)",
@@ -49,7 +49,6 @@ def attach(
     root_password: str = "ask",  # noqa: S107 (where it comes from)
     inventory: str = "",
     output: str = "text",
-    dry_run: bool = False,
 ) -> None:
     """Use this program on a cluster that another tool runs.
 
@@ -75,8 +74,8 @@ def attach(
     ui = user_interface(out)
     root = passphrase_from(root_password, ui.password, "--root-password")
     request = LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), root)
-    found = operation(path, request, endpoint, ui, dry_run=dry_run)
-    out.result(table(found, written=not dry_run), document(found, written=not dry_run))
+    found = operation(path, request, endpoint, ui)
+    out.result(table(found), document(found))
 
 
 @changing

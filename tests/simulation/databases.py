@@ -6,7 +6,6 @@ compared with the file; a write of any kind raises the alarm again where a file 
 
 from __future__ import annotations
 
-import base64
 import json
 import zlib
 from collections.abc import Mapping, Sequence
@@ -153,14 +152,8 @@ class DatabaseHost:
             raise CommandFailed(
                 self.name, "read", 1, "Error: etcdserver: mvcc: required revision has been compacted"
             )
-        if "--prefix" in words:
-            return command_result(
-                json.dumps({"header": {}, "kvs": [{"key": "L3JlZ2lzdHJ5L3g="}] if self.registry else []})
-            )
-        value = base64.b64encode(self.owner.encode()).decode()
-        return command_result(
-            json.dumps({"header": {}, "kvs": [{"value": value}]} if self.owner else {"header": {}})
-        )
+        found = self.registry if "--prefix" in words else self.owner
+        return command_result(json.dumps({"header": {}, "count": 1} if found else {"header": {}}))
 
 
 @dataclass(frozen=True, kw_only=True)

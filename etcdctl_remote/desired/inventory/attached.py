@@ -60,7 +60,7 @@ def errors(data: object) -> Iterator[Finding]:
     for key in given.keys() & ONLY_MANAGED:
         yield (key,), True, f"`{key}` has no effect with `managed: false`; remove it"
     if given.get("cluster_id") is None:
-        yield ("managed",), True, "`managed: false` needs `cluster_id`; `attach` writes both"
+        yield ("managed",), True, "`managed: false` needs `cluster_id`; see `help attached`"
     attach = mapping(data, "attach")
     if (attach.get("cert") is None) != (attach.get("key") is None):
         yield ("attach",), True, "only one of `cert` and `key` is set; expected both"

@@ -339,9 +339,7 @@ class Inventory(Section):
     clients: Annotated[
         dict[ClientName, Annotated[Client, BeforeValidator(section)]], BeforeValidator(section)
     ] = Field(default_factory=dict, description="the applications that use the cluster, by name")
-    managed: bool = Field(
-        True, description="false: another tool runs the members, and `attach` wrote this file"
-    )
+    managed: bool = Field(True, description="false: another tool runs the members")
     cluster_id: ClusterId | None = Field(
         None, description="with `managed: false`: etcd's ID of the cluster, in quotes"
     )

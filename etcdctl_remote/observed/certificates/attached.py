@@ -12,7 +12,6 @@ from .verdicts import DISK, Flaw, Row, Survey, Validity
 
 SOON = timedelta(days=30)
 """Their owner may renew them late, as kubeadm does with each upgrade."""
-_CODES = {Validity.EXPIRED: "certificate-expired", Validity.EXPIRING: "certificate-expiring"}
 
 
 def rows(survey: Survey) -> Iterator[Row]:
@@ -32,9 +31,13 @@ def advice(survey: Survey) -> Iterator[Coded]:
     for node, seen in survey.nodes.items():
         for each in {each.path: each for each in seen.owners}.values():
             for flaw in _flaws(survey, node, each):
-                yield Coded(
-                    _CODES.get(flaw.verdict, "needs-repair"), f"{node}: {each.path}: {flaw.seen}; {flaw.do}"
-                )
+                said = f"{node}: {each.path}: {flaw.seen}; {flaw.do}"
+                if flaw.verdict is Validity.EXPIRED:
+                    yield Coded("certificate-expired", said)
+                elif flaw.verdict is Validity.EXPIRING:
+                    yield Coded("certificate-expiring", said)
+                else:
+                    yield Coded("needs-repair", said)
 
 
 def _flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:

@@ -12,15 +12,13 @@ from itertools import permutations
 from ...values.codes import Coded
 from ..state import ClusterState, HostState
 
-CODE = "several-clusters"
-
 
 def without_split(now: ClusterState) -> ClusterState:
     """Drop all answers of a split cluster. We cannot know which side is right, so no task may act on either."""
     for one, other in permutations(now.hosts.values(), 2):
         if one.endpoint and other.endpoint and _has_left(one, other):
             said = Coded(
-                CODE,
+                "several-clusters",
                 f"the cluster is split: {one.node} serves at revision {one.endpoint.revision} without {other.node}, "
                 f"which is at revision {other.endpoint.revision} and still lists it",
             )
@@ -35,7 +33,7 @@ def without_split(now: ClusterState) -> ClusterState:
 def describe_split(now: ClusterState) -> str:
     """Say what `without_split` has found, and what to do; empty if nothing."""
     for error in (host.endpoint_error for host in now.hosts.values()):
-        if isinstance(error, Coded) and error.code == CODE:
+        if isinstance(error, Coded) and error.code == "several-clusters":
             return (
                 f"{error}. A member was started without its data, or with --force-new-cluster. Delete no data. Stop "
                 "etcd on the side whose data is wrong, then run `backup`"

@@ -65,7 +65,7 @@ def refusing(hint: str = "") -> Iterator[None]:
 def refuse_unhealthy(now: ClusterState) -> None:
     """Refuse two clusters, a learner, and a member that does not serve. Hosts that were not named are not judged."""
     silent = {name: host for name, host in now.hosts.items() if not host.health.ok}
-    with refusing("fix that, then run the task again. After `attach`, `status` says how"):
+    with refusing("fix that, then run the task again. To find and repair the fault, see `help attached`"):
         if len(now.cluster_ids) > 1:
             groups = " and ".join(", ".join(names) for names in now.cluster_ids.values())
             raise ValueError(f"the hosts belong to different clusters: {groups}")

@@ -32,7 +32,7 @@ from ..user_interface import UserInterface
 from .connections import AttachedConnections, AttachedMember
 from .session import denied, find_members, with_members
 
-HEAD = "# Written by `attach`. Another tool runs this cluster; tasks read its settings from the hosts each time.\n"
+HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
 Members = Mapping[str, AttachedMember]
 """By SSH host."""
 
@@ -45,10 +45,9 @@ class Attached:
     members: Members
     now: ClusterState
     notes: tuple[str, ...]
-    text: str
 
 
-def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface, *, dry_run: bool) -> Attached:
+def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> Attached:
     """An existing file is never overwritten."""
     named = replace(named_hosts("attach", path, asked), managed=False, attach=AttachSpec(endpoint or None))
     refuse_existing(path)
@@ -77,9 +76,8 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface, *, 
         {"cluster": asked.name, "managed": False, **_given(**sections)}, sort_keys=False
     )
     cluster = parsed(text, path)
-    if not dry_run:
-        write_new(path, text)
-    return Attached(cluster, members, now, tuple(_notes(cluster, now, peers)), text)
+    write_new(path, text)
+    return Attached(cluster, members, now, tuple(_notes(cluster, now, peers)))
 
 
 def _given(**values: Any) -> dict[str, Any]:

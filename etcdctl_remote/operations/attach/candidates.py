@@ -30,7 +30,7 @@ Facts = Mapping[str, str]
 
 
 @dataclass(frozen=True)
-class Candidate:
+class FoundEtcd:
     """One etcd, as it runs or as it would start."""
 
     runner: Runner
@@ -76,13 +76,13 @@ class Process:
             words = [f"--config-file={self.facts['database'].rpartition('/member/')[0]}/config"]
         return config.from_process(words, self.facts["environment"].split("\0"), strict=False)
 
-    def running(self, declared: Candidate) -> Candidate:
+    def running(self, declared: FoundEtcd) -> FoundEtcd:
         """A running member has the settings that it was started with, whatever its files say by now."""
         cwd = untrusted.clean(self.facts["cwd"])
         return replace(declared, flags=self.flags, user=self.status("Uid"), cwd=cwd, pid=self.pid)
 
 
-def candidates(output: str) -> Iterator[Candidate]:
+def candidates(output: str) -> Iterator[FoundEtcd]:
     """List static pods, then units, then containers."""
     said = {name: said_values(lines) for name, lines in sections(output).items()}
     processes = [
@@ -91,14 +91,14 @@ def candidates(output: str) -> Iterator[Candidate]:
         if re.fullmatch("process [0-9]{1,9}", name)
     ]
     readers = {"pod": _pod, "unit": _unit, "container": _container}
-    for title, facts in said.items():
-        kind, _, name = title.partition(" ")
+    for heading, facts in said.items():
+        kind, _, name = heading.partition(" ")
         with suppress(*_UNREADABLE):
             if kind in readers and (found := readers[kind](name, facts, processes)):
                 yield found
 
 
-def _unit(name: str, facts: Facts, processes: Sequence[Process]) -> Candidate | None:
+def _unit(name: str, facts: Facts, processes: Sequence[Process]) -> FoundEtcd | None:
     """A unit that merely contains the process, as sshd's or cron's may, does not run it."""
     loaded = StartSource(SourceKind.LOADED, text=facts["show"])
     shown = dict(loaded.options)
@@ -111,7 +111,7 @@ def _unit(name: str, facts: Facts, processes: Sequence[Process]) -> Candidate | 
     start = launch([loaded], files)
     words = [f"--{flag}={given.value}" for flag, given in {**start.variables, **start.flags}.items()]
     program = re.search(r"/[\w./-]*/etcd(?= )", shown["ExecStart"], re.ASCII)
-    declared = Candidate(
+    declared = FoundEtcd(
         Unit(name),
         config.from_process(words, (), strict=False),
         user=untrusted.clean(shown.get("User") or "0"),
@@ -125,7 +125,7 @@ def _unit(name: str, facts: Facts, processes: Sequence[Process]) -> Candidate | 
     return declared if start.runs_etcd and declared.flags else None
 
 
-def _pod(manifest: str, facts: Facts, processes: Sequence[Process]) -> Candidate | None:
+def _pod(manifest: str, facts: Facts, processes: Sequence[Process]) -> FoundEtcd | None:
     """The manifest has the present settings, because kubelet restarts a pod whose manifest changes."""
     if manifest not in MANIFESTS:
         return None
@@ -146,13 +146,13 @@ def _pod(manifest: str, facts: Facts, processes: Sequence[Process]) -> Candidate
         (int(probe.get("failureThreshold", 3)) - 1) * float(probe.get("periodSeconds", 10)) if probe else None
     )
     pid = next((process.pid for process in processes if process.flags == flags), 0)
-    return Candidate(
+    return FoundEtcd(
         StaticPod(manifest, patience), flags, pid=pid, mounts=mounts, program=str(container["image"])
     )
 
 
-def _container(title: str, facts: Facts, processes: Sequence[Process]) -> Candidate | None:
-    engine, id = title.split()
+def _container(heading: str, facts: Facts, processes: Sequence[Process]) -> FoundEtcd | None:
+    engine, id = heading.split()
     (seen,) = json.loads(facts["inspect"])
     name = untrusted.matching(untrusted.MEMBER, seen["Name"].removeprefix("/"))
     if (
@@ -162,7 +162,7 @@ def _container(title: str, facts: Facts, processes: Sequence[Process]) -> Candid
     ):
         return None
     networks = (seen["NetworkSettings"].get("Networks") or {}).values()
-    declared = Candidate(
+    declared = FoundEtcd(
         Container(engine, name),
         _flags(seen["Args"], seen["Config"]["Env"] or ()),
         cwd=untrusted.clean(seen["Config"].get("WorkingDir") or "/"),

@@ -22,7 +22,7 @@ from ...pki.inspect import Leaf, is_ca
 from ...remote.host import Host
 from ...values.secret import Secret
 from ..adoption.certificate_files import key_names
-from .candidates import Candidate
+from .candidates import FoundEtcd
 from .locate import Located, read_files
 
 _FLAGS = {
@@ -101,7 +101,7 @@ def _accepted(file: tuple[Leaf, ...], trusted: bytes) -> bool:
     return chain.leads_to(leaf.certificate, [each.certificate for each in above], chain.load(trusted))
 
 
-def read_certificates(host: Host, etcd: Candidate) -> tuple[OwnersCertificate, ...]:
+def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, ...]:
     """Read those that the member uses, and under kubeadm also those of its two clients."""
     paths = {role: etcd.flags[flag] for role, flag in _FLAGS.items() if flag in etcd.flags}
     kubeadm = isinstance(etcd.runner, StaticPod) and etcd.runner.by_kubeadm and CLIENT_CA in paths

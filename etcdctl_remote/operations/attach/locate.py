@@ -10,11 +10,12 @@ from urllib.parse import SplitResult, urlsplit
 
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec, url
+from ...desired.layout import Layout
 from ...errors import Failed, NotOurs, Refused
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ..adoption import config
-from .candidates import MANIFESTS, Candidate, candidates
+from .candidates import MANIFESTS, FoundEtcd, candidates
 
 _LOOPBACK = {"0.0.0.0": "127.0.0.1", "localhost": "127.0.0.1", "::": "::1"}  # noqa: S104 (recognised, not bound)
 
@@ -23,7 +24,7 @@ _LOOPBACK = {"0.0.0.0": "127.0.0.1", "localhost": "127.0.0.1", "::": "::1"}  # n
 class Located:
     """A member. The paths in the flags of its `etcd` are the host's."""
 
-    etcd: Candidate
+    etcd: FoundEtcd
     endpoint: SplitResult
 
     @property
@@ -38,7 +39,9 @@ class Located:
 
 def locate(cluster: ClusterSpec, host: Host) -> Located:
     """Raises a `Problem` if the host has no such member, or several."""
-    output = host.run(Command(scripts.load("attach/find"), MANIFESTS, "look for etcd", writes=False)).text
+    output = host.run(
+        Command(scripts.load("attach/find"), (Layout.UNITS, *MANIFESTS), "look for etcd", writes=False)
+    ).text
     found = [_with_settings(host, each) for each in candidates(output)]
     named = urlsplit(cluster.attach.endpoint or "")
     etcd = choose(host.name, found, named.port or cluster.ports.client)
@@ -49,12 +52,12 @@ def locate(cluster: ClusterSpec, host: Host) -> Located:
     if not (endpoint := named if named.port else endpoint_of(etcd)):
         raise Failed(
             f"{host.name}: the settings in {etcd.runner} name no http or https URL for clients",
-            "name the URL with `attach --endpoint URL`, or as `attach.endpoint` in the inventory",
+            "name the URL with --endpoint when you attach, or as `attach.endpoint` in the inventory",
         )
     return Located(etcd, endpoint)
 
 
-def choose(host: str, found: Sequence[Candidate], port: int) -> Candidate:
+def choose(host: str, found: Sequence[FoundEtcd], port: int) -> FoundEtcd:
     """Prefer the cluster's port to a process: a second etcd may run while the member is down."""
     fitting = [each for each in found if (endpoint := endpoint_of(each)) and endpoint.port == port] or found
     running = [each for each in fitting if each.pid]
@@ -66,12 +69,12 @@ def choose(host: str, found: Sequence[Candidate], port: int) -> Candidate:
     if len(running) > 1:
         raise Refused(
             f"{host}: several etcd run here: in {', '.join(str(each.runner) for each in running)}",
-            "choose one by its port, with `attach --endpoint URL`, or as `attach.endpoint` in the inventory",
+            "choose one by its port, with --endpoint when you attach, or as `attach.endpoint` in the inventory",
         )
     return (running or fitting)[0]
 
 
-def endpoint_of(etcd: Candidate) -> SplitResult | None:
+def endpoint_of(etcd: FoundEtcd) -> SplitResult | None:
     """Choose the listener at which the host reaches it: the loopback if possible, which works without a network."""
     found = []
     for text in etcd.flags.get("listen-client-urls", "http://localhost:2379").split(","):
@@ -97,7 +100,7 @@ def read_files(
     return {path: content for path, content in zip(paths, contents, strict=False) if content}
 
 
-def _with_settings(host: Host, etcd: Candidate) -> Candidate:
+def _with_settings(host: Host, etcd: FoundEtcd) -> FoundEtcd:
     flags = etcd.flags
     if "config-file" in flags:
         path = etcd.on_host(posixpath.join(etcd.cwd, flags["config-file"]))

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from ... import scripts
 from ...errors import CommandFailed, Problem, worded
 from ...etcd_api import protobuf
-from ...etcd_api.gateway import ERRORS, STATUS, Denied, encoded
+from ...etcd_api.gateway import ALARM, ERRORS, STATUS, Denied, encoded
+from ...etcd_api.grpc import Grpc
 from ...observed import answers, auth, etcdctl
 from ...observed.answers import READ
 from ...observed.member_state import Member
@@ -19,12 +19,8 @@ from ...remote.host import Command, Host
 from ...values import untrusted
 from .interface import COMPACTED, HASH_WAIT, LEADERLESS, MAX_WAIT, RAISED
 
-if TYPE_CHECKING:
-    from ...etcd_api.grpc import Grpc
-
 WAIT = 30.0
 """Seconds for an answer. etcd gives up on a request by itself before that."""
-ALARM = "/v3/maintenance/alarm"
 _ALARMS = {1: "NOSPACE", 2: "CORRUPT"}
 _DEACTIVATE = 2
 _NEVER_TRUE = {"result": 2, "target": 2, "mod_revision": 0}
@@ -104,7 +100,7 @@ class ByApi:
             if status.leads:
                 etcd.ask("/v3/maintenance/transfer-leadership", {"targetID": member_id})
 
-    def remove(self, member_id: int) -> None:
+    def remove_member(self, member_id: int) -> None:
         with self._changing() as etcd:
             etcd.ask("/v3/cluster/member/remove", {"ID": member_id})
 

@@ -16,7 +16,6 @@ from ...observed.member_state import Member
 from ...remote import compression
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
-from ...scripts import Script
 from ...values import untrusted
 from .interface import HASH_WAIT, MAX_WAIT
 
@@ -32,12 +31,14 @@ class ByEtcdctl:
     about: str
 
     def members(self) -> tuple[Member, ...]:
-        with self._parsing("member list"):
-            return etcdctl.members(self._member_list())
+        text = self._member_list()
+        with self._parsing("member list", text):
+            return etcdctl.members(text)
 
     def cluster_id(self) -> int:
-        with self._parsing("member list"):
-            return etcdctl.listed_by(self._member_list())[0]
+        text = self._member_list()
+        with self._parsing("member list", text):
+            return etcdctl.listed_by(text)[0]
 
     def count(self, key: str, *, prefix: bool = False, revision: int = 0, wait: int = 5) -> int:
         words = (
@@ -50,7 +51,7 @@ class ByEtcdctl:
         )
         with self._explaining():
             text = self._read(*words, "-w", "json", f"--command-timeout={wait}s", timeout=wait + 30)
-        with self._parsing("get"):
+        with self._parsing("get", text):
             return untrusted.number(json.loads(text[text.index("{") :]).get("count", 0), untrusted.SIGNED)
 
     def hash(self, revision: int) -> tuple[int, int, int]:
@@ -59,7 +60,7 @@ class ByEtcdctl:
             scripts.load("etcdctl/hash"), values, self.about, writes=False, timeout=HASH_WAIT + 30
         )
         text = self.host.run(command).text
-        with self._parsing("endpoint hashkv"):
+        with self._parsing("endpoint hashkv", text):
             return etcdctl.hashed(text[text.index("[") :])  # warnings may come first
 
     def snapshot(self, take: Callable[[bytes], None], size: int) -> str:
@@ -69,31 +70,31 @@ class ByEtcdctl:
         return str(errors)
 
     def defragment(self) -> None:
+        words = (*self.argv, _LONG_TIMEOUT, "defrag")
         with self._explaining("check `health` and `logs`, then run the task again"):
-            self._change(
-                scripts.load("etcdctl/change"), *self.argv, _LONG_TIMEOUT, "defrag", timeout=MAX_WAIT + 30
-            )
+            self.host.run(Command(scripts.load("etcdctl/change"), words, self.about, timeout=MAX_WAIT + 30))
 
     def compact(self, revision: int) -> None:
         words = (*self.argv, _LONG_TIMEOUT, "compaction", "--physical", str(revision))
         with self._explaining():
-            self._change(scripts.load("etcdctl/compact"), *words, timeout=MAX_WAIT + 30)
+            self.host.run(Command(scripts.load("etcdctl/compact"), words, self.about, timeout=MAX_WAIT + 30))
 
     def disarm(self, never: str) -> None:
         with self._explaining():
-            self._change(scripts.load("etcdctl/disarm"), never, *self.argv)
+            self.host.run(Command(scripts.load("etcdctl/disarm"), (never, *self.argv), self.about))
 
     def try_write(self) -> None:
         with self._explaining():
-            self._change(scripts.load("etcdctl/try_write"), *self.argv)
+            self.host.run(Command(scripts.load("etcdctl/try_write"), self.argv, self.about))
 
     def move_leader(self, member_id: int) -> None:
-        self._change(scripts.load("etcdctl/move_leader"), f"{member_id:x}", *self.argv)
-
-    def remove(self, member_id: int) -> None:
-        self._change(
-            scripts.load("etcdctl/change"), *self.argv, "member", "remove", f"{member_id:x}", timeout=30
+        self.host.run(
+            Command(scripts.load("etcdctl/move_leader"), (f"{member_id:x}", *self.argv), self.about)
         )
+
+    def remove_member(self, member_id: int) -> None:
+        words = (*self.argv, "member", "remove", f"{member_id:x}")
+        self.host.run(Command(scripts.load("etcdctl/change"), words, self.about, timeout=30))
 
     def _member_list(self) -> str:
         with self._explaining("see `members` and `status`"):
@@ -106,9 +107,6 @@ class ByEtcdctl:
         )
         return self.host.run(command).text
 
-    def _change(self, script: Script, *values: str, timeout: float = 60) -> None:
-        self.host.run(Command(script, values, self.about, timeout=timeout))
-
     @contextmanager
     def _explaining(self, hint: str = "see `alarms`") -> Iterator[None]:
         """Report etcd's error without its log. If access was denied, say which role is needed."""
@@ -120,11 +118,11 @@ class ByEtcdctl:
             raise CommandFailed(error.host, error.about, error.exit_status, said, fix) from error
 
     @contextmanager
-    def _parsing(self, asked: str) -> Iterator[None]:
+    def _parsing(self, asked: str, text: str) -> Iterator[None]:
         try:
             yield
         except (ValueError, TypeError, AttributeError, RecursionError) as error:
             raise Failed(
-                f"{self.host.name}: unexpected output from `etcdctl {asked}`: {untrusted.line(error, 200)}",
+                f"{self.host.name}: unexpected output from `etcdctl {asked}`: {untrusted.line(text, 200) or 'none'}",
                 "see `health`, then run the task again",
             ) from error

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from ...observed.unit_state import Client
 from ...remote.host import Host
-from .by_api import ByApi
 from .by_etcdctl import ByEtcdctl
 from .interface import Requests
 
 
 def member_on(host: Host, client: Client, about: str) -> Requests:
     """`about` says what the requests are for, in errors and in the host's lock."""
-    return ByEtcdctl(host, client, about) if isinstance(client, tuple) else ByApi(host, client, about)
+    if isinstance(client, tuple):
+        return ByEtcdctl(host, client, about)
+    from .by_api import ByApi  # noqa: PLC0415 (slow to load, and only for attached clusters)
+
+    return ByApi(host, client, about)

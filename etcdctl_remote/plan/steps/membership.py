@@ -149,7 +149,7 @@ class RemoveMember:
         if not _has(listed(host, self.client), self.member_id):
             return
         try:
-            member_on(host, self.client, str(self)).remove(self.member_id)
+            member_on(host, self.client, str(self)).remove_member(self.member_id)
         except CommandFailed as error:
             if _has(listed(host, self.client), self.member_id):
                 raise _explained(error, _WHY_NOT_REMOVED) from error

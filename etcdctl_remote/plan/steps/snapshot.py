@@ -77,7 +77,7 @@ class Sums:
 
 
 @dataclass(frozen=True)
-class Download:
+class SnapshotSource:
     """A snapshot that a host is about to send."""
 
     host: str
@@ -104,7 +104,9 @@ def fetch(host: Host, client: Client, into: Path, sent: Callable[[int], None], s
     """Write a member's snapshot to a new file that only its owner can read; Failed unless it is complete."""
     about = "save a snapshot"
     member = member_on(host, client, about)
-    return _saved(Download(host.name, about, lambda take: member.snapshot(take, size), size), into, sent)
+    return _saved(
+        SnapshotSource(host.name, about, lambda take: member.snapshot(take, size), size), into, sent
+    )
 
 
 def fetch_file(host: Host, data: str, into: Path, sent: Callable[[int], None]) -> Sums:
@@ -131,10 +133,10 @@ def received(
         compression.download(host, command, size, take, errors.take, stdin)
         return str(errors)
 
-    return _saved(Download(host.name, command.about, run, size), into, sent)
+    return _saved(SnapshotSource(host.name, command.about, run, size), into, sent)
 
 
-def _saved(download: Download, into: Path, sent: Callable[[int], None]) -> Sums:
+def _saved(download: SnapshotSource, into: Path, sent: Callable[[int], None]) -> Sums:
     """Limit the size to what the database can have grown to, and to the free space on this disk."""
     try:
         free = shutil.disk_usage(into.parent).free
@@ -148,7 +150,7 @@ def _saved(download: Download, into: Path, sent: Callable[[int], None]) -> Sums:
         ) from error
 
 
-def _written(download: Download, into: Path, sent: Callable[[int], None], most: int) -> Sums:
+def _written(download: SnapshotSource, into: Path, sent: Callable[[int], None], most: int) -> Sums:
     trailed, errors = TrailerCheck(), ""
     with os.fdopen(os.open(into, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
 

@@ -7,13 +7,12 @@ from dataclasses import dataclass
 
 from ... import scripts
 from ...errors import CommandFailed, Failed, Refused, worded
-from ...etcd_api.gateway import ERRORS, MemberApi
+from ...etcd_api.gateway import ALARM, ERRORS, MemberApi
 from ...observed import database_copies
 from ...observed.member_state import CORRUPT
 from ...observed.unit_state import Client
 from ...remote.host import Command, Host
 from ...values.quantities import seconds, size
-from ..requests.by_api import ALARM
 from ..requests.choice import member_on
 from ..requests.interface import RAISED
 from ..step import Progress

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Print every process, unit, static pod and container that may be an etcd: a section for each, with lines of `key=base64`.
-# Arguments: the manifests to look for.
+# Arguments: $1 the directory of the operator's units; then the manifests to look for.
 # Writes: nothing.
 
 . lib/etcd_processes.sh
@@ -34,7 +34,7 @@ list_services() {
     echo "$service"
   done
   systemctl list-units --all --plain --no-legend '*etcd*.service' | sed 's/ .*//'
-  grep -lsE '^[^#]*[/= ]etcd( |$)' /etc/systemd/system/*.service /lib/systemd/system/*.service | sed 's|.*/||'
+  grep -lsE '^[^#]*[/= ]etcd( |$)' "$units"/*.service /lib/systemd/system/*.service | sed 's|.*/||'
 }
 
 # A file of variables is read by systemd as root, too.
@@ -56,6 +56,8 @@ describe_containers() {
 }
 
 exec 2>/dev/null
+units=$1
+shift
 services=
 each_etcd_process describe_process
 for manifest; do

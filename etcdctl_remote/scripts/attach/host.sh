@@ -36,7 +36,7 @@ if [ -n "$service" ]; then
   systemctl show -p ActiveState -p SubState -p MainPID -p UnitFileState -p Result -p Job -p NRestarts \
     -p ExecMainStartTimestampMonotonic -p FreezerState -- "$service" || exit
 elif [ "$pid" != 0 ]; then
-  ticks=$(sed 's/.*) //' "/proc/$pid/stat" | cut -d ' ' -f 20)
+  ticks=$(sed -E 's/.*[)] ([^ ]+ ){19}([0-9]+).*/\2/' "/proc/$pid/stat")
   print_safe "ActiveState=active${nl}SubState=running${nl}MainPID=$pid${nl}ExecMainStartTimestampMonotonic=${ticks}0000"
 fi
 section state

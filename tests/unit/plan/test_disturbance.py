@@ -69,12 +69,15 @@ ELSEWHERE = {
     "units.end": "the command of StopEtcd where other data takes the place of its own",
     "units.restart": "the command of RestartEtcd",
     "units.stop": "the command of StopEtcd",
+    "ByEtcdctl": "it makes the requests of those steps",
+    "ByApi": "the same",
 }
 """Who else holds such a command, and why."""
 
 DISTURBS = re.compile(
     r"""\bunits\.(stop|end|restart)\b | \bunits\ import\b
     | (?<!sudo\ )\bsystemctl\ (stop|restart|kill|try-restart|--no-block\ reboot)\b
+    | \)\.(defragment|move_leader|remove_member)\( | ask\("/v3/(maintenance/(defragment|transfer)|cluster/member/remove)
     | "member",\s+"(remove|promote|update)" | \bmember\ (remove|promote|update)\ \W{0,2}\$
     | \*\w+(\.\w+)*,[^)]*"defrag"\) | \bdefrag\ \W{0,2}\$
     | \*\w+(\.\w+)*,\s+"move-leader" | \bmove-leader\ \W{0,2}\$""",

@@ -44,10 +44,8 @@ def test_a_stopped_unit_is_found_and_a_stopped_docker_is_not_asked(tmp_path):
     show += """; echo 'Environment=ETCD_ROOT_PASSWORD=hidden "AWS_SECRET_KEY=also hidden" ETCD_DATA_DIR=/d'"""
     program(tmp_path / "systemctl", f'[ "$1" = show ] || exit 3; {show}')
     program(tmp_path / "docker", f"touch {tmp_path}/asked")
-    swapped = dict.fromkeys(
-        ("/etc/systemd/system", "/lib/systemd/system", "/proc", "/var/lib/containers"), tmp_path
-    )
-    output = printed("attach/find", swapped=swapped, programs=tmp_path)
+    swapped = dict.fromkeys(("/lib/systemd/system", "/proc", "/var/lib/containers"), tmp_path)
+    output = printed("attach/find", tmp_path, swapped=swapped, programs=tmp_path)
     assert b"hidden" not in base64.b64decode(output.partition("show=")[2])
     (found,) = candidates(output)
     assert (str(found.runner), found.program, found.flags) == (

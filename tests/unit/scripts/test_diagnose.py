@@ -74,10 +74,10 @@ def test_counters_of_this_process_are_read_twice(host):
 def test_log_is_measured_with_its_prepared_file_and_a_missing_one_is_not_empty(host):
     paths, there = Layout(wal=str(host.folder)), LocalHost("n1", host.path)
     with pytest.raises(Failed, match="no log was found"):
-        wal_size.measure(paths, there)
+        wal_size.measure(paths.log, there)
     (log := host.folder / "wal").mkdir()
     for name in ("0-0.wal", "1-9.wal", "0.tmp"):
         (log / name).write_bytes(bytes(100))
     os.utime(log / "0-0.wal", (0, time.time() - 5000))
-    found = wal_size.measure(paths, there)
+    found = wal_size.measure(paths.log, there)
     assert (found.size, found.age // 1000) == (300, 5)

@@ -66,6 +66,10 @@ def test_the_example_shows_every_key() -> None:
         for key in _every_key(schema.Inventory)
         if not key.startswith(("nodes.ssh.", "clients.hosts.ssh."))
     }
+    guide = (Path(__file__).parents[4] / "docs/attached.md").read_text(
+        "utf-8"
+    )  # its keys exclude most others
+    written |= _written(yaml.safe_load(guide.split("```yaml")[1].partition("```")[0]))
     assert len(keys) > 35
     assert keys - written == set()
 

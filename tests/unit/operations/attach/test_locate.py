@@ -10,7 +10,7 @@ import yaml
 
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.observed.runners import KUBEADM_MANIFEST, Container, StaticPod, Unit
-from etcdctl_remote.operations.attach.candidates import Candidate, candidates
+from etcdctl_remote.operations.attach.candidates import FoundEtcd, candidates
 from etcdctl_remote.operations.attach.locate import choose, endpoint_of
 
 
@@ -109,7 +109,7 @@ def test_what_cannot_be_read_is_left_out(text):
 
 
 def on_port(port, pid):
-    return Candidate(Unit(f"at{port}.service"), {"listen-client-urls": f"https://0.0.0.0:{port}"}, pid=pid)
+    return FoundEtcd(Unit(f"at{port}.service"), {"listen-client-urls": f"https://0.0.0.0:{port}"}, pid=pid)
 
 
 def test_a_stopped_member_is_preferred_to_another_etcd_that_runs():

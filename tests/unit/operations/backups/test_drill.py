@@ -30,15 +30,18 @@ class Member:
 
     answers: Iterator[Content | Problem]
     name: str = "n1"
+    keys: int = 0
 
     def run(self, command: Command, stdin: object = b"") -> Result:
+        if "get" in command.args:
+            return command_result(json.dumps({"count": self.keys}))
         answer = next(self.answers)
         if isinstance(answer, Problem):
             raise answer
         header = {"revision": answer.revision + 50}
         hashed = {"header": header, "hash": answer.hash, "compact_revision": answer.compacted}
-        lines = [[{"HashKV": hashed}], {"header": header, "count": answer.keys}]
-        return command_result("".join(f"{json.dumps(line)}\n" for line in lines))
+        self.keys = answer.keys
+        return command_result(json.dumps([{"HashKV": hashed}]))
 
 
 @dataclass

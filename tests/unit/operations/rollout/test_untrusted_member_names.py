@@ -136,7 +136,7 @@ def test_any_hashkv_output_gives_valid_numbers_or_an_error(text: str) -> None:
     )
     found, why = untrusted_input.result_or_refusal(lambda: hashes.hashed(host, UNIT_CONFIG, 0), Failed)
     if found is None:
-        assert "returned no hash" in why
+        assert "unexpected output from `etcdctl endpoint hashkv`" in why
         return
     assert all(
         type(number) is int and 0 <= number < 1 << 64
