@@ -11,7 +11,7 @@ MUTANTS := $(shell sha256sum --check --status tests/matrix/gate/noticed.sha256 2
 # Those of lib/ are checked where they are included.
 SCRIPTS := $(filter-out etcdctl_remote/scripts/lib/%,$(wildcard etcdctl_remote/scripts/*/*.sh etcdctl_remote/lab/scripts/*.sh tests/lab/scripts/*.sh))
 # The longest go first, so that the workers end together.
-LONGEST := $(patsubst %,tests/journeys/test_%.py,members life upgrade backups adopt)
+LONGEST := $(patsubst %,tests/journeys/test_%.py,life members adopt upgrade)
 JOURNEYS := $(LONGEST) $(filter-out $(LONGEST),$(sort $(wildcard tests/journeys/test_*.py)))
 PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)

@@ -17,6 +17,7 @@ def table(found: Attached) -> Table:
         rows,
         before=(Cell(f"{cluster.name}: etcd {cluster.version}, cluster {cluster.cluster_id:x}", "bold"),),
         after=(*(Cell(note, "yellow") for note in found.notes), Cell(last)),
+        optional=("HOST",),
     )
 
 

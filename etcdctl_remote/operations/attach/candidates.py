@@ -58,7 +58,7 @@ class FoundEtcd:
 
 
 @dataclass(frozen=True)
-class Process:
+class EtcdProcess:
     """A process that has an etcd database open."""
 
     pid: int
@@ -86,7 +86,7 @@ def candidates(output: str) -> Iterator[FoundEtcd]:
     """List static pods, then units, then containers."""
     said = {name: said_values(lines) for name, lines in sections(output).items()}
     processes = [
-        Process(int(name.split()[1]), facts)
+        EtcdProcess(int(name.split()[1]), facts)
         for name, facts in said.items()
         if re.fullmatch("process [0-9]{1,9}", name)
     ]
@@ -98,7 +98,7 @@ def candidates(output: str) -> Iterator[FoundEtcd]:
                 yield found
 
 
-def _unit(name: str, facts: Facts, processes: Sequence[Process]) -> FoundEtcd | None:
+def _unit(name: str, facts: Facts, processes: Sequence[EtcdProcess]) -> FoundEtcd | None:
     """A unit that merely contains the process, as sshd's or cron's may, does not run it."""
     loaded = StartSource(SourceKind.LOADED, text=facts["show"])
     shown = dict(loaded.options)
@@ -125,7 +125,7 @@ def _unit(name: str, facts: Facts, processes: Sequence[Process]) -> FoundEtcd | 
     return declared if start.runs_etcd and declared.flags else None
 
 
-def _pod(manifest: str, facts: Facts, processes: Sequence[Process]) -> FoundEtcd | None:
+def _pod(manifest: str, facts: Facts, processes: Sequence[EtcdProcess]) -> FoundEtcd | None:
     """The manifest has the present settings, because kubelet restarts a pod whose manifest changes."""
     if manifest not in MANIFESTS:
         return None
@@ -151,7 +151,7 @@ def _pod(manifest: str, facts: Facts, processes: Sequence[Process]) -> FoundEtcd
     )
 
 
-def _container(heading: str, facts: Facts, processes: Sequence[Process]) -> FoundEtcd | None:
+def _container(heading: str, facts: Facts, processes: Sequence[EtcdProcess]) -> FoundEtcd | None:
     engine, id = heading.split()
     (seen,) = json.loads(facts["inspect"])
     name = untrusted.matching(untrusted.MEMBER, seen["Name"].removeprefix("/"))

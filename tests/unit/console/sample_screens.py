@@ -13,6 +13,7 @@ from etcdctl_remote.backups.retention import Decision
 from etcdctl_remote.console import (
     adoption,
     alarms,
+    attached,
     backup_list,
     backup_results,
     certificates,
@@ -38,7 +39,12 @@ from etcdctl_remote.observed.findings import Finding, Grade
 from etcdctl_remote.observed.health import EndpointHealth, MemberView, StatusRow
 from etcdctl_remote.observed.member_state import Endpoint
 from etcdctl_remote.observed.report import HealthReport, Status
+from etcdctl_remote.observed.runners import KUBEADM_MANIFEST, StaticPod
+from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.adoption.look import FoundCluster
+from etcdctl_remote.operations.attach.attach import Attached
+from etcdctl_remote.operations.attach.candidates import FoundEtcd
+from etcdctl_remote.operations.attach.locate import Located
 from etcdctl_remote.operations.backups.list import Listings, StoreListing
 from etcdctl_remote.operations.backups.schedule import ScheduleReport
 from etcdctl_remote.operations.backups.verify import Verification, Verified
@@ -226,5 +232,12 @@ def _changes(sample):
     installed = replace(installation(), program="/usr/local/bin/etcd", config_file="/etc/etcd/etcd.conf.yml")
     found = FoundCluster(sample.spec, dict.fromkeys(sample.nodes, installed), (), "")
     yield "adopt", adoption.survey_table(found, written=True), sample.nodes
+    pod = Located(FoundEtcd(StaticPod(KUBEADM_MANIFEST), {"data-dir": "/var/lib/etcd"}), None)
+    pods = {node.host: pod for node in sample.spec.nodes}
+    yield (
+        "attach",
+        attached.table(Attached(replace(sample.spec, cluster_id=1), pods, ClusterState({}), ())),
+        sample.nodes,
+    )
     stage = Stage("Restart all members", tuple(map(RestartEtcd, sample.nodes)))
     yield "plan", plans.PlanView(Plan(f"restart {sample.cluster}", (stage,)), diffs=False), sample.nodes

@@ -249,6 +249,7 @@ either = pytest.mark.parametrize("live", [True, False], ids=["a member", "blank"
 
 
 @either
+@pytest.mark.long
 def test_restore_killed_at_any_rename_is_finished_by_a_rerun(make: Make, live: bool) -> None:
     for disks, _ in cuts(make, live, Disks.swap):
         disks.restore(f"{AGAIN}-unused")
