@@ -31,7 +31,7 @@ def await_healthy(lab):
     assert status(lab)["advice"] == []
 
 
-def look_with_every_task(lab):
+def look_with_every_task(lab, diagnosed="is elected leader"):
     """Return what each task printed. The hosts stay as they were, and none of their keys comes here."""
     before = adopting.files(lab), processes(lab)
     tasks = (
@@ -47,10 +47,16 @@ def look_with_every_task(lab):
     )
     said = {task.split()[0]: run(lab, task) for task in (*tasks, "backup", "backup.verify", "overview")}
     assert "test restore passed" in said["backup"].out
+    assert len({line.split()[0] for line in said["health"].out.splitlines()}) == len(lab.nodes)
     assert len(said["logs"].out.splitlines()) == 3 * len(lab.nodes)
     said["diagnose"] = drive.run(lab, "diagnose")
     print(said["diagnose"])
-    assert " leader" in said["diagnose"].out, "the first election is in the log"
+    assert diagnosed in said["diagnose"].out
+    watch = drive.start(lab, "status", "--watch")
+    try:
+        assert any(" healthy" in line for line in watch.stdout)
+    finally:
+        drive.interrupt(watch)
     assert (adopting.files(lab), processes(lab)) == before
     stored = {path.name for path in (lab.inventory.parent / "certs").rglob("*") if path.is_file()}
     assert stored <= {".gitignore", ".lock", "backups.key"}

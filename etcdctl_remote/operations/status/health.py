@@ -85,7 +85,7 @@ def _ask_directly(session: Session, host: Host) -> tuple[EndpointHealth, Endpoin
     running = session.observer.running(host.name)
     address, port = running.node(host.name).bind, running.ports.client
     connections = session.contact.connections or answers.MemberConnections(session.observer.tls_context)
-    endpoint, began = running.endpoint(address), time.monotonic()
+    endpoint, began = session.cluster.client_url(session.cluster.node(host.name)), time.monotonic()
     try:
         with closing(connections.connect(host, address, port, TIMEOUT)) as etcd:
             found = answers.asked(etcd)

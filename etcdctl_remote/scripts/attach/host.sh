@@ -4,10 +4,14 @@
 # its process as last seen, or 0.
 # Writes: nothing.
 
-. lib/basics.sh
 . lib/disk.sh
 . lib/etcd_processes.sh
+. lib/holds.sh
 . lib/host_activity.sh
+. lib/section.sh
+
+nl='
+'
 
 # $1 a process id. A member keeps running if its data is deleted, so the known process counts without a database.
 take_if_member() {
@@ -36,8 +40,8 @@ if [ -n "$service" ]; then
   systemctl show -p ActiveState -p SubState -p MainPID -p UnitFileState -p Result -p Job -p NRestarts \
     -p ExecMainStartTimestampMonotonic -p FreezerState -- "$service" || exit
 elif [ "$pid" != 0 ]; then
-  ticks=$(sed -E 's/.*[)] ([^ ]+ ){19}([0-9]+).*/\2/' "/proc/$pid/stat")
-  print_safe "ActiveState=active${nl}SubState=running${nl}MainPID=$pid${nl}ExecMainStartTimestampMonotonic=${ticks}0000"
+  ticks=$(sed -nE 's/.*[)] ([^ ]+ ){19}([0-9]+).*/\2/p' "/proc/$pid/stat")
+  printf '%s\n' ActiveState=active SubState=running "MainPID=$pid" "ExecMainStartTimestampMonotonic=${ticks}0000"
 fi
 section state
 sed -n 's/^State:.\(.\).*/\1/p' "/proc/$pid/status" 2>/dev/null

@@ -60,7 +60,7 @@ ODD = (
 @pytest.mark.parametrize("text", ODD, ids=range(len(ODD)))
 def test_malformed_etcd_response_is_a_failure(tmp_path: Path, text: str) -> None:
     host: Any = CannedHost("n1", {"count the keys": command_result(text)})
-    with pytest.raises(Failed, match="n1: unexpected output from `etcdctl (endpoint hashkv|get)`: "):
+    with pytest.raises(Failed, match=r"n1: unexpected output from `etcdctl (endpoint hashkv|get)`: "):
         content_at(host, ("etcdctl",), 6, hashed=True)
     for first in ("6\n", "", "six\n", "-1\n"):
         with pytest.raises(Failed, match="n1: unexpected response from etcd when counting its keys: "):

@@ -1,0 +1,81 @@
+"""What an attached cluster is spared: other tasks, keys without effect, a long stall, and the loss of a CA's key."""
+
+from __future__ import annotations
+
+import base64
+from datetime import UTC, datetime
+from urllib.parse import urlsplit
+
+import pytest
+
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.model import AttachSpec
+from etcdctl_remote.errors import BadInventory, Refused
+from etcdctl_remote.observed.runners import KUBEADM_MANIFEST, StaticPod, Unit
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.observed.unit_state import UnitConfig
+from etcdctl_remote.operations.attach.candidates import FoundEtcd
+from etcdctl_remote.operations.attach.certificates import borrow
+from etcdctl_remote.operations.attach.locate import Located
+from etcdctl_remote.operations.duties import Duties
+from etcdctl_remote.operations.upkeep.defrag_steps import refuse_beyond_probe
+from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.pki.authority import Authority
+from etcdctl_remote.plan.steps.upkeep import Defragment
+from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.tasks.runner import open_session
+from tests.simulation.fake_hosts import command_result
+
+PLAIN = 'cluster: k8s\nversion: "3.6.18"\nnodes: {n1: 127.0.0.1}\n'
+ATTACHED = 'managed: false\ncluster_id: "1f"\n'
+
+
+@pytest.mark.parametrize(
+    ("more", "said"),
+    [
+        ("managed: false", "needs `cluster_id`"),
+        ('cluster_id: "1f"', "needs `managed: false`"),
+        ("managed: false\ncluster_id: prod", "is not a cluster ID"),
+        (ATTACHED + "auth: true", "`auth` has no effect"),
+        (ATTACHED + "attach: {cert: /etc/a.crt}", "only one of `cert` and `key`"),
+        (ATTACHED + "attach: {endpoint: localhost}", "is not an endpoint"),
+    ],
+)
+def test_mistakes_in_the_inventory_are_named(tmp_path, more, said):
+    with pytest.raises(BadInventory, match=said):
+        reader.parse(PLAIN + more, tmp_path / "k8s.yaml")
+
+
+def test_other_tasks_neither_connect_nor_write_a_file(tmp_path, monkeypatch):
+    monkeypatch.delattr(Fleet, "connect")
+    path = tmp_path / "k8s.yaml"
+    path.write_text(PLAIN + ATTACHED)
+    for opening in (
+        open_session.session(path, Duties("destroy")),
+        open_session.offline(path, "certs.init", {}, UserInterface()),
+    ):
+        with pytest.raises(Refused, match="another tool manages"), opening:
+            pass
+    assert list(tmp_path.iterdir()) == [path]
+
+
+def test_a_defragmentation_must_end_before_kubelet_gives_up():
+    config = UnitConfig("", "", "", "", "", runner=StaticPod(KUBEADM_MANIFEST, patience=70))
+    now = ClusterState({"n1": HostState("n1", installed=config)})
+    refuse_beyond_probe([Defragment("n1", (), "", 1, 1, stall=70)], now)
+    with pytest.raises(Refused, match="kubelet kills"):
+        refuse_beyond_probe([Defragment("n1", (), "", 1, 1, stall=71)], now)
+
+
+def test_the_key_of_a_member_whose_certificate_is_a_ca_is_not_read():
+    ca, parts = Authority.create("ca", "ecdsa-p256", 1, datetime.now(UTC)), []
+
+    class Host:
+        def run(self, command):
+            parts.append(command.args[1])
+            return command_result(f"{base64.b64encode(ca.certificate).decode()}\n" * len(command.args[2:]))
+
+    flags = {"data-dir": "/d", "cert-file": "/ca.crt", "key-file": "/ca.key", "trusted-ca-file": "/ca.crt"}
+    member = Located(FoundEtcd(Unit("etcd.service"), flags), urlsplit("https://127.0.0.1:2379"))
+    assert "no valid client certificate" in borrow(Host(), member, AttachSpec()).lacking
+    assert parts == ["certificates"]
