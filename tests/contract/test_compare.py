@@ -33,12 +33,12 @@ class Member:
 
     name: str
     process: subprocess.Popen
-    argv: tuple[str, ...]
+    client: tuple[str, ...]
     data: str
     listed: tuple[str, ...] = ()
 
     def ask(self, *words):
-        return subprocess.check_output([*self.argv, *words], text=True)
+        return subprocess.check_output([*self.client, *words], text=True)
 
     def stop(self):
         self.process.terminate()
@@ -74,8 +74,8 @@ def members(programs, version, tmp_path, monkeypatch):
         for name in ("n1", "n2", "n3"):
             process, address = stack.enter_context(running_etcd(folder, tmp_path / name))
             assert wait_for_leader(process, address)
-            argv = (str(folder / "etcdctl"), f"--endpoints={address}")
-            found.append(Member(name, process, argv, str(tmp_path / name)))
+            client = (str(folder / "etcdctl"), f"--endpoints={address}")
+            found.append(Member(name, process, client, str(tmp_path / name)))
         yield found
 
 
@@ -159,7 +159,7 @@ def test_database_with_a_damaged_structure_differs(members):
 
 def test_member_that_cannot_be_compared_may_only_leave(members):
     session, now = observed(members)
-    members[0].argv, members[0].data = ("false",), "/nonexistent"
+    members[0].client, members[0].data = ("false",), "/nonexistent"
     with pytest.raises(Refused, match="could not be compared") as refused:
         refuse_different(session, now, "n2")
     assert list(refused.value.hosts) == ["n1"]

@@ -30,15 +30,14 @@ def _cluster_id(text: str) -> str:
     return text
 
 
+EndpointUrl = Annotated[str, AfterValidator(endpoint)]
 ClusterId = Annotated[str, AfterValidator(_cluster_id)]
 
 
 class Attach(Section):
     """With `managed: false`: what cannot be found on the hosts."""
 
-    endpoint: Annotated[str, AfterValidator(endpoint)] | None = Field(
-        None, description="URL at which each host reaches its own member"
-    )
+    endpoint: EndpointUrl | None = Field(None, description="URL at which each host reaches its own member")
     cert: RemotePath | None = Field(None, description="client certificate on each host")
     key: RemotePath | None = Field(None, description="private key of that certificate on each host")
     root_password: Source | None = Field(
