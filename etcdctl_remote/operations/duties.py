@@ -135,4 +135,5 @@ def refuse_attached(cluster: ClusterSpec, task: str) -> None:
     """Refuse a task that needs our own installation."""
     if not cluster.managed and task not in ON_ATTACHED:
         said = f"this task does not run on {cluster.name}, which another tool manages (`managed: false`)"
-        raise Refused(Coded("not-managed", said), "`help attached` lists the tasks that do")
+        keys = "with --prefix it brings back single keys; " if task == "restore" else ""
+        raise Refused(Coded("not-managed", said), f"{keys}`help attached` lists the tasks that work")

@@ -16,7 +16,7 @@ from .log_patterns import Topic
 Found = Iterator[tuple[StatusRow, Coded]]
 
 OWNER = "the tool that installed the cluster"
-QUORUM = "bring back a majority of the voters, as `status` advises for each. Meanwhile `backup` saves what the hosts have"
+QUORUM = "bring back a majority of the voters. Meanwhile `backup` saves what the hosts have"
 
 
 def advise_settings(settings: Mapping[str, object], *, managed: bool) -> str:

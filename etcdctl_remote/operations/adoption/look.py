@@ -86,9 +86,8 @@ def look_attached(
     cluster, copy = parsed(text, path), path.with_name(f"{path.name}.attached")
     if not dry_run:
         editing.rewrite(path, text, copy)
-    return replace(
-        found, cluster=cluster, text=text, notes=(*found.notes, f"the former inventory is kept as {copy}")
-    )
+    back = f"other tasks refuse this inventory until the adoption; meanwhile they work with {copy}, the former one"
+    return replace(found, cluster=cluster, text=text, notes=(*found.notes, back))
 
 
 def _look_at(named: ClusterSpec, asked: LookRequest, ui: UserInterface) -> FoundCluster:

@@ -204,6 +204,11 @@ def refuse_locked_out(cluster: ClusterSpec) -> None:
 
 def sealed_pki(cluster: ClusterSpec) -> bytes:
     """Encrypt the cluster's certificates and keys for the recipients of its backups."""
+    if not cluster.managed:
+        raise UsageError(
+            f"the keys of {cluster.name} stay with the tool that manages it; nothing was saved",
+            "leave out --with-pki",
+        )
     if not cluster.backup.encrypt:
         raise UsageError(
             "--with-pki stores the CA keys only in encrypted form, but `backup.encrypt` has no recipients",

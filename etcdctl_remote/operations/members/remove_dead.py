@@ -8,16 +8,19 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from ...desired.inventory import editing
 from ...errors import Refused, unchanged
 from ...observed.diagnosis.attached import OWNER
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, Data
 from ...plan import conditions
 from ...plan.permit import planned
 from ...plan.quorum_gate import Act, Intent
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Gate, Plan, Stage
 from ...plan.steps.membership import RemoveMember
+from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
 from ..consent import Consent
@@ -67,7 +70,15 @@ def plan(cluster: str, now: ClusterState, target: Target) -> Plan:
         deadline=membership.CONFIRMED,
     )
     note = f"the host of {target.name} stays as it is, but its data can never join again. Add a new member with {OWNER}"
-    return Plan(title, (stage,), (note, *leave.alarm_notes(target, now)))
+    return Plan(title, (stage,), (note, *leave.alarm_notes(target, now))).with_dangers(_dangers(now, node))
+
+
+def _dangers(now: ClusterState, node: str) -> Iterator[Coded]:
+    if node in now.hosts and now.hosts[node].data is Data.MEMBER:
+        start = now.installed[node].runner.advise_start(node)
+        yield Coded(
+            "not-running", f"{node} still has its data, and may only be stopped. To keep it instead: {start}"
+        )
 
 
 def _dead(name: str) -> Gate:
