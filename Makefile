@@ -20,7 +20,7 @@ ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
 .PHONY: help demo test ready lint unit contract contract-beside-unit journeys lives matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
 help:
 	@echo "make demo      start three local nodes with an etcd cluster"
-	@echo "make test      run what every change must pass: lint and tests, about a quarter of an hour"
+	@echo "make test      run what every change must pass: lint and tests, about twelve minutes"
 	@echo "make lint      run ruff, shfmt, shellcheck, mypy --strict and the import rules"
 	@echo "make unit      run the tests that need neither sshd nor containers"
 	@echo "make contract  run the tests against a real sshd on loopback"

@@ -13,7 +13,7 @@ from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError, collecting, refuse_mistakes
-from ..operations.duties import Duties, StoreUse, looking
+from ..operations.duties import Duties, StoreUse, looking, refuse_attached
 from ..operations.user_interface import UserInterface
 from .certificate_store import certs_backup, certs_init, certs_restore
 from .runner.flags import command, helps, inventory_path
@@ -206,10 +206,12 @@ def certs_revoke(
 
     Example: `etcdctl-remote certs.revoke --name billing`
     """
+    from ..desired.inventory.reader import load
     from ..operations.certificates.revocation import RevokeOptions, refuse_bad_input
     from ..operations.certificates.revoke import revoke as operation
     from .runner.open_session import catch_up
 
+    refuse_attached(load(inventory_path(asked.inventory)), "certs.revoke")
     wanted = RevokeOptions(name, serial, crl)
     catch_up(inventory_path(asked.inventory), user_interface(screen(asked.output)))
     refuse_bad_input(inventory_path(asked.inventory), wanted)

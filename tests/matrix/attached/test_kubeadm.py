@@ -78,5 +78,6 @@ def test_a_crashing_member_is_found_and_explained(k8s):
     (advice,) = attached.status(k8s)["advice"]
     assert "does not support the flag --no-such-flag" in advice
     assert "/etc/kubernetes/manifests/etcd.yaml" in advice
+    assert "still has its data" in run(k8s, "remove-node --name n3 -y", 2).err
     execute(node, edit, "/no-such-flag/d")
     attached.await_healthy(k8s)
