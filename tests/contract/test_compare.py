@@ -20,6 +20,7 @@ from etcdctl_remote.operations.backups.surviving_logs import Survivor, without_o
 from etcdctl_remote.operations.compare import hashes
 from etcdctl_remote.operations.compare.compare import compare
 from etcdctl_remote.operations.compare.refusals import refuse_different
+from etcdctl_remote.plan.steps import snapshot
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST
 from tests.simulation.fake_hosts import LocalHost, fake_session
@@ -164,3 +165,21 @@ def test_member_that_cannot_be_compared_may_only_leave(members):
         refuse_different(session, now, "n2")
     assert list(refused.value.hosts) == ["n1"]
     assert refuse_different(session, now, "n1").majority == ("n2", "n3")
+
+
+def test_database_file_that_changes_while_it_is_read_is_read_again(tmp_path):
+    database = tmp_path / "member/snap/db"
+    database.parent.mkdir(parents=True)
+    database.write_bytes(bytes(4096))
+
+    class WrittenOnce(LocalHost):
+        reads = 0
+
+        def stream(self, command, stdin, out, err):
+            self.reads += 1
+            changed = b"x" if self.reads == 1 else b"\0"
+            return super().stream(command, stdin, lambda data: out(data.replace(b"\0", changed)), err)
+
+    host = WrittenOnce("n1")
+    snapshot.fetch_file(host, str(tmp_path), tmp_path / "copy", lambda size: None)
+    assert (host.reads, (tmp_path / "copy").read_bytes()[:-32]) == (2, bytes(4096))

@@ -36,6 +36,8 @@ _MEMBER = re.compile(rb'{"id":\d+,"peerURLs":\[([^]]{1,500})\][^{}]{0,200}?"name
 """A member's entry in etcd's database. `_LONGEST` is its greatest length."""
 GROWTH = 1 << 30
 """Bytes by which a database may grow between its observation and its snapshot, in addition to doubling."""
+REREADS = 2
+"""How often a database file is read again. A running etcd may write to it meanwhile, even without clients."""
 TRAILER = 32
 """Bytes at the end of a snapshot: the SHA-256 of all before."""
 
@@ -114,8 +116,15 @@ def fetch_file(host: Host, data: str, into: Path, sent: Callable[[int], None]) -
     command = Command(
         scripts.load("data/send_database"), (data,), about="read the database file", writes=False
     )
-    into.unlink(missing_ok=True)
-    return received(host, command, into, sent)
+
+    def read_once() -> Sums:
+        into.unlink(missing_ok=True)
+        return received(host, command, into, sent)
+
+    for _ in range(REREADS):
+        with suppress(Incomplete):
+            return read_once()
+    return read_once()
 
 
 def received(
