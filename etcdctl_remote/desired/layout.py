@@ -32,6 +32,10 @@ class Layout:
     ADOPTION = f"{OWN}/adoption"  # what `adopt --undo` needs; `scripts/lib/adoption.sh` describes it
     STAGED_UNIT, ADOPTED_UNIT = f"{ADOPTION}/staged.service", f"{ADOPTION}/adopted.service"
     OLD_UNIT_NAME, OBSOLETE = f"{ADOPTION}/unit", f"{ADOPTION}/obsolete"
+    RESTORE_RELEASES = (
+        "/opt/etcdctl-remote-restore"  # on an attached cluster, where `RELEASES` may be its owner's
+    )
+    POD_LOGS = f"{OWN}/pod-logs"
     FORMER_DRILLS = "/var/tmp/etcdctl-remote"  # noqa: S108 (0.1.0 worked there; only root's files are removed)
     LOCK = "/run/etcdctl-remote.lock"
     FIRST_START = "/run/etcdctl-remote.first-start"
@@ -105,9 +109,9 @@ class Layout:
         return (self.bin, self.config, self.data, self.wal or "", *fixed)
 
     @classmethod
-    def release(cls, version: object) -> str:
+    def release(cls, version: object, releases: str = RELEASES) -> str:
         """Return the directory of one version's binaries."""
-        return f"{cls.RELEASES}/v{version}"
+        return f"{releases}/v{version}"
 
     @classmethod
     def release_of(cls, path: str) -> str:

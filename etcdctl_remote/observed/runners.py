@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import posixpath
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator
@@ -11,6 +12,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from .. import scripts
+from ..desired.layout import Layout
 from ..remote import units
 from ..remote.host import Command, Host
 
@@ -31,8 +33,20 @@ class Runner(ABC):
         """Say how the member is started by hand."""
 
 
+class Stoppable(Runner):
+    """A runner whose member can be stopped and started again, with its settings as they were."""
+
+    @abstractmethod
+    def stop_command(self, *, kill: bool = False) -> Command:
+        """With `kill`, the process may be killed instead of waiting for its clients."""
+
+    @abstractmethod
+    def start_command(self) -> Command:
+        """It does not wait until etcd is ready, which needs a quorum."""
+
+
 @dataclass(frozen=True)
-class Unit(Runner):
+class Unit(Stoppable):
     """A systemd service."""
 
     name: str
@@ -46,17 +60,25 @@ class Unit(Runner):
     def advise_start(self, node: str) -> str:
         return f"run `sudo systemctl start --no-block {self.name}` on {node}"
 
+    def stop_command(self, *, kill: bool = False) -> Command:
+        return units.end(self.name) if kill else units.stop(self.name)
+
+    def start_command(self) -> Command:
+        return units.start(self.name)
+
 
 OUR_UNIT = Unit(units.UNIT)
 
 
 @dataclass(frozen=True)
-class StaticPod(Runner):
+class StaticPod(Stoppable):
     """A pod that kubelet runs from a file."""
 
     manifest: str
     patience: float | None = None
     """Seconds without an answer after which kubelet may kill etcd; None without a liveness probe."""
+    stopped: bool = False
+    """Whether its manifest was found at `stopped_manifest`."""
 
     def __str__(self) -> str:
         return f"the static pod {self.manifest}"
@@ -64,6 +86,21 @@ class StaticPod(Runner):
     @property
     def by_kubeadm(self) -> bool:
         return self.manifest == KUBEADM_MANIFEST
+
+    @property
+    def stopped_manifest(self) -> str:
+        """Out of kubelet's sight, but on the same file system."""
+        folder, name = posixpath.split(self.manifest)
+        return f"{posixpath.dirname(folder)}/{name}.stopped"
+
+    def stop_command(self, *, kill: bool = False) -> Command:
+        values = (self.manifest, self.stopped_manifest, Layout.POD_LOGS)
+        return Command(scripts.load("attach/stop_pod"), values, f"stop {self}")
+
+    def start_command(self) -> Command:
+        return Command(
+            scripts.load("attach/start_pod"), (self.manifest, self.stopped_manifest), f"start {self}"
+        )
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
         values = (str(lines), "follow" if follow else "")
@@ -77,11 +114,17 @@ class StaticPod(Runner):
         return _entries(_whole_lines(host.lines(read)), since)
 
     def advise_start(self, node: str) -> str:
+        if self.stopped:
+            return f"run `sudo mv {self.stopped_manifest} {self.manifest}` on {node}"
         kubelet = "kubelet" if self.by_kubeadm else "rke2-server"
         return (
             f"kubelet starts it again by itself, within five minutes. If it does not, `sudo journalctl -u {kubelet} -n 50` "
             f"on {node} shows why"
         )
+
+
+KUBEADM_ETCD = StaticPod(KUBEADM_MANIFEST)
+API_SERVER = StaticPod("/etc/kubernetes/manifests/kube-apiserver.yaml")
 
 
 @dataclass(frozen=True)

@@ -24,7 +24,7 @@ journal is written. `change`: in addition, the lock is taken, and the hosts get 
 ON_ATTACHED = frozenset({
     "status", "overview", "health", "members", "logs", "diagnose", "usage", "compare", "versions", "certs", "may",
     "alarms", "backup", "backup.verify", "backup.prune",
-    "defrag", "compact", "alarms.resolve", "move-leader", "restore keys", "remove-node",
+    "defrag", "compact", "alarms.resolve", "move-leader", "restore keys", "remove-node", "restore", "recover",
 })  # fmt: skip
 """The tasks that may run on a cluster that we do not manage."""
 
@@ -135,5 +135,4 @@ def refuse_attached(cluster: ClusterSpec, task: str) -> None:
     """Refuse a task that needs our own installation."""
     if not cluster.managed and task not in ON_ATTACHED:
         said = f"this task does not run on {cluster.name}, which another tool manages (`managed: false`)"
-        keys = "with --prefix it brings back single keys; " if task == "restore" else ""
-        raise Refused(Coded("not-managed", said), f"{keys}`help attached` lists the tasks that work")
+        raise Refused(Coded("not-managed", said), "`help attached` lists the tasks that work")

@@ -11,7 +11,7 @@ from invoke.context import Context
 
 from ..errors import UsageError
 from ..operations.cache import work_folder
-from ..operations.duties import rebuilding, refuse_attached, upkeep
+from ..operations.duties import rebuilding, upkeep
 from .runner.flags import helps, inventory_path
 from .runner.running import ChangeFlags, change, changing, consent_on, screen, user_interface
 
@@ -84,18 +84,28 @@ def restore(
         )
 
 
-def _restore(asked: ChangeFlags, source: str, *, foreign: bool, outdated: bool) -> None:
+def _is_managed(asked: ChangeFlags) -> bool:
     from ..desired.inventory.reader import load
-    from ..operations.recovery.rebuild import hint_on_lost_host
-    from ..operations.recovery.restore import restore as operation
 
-    refuse_attached(load(inventory_path(asked.inventory)), "restore")
+    return load(inventory_path(asked.inventory)).managed
+
+
+def _restore(asked: ChangeFlags, source: str, *, foreign: bool, outdated: bool) -> None:
+    from ..operations.recovery.rebuild import hint_on_lost_host
+
     with work_folder() as folder:
-        backup = _accepted(asked, source, folder, foreign=foreign)
+        if managed := _is_managed(asked):
+            from ..operations.recovery.restore import restore as operation
+
+            backup = _accepted(asked, source, folder, foreign=foreign)
+        else:
+            from ..operations.attach.restore.restore import restore as operation
+
+            backup = fetched(asked.inventory, screen(asked.output), source, folder, foreign=foreign)
         run = functools.partial(operation, backup=backup, folder=folder)
         duties = rebuilding("restore", outdated=outdated, backup=backup.record)
         done = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
-        with hint_on_lost_host("restore"):
+        with hint_on_lost_host("restore", managed=managed):
             change(duties, run, asked, done, noted={"from": backup.name, "foreign": foreign})
 
 
@@ -162,10 +172,14 @@ def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -
 
 def _undo(asked: ChangeFlags, *, outdated: bool) -> None:
     from ..operations.recovery.rebuild import hint_on_lost_host
-    from ..operations.recovery.undo import undo as operation
+
+    if managed := _is_managed(asked):
+        from ..operations.recovery.undo import undo as operation
+    else:
+        from ..operations.attach.restore.undo import undo as operation
 
     done = "the cluster runs with the data from before the restore. Next: `health`, `backup`"
-    with work_folder() as folder, hint_on_lost_host("restore --undo"):
+    with work_folder() as folder, hint_on_lost_host("restore --undo", managed=managed):
         run = functools.partial(operation, folder=folder)
         change(rebuilding("restore", outdated=outdated), run, asked, done, noted={"undo": True})
 
@@ -186,11 +200,15 @@ def recover(context: Context, asked: ChangeFlags, node: str = "", outdated: bool
     """
     from ..operations.members import arguments
     from ..operations.recovery.rebuild import hint_on_lost_host
-    from ..operations.recovery.recover import recover as operation
+
+    if managed := _is_managed(asked):
+        from ..operations.recovery.recover import recover as operation
+    else:
+        from ..operations.attach.restore.recover import recover as operation
 
     path = inventory_path(asked.inventory)
     arguments.known(path, node)
-    with work_folder() as folder, hint_on_lost_host("recover"):
+    with work_folder() as folder, hint_on_lost_host("recover", managed=managed):
         run = functools.partial(operation, folder=folder, node=node)
         duties = replace(rebuilding("recover", outdated=outdated), needs_all_hosts=not asked.dry_run)
         done = "every member is healthy. Next: `health`, `backup`"

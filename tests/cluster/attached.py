@@ -8,7 +8,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from tests.waiting import until
 
-from . import adopting, drive
+from . import adopting, drive, killing
 
 OUR_INSTALLATION = re.compile(r"`(deploy|start|restart|upgrade|rotate-certs|replace-node|add-node|check)\b")
 
@@ -20,6 +20,21 @@ def run(lab, command, code=0):
     assert done.code == code, done
     assert not OUR_INSTALLATION.search(done.out + done.err), done
     return done
+
+
+def kill_after(lab, step, command):
+    """Kill a task once all hosts have done the step with this title."""
+    done = drive.run(lab, "all", step, "held", *command.split(), program=killing.CUT)
+    assert done.code == killing.KILLED, done
+
+
+def says_unfinished(lab):
+    return "has not finished" in " ".join(drive.run(lab, "status", "-o", "json").json()["advice"])
+
+
+def owners_files(lab):
+    """All programs and settings on the nodes, without our records."""
+    return {line for line in adopting.files(lab) if ": var/lib/etcdctl-remote" not in line}
 
 
 def status(lab):

@@ -92,7 +92,8 @@ END
 /opt/kubeadm init phase control-plane apiserver --config /etc/kubeadm.yaml
 echo lab,admin,1,system:masters >/etc/kubernetes/pki/tokens.csv
 systemctl start kubelet"""
-# $1 the versions of Kubernetes and $2 of etcd, $3 all members, $4 the name, $5 the address, $6 containerd's socket
+# $1 the versions of Kubernetes and $2 of etcd, $3 the members so far, $4 the name, $5 the address, $6 containerd's socket,
+# $7 `new` or `existing`
 _STACKED = """set -e
 cat >/etc/kubeadm.yaml <<END
 apiVersion: kubeadm.k8s.io/v1beta4
@@ -100,7 +101,7 @@ kind: ClusterConfiguration
 kubernetesVersion: v$1
 imageRepository: localhost
 apiServer: {extraArgs: [{name: token-auth-file, value: /etc/kubernetes/pki/tokens.csv}]}
-etcd: {local: {imageTag: $2-0, extraArgs: [{name: initial-cluster, value: "$3"}]}}
+etcd: {local: {imageTag: $2-0, extraArgs: [{name: initial-cluster, value: "$3"}, {name: initial-cluster-state, value: $7}]}}
 ---
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
@@ -111,6 +112,9 @@ END
 /opt/kubeadm init phase etcd local --config /etc/kubeadm.yaml
 echo lab,admin,1,system:masters >/etc/kubernetes/pki/tokens.csv
 systemctl start kubelet"""
+_ADD_MEMBER = """cd /etc/kubernetes/pki/etcd
+ask() { /opt/etcd/v*/etcdctl --cacert ca.crt --cert peer.crt --key peer.key "$@"; }
+ask get any && ask member add "$1" --peer-urls "https://$2:2380"; :"""
 
 
 @contextmanager
@@ -171,24 +175,47 @@ def start(node, files):
 
 
 def start_stacked(lab, version):
-    """Run kubeadm's own etcd on all nodes, and an API server on the first. No etcd binary stays on the hosts."""
+    """Run kubeadm's own etcd on all nodes, and an API server on the first. No etcd binary stays on the hosts.
+
+    As with `kubeadm join`, the first member lists only itself, and the others are added one by one.
+    """
     first, *others = lab.nodes
-    members = ",".join(f"{node.name}=https://{node.address}:2380" for node in lab.nodes)
+
+    def load_image(node):
+        execute(node, _IMAGE, f"/opt/etcd/v{version}/etcd", f"{version}-0", "[]")
 
     def start_member(node):
-        execute(node, _IMAGE, f"/opt/etcd/v{version}/etcd", f"{version}-0", "[]")
-        execute(node, "rm -rf /opt/etcd /srv/tmp.*")
-        execute(node, _STACKED, KUBERNETES, version, members, node.name, node.address, SOCKET)
+        so_far = lab.nodes[: lab.nodes.index(node) + 1]
+        members = ",".join(f"{each.name}=https://{each.address}:2380" for each in so_far)
+        state = "new" if node is first else "existing"
+        execute(node, _STACKED, KUBERNETES, version, members, node.name, node.address, SOCKET, state)
 
     preinstalled.preinstall(lab, version, releases.ensure(version))
+    each(lab.nodes, load_image)
     start_member(first)
     ca = execute(
         first, "tar -cC / etc/kubernetes/pki/etcd/ca.crt etc/kubernetes/pki/etcd/ca.key | base64 -w0"
     )
     each(others, lambda node: execute(node, 'echo "$1" | base64 -d | tar -xC /', ca))
-    each(others, start_member)
+    for node in others:
+        until(
+            lambda node=node: "added" in execute(first, _ADD_MEMBER, node.name, node.address),
+            "the join",
+            pause=1.0,
+        )
+        start_member(node)
+    each(lab.nodes, lambda node: execute(node, "rm -rf /opt/etcd /srv/tmp.*"))
     execute(first, "/opt/kubeadm init phase control-plane apiserver --config /etc/kubeadm.yaml")
     await_write(first)
+
+
+def edit_etcd(node, expression):
+    """Change etcd's manifest with sed, without a second file among the manifests."""
+    execute(
+        node,
+        'cd /etc/kubernetes; sed "$1" manifests/etcd.yaml >edited; mv edited manifests/etcd.yaml',
+        expression,
+    )
 
 
 def await_write(node):

@@ -92,13 +92,21 @@ def set_version(path: Path, version: Version, *, trial: bool = False) -> bool:
     document = read_document(path)
     if Version.parse(document.data["version"]) == version:
         return False
+    return _write(document, _new_value(document, "version", str(version)), trial=trial)
 
+
+def set_cluster_id(path: Path, id: int) -> None:
+    """Write the `cluster_id` of an attached cluster."""
+    document = read_document(path)
+    _write(document, _new_value(document, "cluster_id", f"{id:x}"))
+
+
+def _new_value(document: Document, key: str, value: str) -> Edit:
     def meant(data: Data) -> None:
-        data["version"] = str(version)
+        data[key] = value
 
-    place = document.top("version")
-    edit = Edit(meant, _reworded(place, str(version)), place, f'version: "{version}"')
-    return _write(document, edit, trial=trial)
+    place = document.top(key)
+    return Edit(meant, _reworded(place, value), place, f'{key}: "{value}"')
 
 
 def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:

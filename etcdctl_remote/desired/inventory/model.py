@@ -301,7 +301,14 @@ class ClusterSpec:
     """False for an attached cluster: another tool runs its members."""
     cluster_id: int | None = None
     """By which an attached cluster is recognised."""
+    restored_ids: frozenset[int] = frozenset()
+    """Its ids before and after our restores, as its hosts have recorded them."""
     attach: AttachSpec = AttachSpec()
+
+    @property
+    def releases(self) -> str:
+        """The directory on its hosts where we unpack etcd."""
+        return Layout.RELEASES if self.managed else Layout.RESTORE_RELEASES
 
     @property
     def knows_certificates(self) -> bool:

@@ -16,7 +16,10 @@ from .log_patterns import Topic
 Found = Iterator[tuple[StatusRow, Coded]]
 
 OWNER = "the tool that installed the cluster"
-QUORUM = "bring back a majority of the voters. Meanwhile `backup` saves what the hosts have"
+QUORUM = (
+    "bring back a majority of the voters. Meanwhile `backup` saves what the hosts have. If a majority is lost for good, "
+    "run `recover`"
+)
 
 
 def advise_settings(settings: Mapping[str, object], *, managed: bool) -> str:
@@ -88,7 +91,7 @@ def _lost_data(now: ClusterState, host: HostState) -> Coded | None:
     name, data = host.node, now.installed[host.node].data
     replace = f"run `remove-node --name {name}`, and add it again with {OWNER}"
     if not now.has_quorum:
-        replace = "bring back the other members first"
+        replace = "bring back the quorum first"
     if host.failure and host.failure.kind is Topic.DATA and not full(host):
         return Coded(
             "data-lost",

@@ -71,7 +71,8 @@ def look_attached(
     found = _look_at(named, LookRequest(attached.name, (), SshFlags(), root), ui)
     if {each.member.cluster_id for each in found.members.values()} != {attached.cluster_id}:
         raise Refused(
-            f"the hosts have another cluster than {path} names; nothing was changed", "see `status`"
+            f"the hosts have another cluster than {path} names; nothing was changed",
+            "if it was restored, set `cluster_id` there to the ID that `status` shows",
         )
     before = editing.read_document(path).text
     old, new = reader.read_tree(before).data, yaml.safe_load(found.text)

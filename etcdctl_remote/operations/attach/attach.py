@@ -62,7 +62,11 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> 
             replace(session, access=replace(session.access, root_password=password)), members
         )
         now = session.observe()
-        version = _version(session, members, now)
+        version = find_version(session, members, now)
+    if version is None:
+        raise Refused(
+            "no member answers, and no host tells etcd's version; nothing was written", "start one member"
+        )
     peers = _peers(members, now)
     sections = {
         "cluster_id": f"{_cluster_id(now):x}",
@@ -105,7 +109,7 @@ def _cluster_id(now: ClusterState) -> int:
     return id
 
 
-def _version(session: Session, members: Members, now: ClusterState) -> Version:
+def find_version(session: Session, members: Members, now: ClusterState) -> Version | None:
     """Ask the members, or else their programs, or else read the tag of their image."""
     if said := [end.version for end in now.endpoints.values() if end.version]:
         return min(map(Version.leading, said))
@@ -118,9 +122,7 @@ def _version(session: Session, members: Members, now: ClusterState) -> Version:
             text = session.fleet.hosts[name].run(ask, check=False).text
         if found := re.search(r": ?v?(3\.[0-9]{1,2}\.[0-9]{1,3})", text):
             return Version.parse(found[1])
-    raise Refused(
-        "no member answers, and no host tells etcd's version; nothing was written", "start one member"
-    )
+    return None
 
 
 def _peers(members: Members, now: ClusterState) -> dict[str, SplitResult]:

@@ -18,12 +18,18 @@ import yaml
 
 from ...observed.diagnosis.start_sources import SourceKind, StartSource, launch
 from ...observed.host_answer import sections
-from ...observed.runners import KUBEADM_MANIFEST, Container, Runner, StaticPod, Unit
+from ...observed.runners import KUBEADM_ETCD, Container, Runner, StaticPod, Unit
 from ...values import untrusted
 from ..adoption import config
 from ..adoption.installation import said_values
 
-MANIFESTS = (KUBEADM_MANIFEST, "/var/lib/rancher/rke2/agent/pod-manifests/etcd.yaml")
+_RKE2_ETCD = StaticPod("/var/lib/rancher/rke2/agent/pod-manifests/etcd.yaml")
+MANIFESTS = {
+    KUBEADM_ETCD.manifest: KUBEADM_ETCD,
+    KUBEADM_ETCD.stopped_manifest: replace(KUBEADM_ETCD, stopped=True),
+    _RKE2_ETCD.manifest: _RKE2_ETCD,
+}
+_DECIDE_DATA = ("data-dir", "wal-dir", "config-file", "force-new-cluster")
 _UNREADABLE = (ValueError, LookupError, TypeError, AttributeError, RecursionError, yaml.YAMLError)
 _OURS = "ETCDCTL_REMOTE_DIGEST="
 Facts = Mapping[str, str]
@@ -46,6 +52,8 @@ class FoundEtcd:
     program: str = ""
     """The path in its unit, or the name of its image."""
     ours: bool = False
+    undeclared: tuple[str, ...] = ()
+    """Flags that decide on its data, and that its unit gives differently, or through a script."""
 
     def on_host(self, path: str) -> str:
         """Translate a path that etcd sees. A file in no volume can be reached only while it runs."""
@@ -121,7 +129,9 @@ def _unit(name: str, facts: Facts, processes: Sequence[EtcdProcess]) -> FoundEtc
     )
     for process in processes:
         if shown["MainPID"] in (str(process.pid), process.status("PPid")) and name in process.facts["cgroup"]:
-            return process.running(declared)
+            next_flags = declared.flags if start.runs_etcd else {}
+            differing = (flag for flag in _DECIDE_DATA if process.flags.get(flag) != next_flags.get(flag))
+            return replace(process.running(declared), undeclared=tuple(differing))
     return declared if start.runs_etcd and declared.flags else None
 
 
@@ -147,7 +157,11 @@ def _pod(manifest: str, facts: Facts, processes: Sequence[EtcdProcess]) -> Found
     )
     pid = next((process.pid for process in processes if process.flags == flags), 0)
     return FoundEtcd(
-        StaticPod(manifest, patience), flags, pid=pid, mounts=mounts, program=str(container["image"])
+        replace(MANIFESTS[manifest], patience=patience),
+        flags,
+        pid=pid,
+        mounts=mounts,
+        program=str(container["image"]),
     )
 
 

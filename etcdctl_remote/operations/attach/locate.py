@@ -66,7 +66,7 @@ def choose(host: str, found: Sequence[FoundEtcd], port: int) -> FoundEtcd:
             f"{host}: no etcd was found in a systemd unit, a static pod, or a container of root's Docker or Podman",
             "if its manifest was moved away or its container engine is stopped, undo that",
         )
-    if len(running) > 1:
+    if len({each.pid for each in running}) > 1:
         raise Refused(
             f"{host}: several etcd run here: in {', '.join(str(each.runner) for each in running)}",
             "choose one by its port, with --endpoint when you attach, or as `attach.endpoint` in the inventory",

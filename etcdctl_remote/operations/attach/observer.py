@@ -154,7 +154,7 @@ def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
 
 
 def _refuse_other_cluster(cluster: ClusterSpec, host: Host, found: int) -> None:
-    if cluster.cluster_id is not None and found != cluster.cluster_id:
+    if cluster.cluster_id is not None and found not in {cluster.cluster_id, *cluster.restored_ids}:
         raise NotOurs(
             f"{host.name}: its etcd belongs to the cluster {found:x}, but {cluster.name} is {cluster.cluster_id:x}",
             f'if all of {cluster.name} was restored, set `cluster_id: "{found:x}"` in the inventory',

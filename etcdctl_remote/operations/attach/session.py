@@ -19,15 +19,17 @@ from .certificates import borrow
 from .connections import AttachedConnections, AttachedMember
 from .locate import locate
 from .observer import AttachedObserver, read_host
+from .restore.record import read_restores
 
-_NUMBERS = ("election-timeout", "heartbeat-interval")
+_NUMBERS = ("election-timeout", "heartbeat-interval", "quota-backend-bytes")
 _TEXTS = ("logger", "log-outputs")
 """The settings that tasks read from a node."""
 
 
 def attached(session: Session) -> Session:
     """Find each host's member. A host without one of this cluster is left out, like an unreachable one."""
-    return with_members(*find_members(session))
+    cluster = replace(session.cluster, restored_ids=frozenset(read_restores(session).ids))
+    return with_members(*find_members(replace(session, cluster=cluster)))
 
 
 def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:

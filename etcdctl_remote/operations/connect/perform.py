@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...plan.step import Plan
+from ..attach.restore.record import refuse_unfinished
 from ..auth import node_users
 from ..backups.with_schedule import with_schedule
 from ..carry_out import Operation, Sequel
@@ -19,6 +20,8 @@ from ..session import Session
 def perform(session: Session, consent: Consent, duties: Duties, operation: Operation) -> Plan:
     """Return the plan that was carried out, or would be in a dry run."""
     if not session.cluster.managed:
+        if not duties.during_restore:
+            refuse_unfinished(session)
         return operation(session, consent)
     refuse_task(session, duties)
     reverts = inventory_check.reverted(duties, inventory_check.unseen(session))

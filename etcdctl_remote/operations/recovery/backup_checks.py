@@ -15,6 +15,11 @@ def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     """Refuse a backup saved by a newer minor version: an older etcd may not understand its data."""
     if backup.manifest and backup.manifest.too_new_for(cluster.version):
         saved = Version.leading(backup.manifest.version)
+        if not cluster.managed:
+            raise UsageError(
+                f"{backup.name} was saved by etcd {saved}, but the members have {cluster.version}; nothing was changed",
+                "upgrade them first, or choose an older backup from `backup.list`",
+            )
         raise UsageError(
             f"{backup.name} was saved by etcd {saved}, but the inventory asks for {cluster.version}, which may not be "
             "able to read it; nothing was changed",

@@ -37,6 +37,7 @@ from ..rollout.restart_member import start_steps, stop_all_stages
 from ..rollout.restore_state import RestoreNote, stamp_of
 from ..rollout.trials.new_settings import trial_starts
 from ..session import Session
+from .revisions import member_flags
 
 
 @dataclass(frozen=True)
@@ -109,16 +110,10 @@ def prepare(job: Rebuild) -> tuple[Stage, ...]:
     steps: list[Step] = []
     for node in cluster.nodes:
         install = [step for step in _install(job, node) if not any(step in stage.steps for stage in first)]
-        command = (
-            *job.command,
-            f"--name={node.name}",
-            f"--initial-cluster={cluster.initial_cluster}",
-            f"--initial-cluster-token={job.token}",
-            f"--initial-advertise-peer-urls={cluster.peer_url(node)}",
-        )
+        flags = member_flags(node.name, cluster.peer_url(node), cluster.initial_cluster, job.token)
         places = cluster.paths.data, cluster.paths.wal or ""
         steps += filter(_harmless, install)
-        steps.append(PrepareData(node.name, job.source, cluster.user, *places, command))
+        steps.append(PrepareData(node.name, job.source, cluster.user, *places, (*job.command, *flags)))
         if any(isinstance(step, InstallUnit) for step in install):
             # The old members are about to stop, so the trial does not connect to them.
             steps += [replace(step, peers=()) for step in trial_starts(job.want, job.now, [node.name])]
@@ -241,11 +236,13 @@ def hint_on_failure(*undos: str) -> Iterator[None]:
 
 
 @contextmanager
-def hint_on_lost_host(task: str) -> Iterator[None]:
-    """Add to an unreachable host's error what to do if it never comes back."""
+def hint_on_lost_host(task: str, *, managed: bool = True) -> Iterator[None]:
+    """Add to an unreachable host's error what to do if it never comes back. An attached cluster has its own advice."""
     try:
         yield
     except Unreachable as problem:
+        if not managed:
+            raise
         fix = f"if a host is lost for good, {INSTEAD}, then run `{task}` again"
         if task not in ("recover", "readdress"):
             fix = f"{fix}; `start` starts the other members with the data they have now"

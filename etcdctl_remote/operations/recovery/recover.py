@@ -79,9 +79,7 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     refuse_unrestorable(want, in_place)
     other_members.refuse_running(session, cluster, now)
     logs = read_logs(session, now)
-    best = choose(cluster, now, logs, node) if node else best_undamaged(cluster, now, logs)
-    if not node:
-        best = furthest(without_odd(session, now, {name: logs[name] for name in data_loss.with_data(now)}))
+    best = best_log(session, now, logs, node)
     refuse_beyond_quota(cluster, best.node, best.size)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
@@ -101,6 +99,14 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     return todo
 
 
+def best_log(session: Session, now: ClusterState, logs: Mapping[str, Survivor], node: str) -> Survivor:
+    """Return the log of `node`, or else the newest of those whose data is sound and agrees."""
+    if node:
+        return choose(session.cluster, now, logs, node)
+    best_undamaged(session.cluster, now, logs)  # refuses if the logs cannot be compared
+    return furthest(without_odd(session, now, {name: logs[name] for name in data_loss.with_data(now)}))
+
+
 def best_undamaged(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]) -> Survivor:
     """Choose among the members that can start. The plan says if a damaged one has a longer log."""
     refuse_mixed(cluster, logs)
@@ -110,12 +116,8 @@ def best_undamaged(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, S
 
 def plan(job: Rebuild, logs: Mapping[str, Survivor], best: Survivor, cost: str) -> Plan:
     """Show every log and which one is used."""
-    hosts = job.now.hosts.items()
     notes = (
-        *(
-            f"{name}: {_has(host, logs.get(name))}{', chosen' if name == best.node else ''}"
-            for name, host in hosts
-        ),
+        *log_notes(job.now, logs, best.node),
         cost,
         *other_members.notes(job.cluster, job.now),
         *revisions.implausible_notes(job.now, job.at),
@@ -173,12 +175,18 @@ def hint_next_best(cluster: ClusterSpec, logs: Mapping[str, Survivor], best: Sur
 def _what_is_left(session: Session, now: ClusterState) -> Plan:
     """Show the logs in a dry run that cannot reach every host."""
     logs = read_logs(session, now)
-    notes = [f"{name}: {_has(host, logs.get(name))}" for name, host in now.hosts.items()]
+    notes = list(log_notes(now, logs))
     notes += [
         f"{name} is unreachable; if it is lost for good, {data_loss.INSTEAD}" for name in now.unreachable
     ]
     title = f"recover {session.cluster.name}"
     return Plan(title, notes=tuple(notes), left_out=tuple(now.unreachable), incomplete=True)
+
+
+def log_notes(now: ClusterState, logs: Mapping[str, Survivor], chosen: str = "") -> Iterator[str]:
+    """Say what is left on each host."""
+    for name, host in now.hosts.items():
+        yield f"{name}: {_has(host, logs.get(name))}{', chosen' if name == chosen else ''}"
 
 
 def _has(host: HostState, log: Survivor | None) -> str:

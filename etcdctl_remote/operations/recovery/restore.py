@@ -26,7 +26,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ...backups.drill import Restored
-from ...backups.manifest import Content
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...pki.renewal import refuse_other_nodes
@@ -52,7 +51,7 @@ from .rebuild import Rebuild
 from .restore_certificates import restore_certificates
 from .resume import interrupted_run
 from .trial_restore import trial_notes, trial_restore
-from .verify_members import verify_members
+from .verify_members import edited_content, verify_members
 
 
 def accept(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str:
@@ -88,7 +87,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
         signed = rebuild.with_certificates(session, job)
         with rebuild.cleanup_on_failure(session):
             session.execute(replace(todo, stages=_before_stop(signed)))
-        expected = _edited(content, job)
+        expected = edited_content(content, job.snapshot, job.source)
         with rebuild.hint_on_failure(rebuild.undo_hint(cluster)):
             after = session.execute(replace(todo, stages=_switch(signed)))
             verify_members(session, after or settled(session), expected, command)
@@ -127,14 +126,6 @@ def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
 def _switch(job: Rebuild) -> tuple[Stage, ...]:
     stop = rebuild.stop(job.cluster, job.now)
     return *stop, rebuild.swap(job), rebuild.start(job), mark_done(job.cluster, job.note)
-
-
-def _edited(content: Content | None, job: Rebuild) -> Content | None:
-    """Return the backup's content with the changes for Patroni."""
-    if content is None or job.source.samefile(job.snapshot):
-        return content
-    found = old_keys.in_file(job.source)
-    return replace(content, revision=found.revision, keys=found.count) if found.revision else None
 
 
 def _certificate_notes(session: Session, want: DesiredState) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""The first revision of a restored cluster: above all that a client can have seen, so that watchers list again."""
+"""etcd's restore command. Its first revision is above all that a client can have seen, so that watchers list again."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ _BUMP = "--bump-revision="
 RESTART = "restart every client that watches keys (kube-apiservers, controllers), or it will miss changes"
 
 
-def restore_command(version: Version) -> tuple[str, ...]:
+def restore_command(version: Version, releases: str = Layout.RELEASES) -> tuple[str, ...]:
     """Return the restore command that keeps the revisions."""
-    tool = f"{Layout.release(version)}/{'etcdctl' if version.line == '3.4' else 'etcdutl'}"
+    tool = f"{Layout.release(version, releases)}/{'etcdctl' if version.line == '3.4' else 'etcdutl'}"
     return tool, "snapshot", "restore"
 
 
@@ -34,13 +34,23 @@ def restore_command_with_bump(
 
     `revision` is the snapshot's. None means not read yet: then each host reads it before it restores.
     """
-    version, words = cluster.version, restore_command(cluster.version)
+    version, words = cluster.version, restore_command(cluster.version, cluster.releases)
     if not can_raise(version):
         return words
     highest = max((revision for revision in _revisions(now).values() if revision <= _furthest(at)), default=0)
     above = max(highest + JUMP, int(at.timestamp()) * PACE)
     by = f"{RAISE}{JUMP}:{above}" if revision is None else f"{_BUMP}{max(JUMP, above - revision)}"
     return (*words, by, "--mark-compacted")
+
+
+def member_flags(name: str, peer_urls: str, initial_cluster: str, token: str) -> tuple[str, ...]:
+    """Return the flags of the restore command that make the data one member of a new cluster."""
+    return (
+        f"--name={name}",
+        f"--initial-cluster={initial_cluster}",
+        f"--initial-cluster-token={token}",
+        f"--initial-advertise-peer-urls={peer_urls}",
+    )
 
 
 def restart_notes(cluster: ClusterSpec) -> Iterator[str]:

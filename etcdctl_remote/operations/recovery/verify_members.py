@@ -2,15 +2,27 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from pathlib import Path
+
 from ...backups.drill import Compacted, content_at
 from ...backups.manifest import Content
 from ...errors import Failed
 from ...observed.state import ClusterState
 from ..auth import node_users
 from ..backups.drill import describe
+from ..clients import old_keys
 from ..compare.hashes import may_hash
 from ..session import Session
 from .revisions import first_revision
+
+
+def edited_content(content: Content | None, snapshot: Path, edited: Path) -> Content | None:
+    """Return a backup's content with the changes for Patroni."""
+    if content is None or edited.samefile(snapshot):
+        return content
+    found = old_keys.in_file(edited)
+    return replace(content, revision=found.revision, keys=found.count) if found.revision else None
 
 
 def verify_members(
@@ -19,8 +31,10 @@ def verify_members(
     """Compare the members with each other, and with the `backup` that `command` restored if its content is known."""
     now = node_users.after_rebuild(session, now)
     endpoints = {name: host.endpoint for name, host in now.hosts.items() if host.endpoint}
-    argv = {name: host.installed.argv for name, host in now.hosts.items() if host.installed and host.endpoint}
-    if not argv:
+    clients = {
+        name: host.installed.client for name, host in now.hosts.items() if host.installed and host.endpoint
+    }
+    if not clients:
         session.ui.tell("the members' data was not compared: etcd auth denies access to it")
         return
     reached = min(endpoint.revision for endpoint in endpoints.values())
@@ -28,7 +42,8 @@ def verify_members(
     small = may_hash(now)
     try:  # one at a time: a member accepts no writes while it hashes
         found = {
-            name: content_at(session.fleet.hosts[name], argv[name], revision, hashed=small) for name in argv
+            name: content_at(session.fleet.hosts[name], clients[name], revision, hashed=small)
+            for name in clients
         }
     except Compacted:
         session.ui.tell(f"the members' data was not compared: revision {revision} is already compacted")

@@ -27,7 +27,6 @@ from ...pki.profiles import Kind
 from ...pki.rotation import title, waits
 from ...plan import fault_tolerance
 from ...preflight import client_port
-from ...remote.fleet import Fleet
 from ...values.codes import Coded, coded
 from ..deploy.destroyed import destroyed_note
 from ..deploy.former_backups import backups_note
@@ -53,7 +52,7 @@ def status(session: Session) -> Status:
     held = session.certs.readable()
     dials = tuple(session.fleet.hosts) if held or not cluster.managed else ()
     slow, on_disk = started(_slow_members, session), started(session.observer.certificates)
-    suspects = started(client_port.suspects, cluster, session.fleet if cluster.managed else Fleet({}))
+    suspects = started(client_port.suspects, cluster, session.fleet)
     now = session.observer.examined(settled(session, paths, dials, within=SHORT_SETTLE))
     certificates = on_disk.result()
     now = with_unusable(now, held, certificates)
@@ -72,12 +71,13 @@ def status(session: Session) -> Status:
         session.ui.tell(
             f"note: {', '.join(names)} logged slow work in the last minute: `diagnose` looks for the cause"
         )
-    if not cluster.managed:
-        dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
-        return replace(found, advice=(*dates, *network.advice, *found.advice))
     closed = coded(
         "client-port-closed", client_port.unreached(cluster, session.fleet, now, suspects.result())
     )
+    if not cluster.managed:
+        dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
+        usual = _unfinished_restore(session) or (*network.advice, *found.advice, *closed)
+        return replace(found, advice=(*dates, *usual))
     advice = (
         *network.advice,
         *dict.fromkeys(pending.values()),
@@ -86,6 +86,18 @@ def status(session: Session) -> Status:
     )
     return replace(
         found, advice=_with_own_advice(session, held, now, advice), last_change=session.records.last
+    )
+
+
+def _unfinished_restore(session: Session) -> tuple[Coded, ...]:
+    """On an attached cluster. It replaces the usual advice, which would start members by hand."""
+    from ..attach.restore.record import read_restores  # noqa: PLC0415 (slow to load)
+
+    run = read_restores(session).unfinished
+    return (
+        (Coded("restore-unfinished", f"{run} has not finished: {run.advice(session.cluster)}"),)
+        if run
+        else ()
     )
 
 

@@ -43,13 +43,14 @@ class InstallRelease:
     sha256: str
     origin: Origin | None = None
     diff: str = ""
+    releases: str = Layout.RELEASES
 
     def __str__(self) -> str:
         source = f", downloaded by the host from {self.origin.url} if it can" if self.origin else ""
-        return f"install etcd {self.version} into {Layout.release(self.version)}{source}"
+        return f"install etcd {self.version} into {Layout.release(self.version, self.releases)}{source}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        release, archive = Layout.release(self.version), f"{Layout.RELEASES}/{self.archive.name}"
+        release, archive = Layout.release(self.version, self.releases), f"{self.releases}/{self.archive.name}"
         if self.origin is None:
             self._upload(host, archive, _naming_fetch(progress))
         elif why := files.download(host, self.origin.url, self.origin.login, archive, self.sha256):

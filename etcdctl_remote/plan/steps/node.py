@@ -12,6 +12,7 @@ from ...desired.host import service
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ...desired.layout import Layout
 from ...errors import CommandFailed
+from ...observed.runners import OUR_UNIT, Stoppable
 from ...remote import files, units
 from ...remote.host import Command, Host
 from ..step import Progress
@@ -99,7 +100,7 @@ class LoadUnit:
 
 @dataclass(frozen=True)
 class StartEtcd:
-    """Ask systemd to start etcd without waiting: etcd is ready only once there is a quorum."""
+    """Start etcd without waiting: etcd is ready only once there is a quorum."""
 
     host: str
     diff: str = ""
@@ -114,6 +115,7 @@ class StartEtcd:
     which succeeds long before they respond."""
     wait: bool = False
     """Whether the host then waits briefly for etcd to be ready. Waiting costs the host less than being observed."""
+    runner: Stoppable = OUR_UNIT
 
     def __str__(self) -> str:
         return "start etcd"
@@ -123,7 +125,7 @@ class StartEtcd:
         for url in self.after:
             while not _responds(host, url, self.own, HEAD_START) and time.monotonic() < end:
                 time.sleep(0.1)
-        host.run(units.start())
+        host.run(self.runner.start_command())
         if self.wait:
             host.run(units.ready())
 
@@ -171,6 +173,7 @@ class StopEtcd:
     replaced: bool = False
     """Whether its data is replaced next. Then it is killed after a second, since clients' watch streams would delay
     it for seven more. As after a power loss, all that it has acknowledged is in its log."""
+    runner: Stoppable = OUR_UNIT
 
     def __str__(self) -> str:
         return "stop etcd"
@@ -180,7 +183,7 @@ class StopEtcd:
         for url in self.after:
             while time.monotonic() < end and _responds(host, url, None, 1.0):
                 time.sleep(0.05)
-        host.run(units.end() if self.replaced else units.stop())
+        host.run(self.runner.stop_command(kill=self.replaced))
 
 
 @dataclass(frozen=True)

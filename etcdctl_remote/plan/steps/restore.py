@@ -84,6 +84,7 @@ class Places:
     data: str
     wal: str
     config: str
+    """Empty for a member that we do not manage, which has no marker."""
     kept: str
     """The stamp of the data from before the restore. Runs that continue a restore keep it."""
     made: str
@@ -107,7 +108,7 @@ class SwapData:
 
     host: str
     places: Places
-    mark: str
+    mark: str = ""
     """The restored member's identity: the content of `identity`."""
     diff: str = ""
 
@@ -117,7 +118,10 @@ class SwapData:
         return f"move {data}/member aside{where}, and put the restored data in its place"
 
     def run(self, host: Host, progress: Progress) -> None:
-        _moved(host, Command(scripts.load("restore/swap"), (*self.places.words, self.mark), about=str(self)))
+        if self.places.config:
+            _moved(host, Command(scripts.load("restore/swap"), (*self.places.words, self.mark), str(self)))
+        else:
+            host.run(Command(scripts.load("attach/swap"), ("swap", *self.places.words), str(self)))
 
 
 @dataclass(frozen=True)
@@ -132,7 +136,10 @@ class PutBack:
         return f"put {self.places.data}/{ASIDE}.{self.places.kept} back in its place"
 
     def run(self, host: Host, progress: Progress) -> None:
-        _moved(host, Command(scripts.load("restore/put_back"), self.places.words, about=str(self)))
+        if self.places.config:
+            _moved(host, Command(scripts.load("restore/put_back"), self.places.words, str(self)))
+        else:
+            host.run(Command(scripts.load("attach/swap"), ("put-back", *self.places.words), str(self)))
 
 
 def _moved(host: Host, command: Command) -> None:

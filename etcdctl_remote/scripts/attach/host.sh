@@ -48,6 +48,8 @@ sed -n 's/^State:.\(.\).*/\1/p' "/proc/$pid/status" 2>/dev/null
 section data
 data_holds
 disks
+section unmounted
+unmounted
 section around
 host_activity 2>/dev/null
 exit 0

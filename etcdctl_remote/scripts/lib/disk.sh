@@ -20,7 +20,7 @@ EOF
 # Mounts that systemd knows but has not mounted, at and above the directories of a member whose log is missing.
 unmounted() {
   set -- "${wal:-$data/member}"/wal/*.wal
-  [ ! -e "$1" ] && [ -L "${config-}/${marker-}" ] || return 0
+  [ ! -e "$1" ] || return 0
   # shellcheck disable=SC2086 # a path without blanks, or nothing
   for place in $(readlink -m -- "$data" $wal); do
     while [ -n "$place" ]; do

@@ -90,7 +90,7 @@ describe_host() {
   )
   disks
   section unmounted
-  unmounted
+  [ ! -L "$config/$marker" ] || unmounted
   describe_loading
   [ "$pid" = 0 ] || describe_process
   describe_dropins

@@ -45,6 +45,7 @@ def test_a_member_in_a_container(host):
     host.inventory.unlink(missing_ok=True)
     assert "/srv/volume/etcd" in adopting.attach(host).out
     attached.look_with_every_task(host)
+    assert "etcdutl snapshot restore" in attached.run(host, "restore --from latest -y", 4).err
     execute(node, "podman stop store")
     assert "`sudo podman start store`" in attached.status(host)["advice"][0]
     execute(node, "podman start store")

@@ -7,22 +7,14 @@ import json
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from tests.cluster import adopting, applications, attached, kubelet
+from tests.cluster import adopting, applications, attached, drive, kubelet
 from tests.cluster.attached import run
 from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
 MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
-
-
-@pytest.fixture(scope="module")
-def k8s(tmp_path_factory):
-    with kubelet.lab(tmp_path_factory.mktemp("kubeadm"), 3) as lab:
-        kubelet.start_stacked(lab, "3.6.18")
-        lab.inventory.unlink(missing_ok=True)
-        print(adopting.attach(lab))
-        yield lab
+LARGE = """printf '{"metadata": {"name": "large"}, "data": {"a": "%900000s"}}' x"""
 
 
 def test_looking_changes_nothing_and_finds_no_fault_in_the_defaults(k8s):
@@ -48,8 +40,7 @@ def test_a_deleted_config_map_comes_back(k8s):
 def test_first_aid_restarts_nothing(k8s):
     node = k8s.nodes[0]
     before = attached.processes(k8s), kubelet.api_server(node)
-    large = """printf '{"metadata": {"name": "large"}, "data": {"a": "%900000s"}}' x"""
-    execute(node, f"for _ in 1 2 3; do {large} | {MAPS} --json @-; {MAPS}/large -X DELETE; done >/dev/null")
+    execute(node, f"for _ in 1 2 3; do {LARGE} | {MAPS} --json @-; {MAPS}/large -X DELETE; done >/dev/null")
     revision = json.loads(execute(node, MAPS))["metadata"]["resourceVersion"]
     run(k8s, f"compact --revision {revision} --confirm {k8s.name}")
     kubelet.await_write(node)
@@ -68,8 +59,7 @@ def test_first_aid_restarts_nothing(k8s):
 
 def test_a_crashing_member_is_found_and_explained(k8s):
     node = k8s.nodes[2]
-    edit = 'cd /etc/kubernetes; sed "$1" manifests/etcd.yaml >edited; mv edited manifests/etcd.yaml'
-    execute(node, edit, r"s/- --name=n3/&\n    - --no-such-flag/")
+    kubelet.edit_etcd(node, r"s/- --name=n3/&\n    - --no-such-flag/")
     until(
         lambda: execute(node, "grep -ls no-such-flag /var/log/pods/*etcd*/etcd/*; :"), "the crash", pause=1.0
     )
@@ -79,5 +69,25 @@ def test_a_crashing_member_is_found_and_explained(k8s):
     assert "does not support the flag --no-such-flag" in advice
     assert "/etc/kubernetes/manifests/etcd.yaml" in advice
     assert "still has its data" in run(k8s, "remove-node --name n3 -y", 2).err
-    execute(node, edit, "/no-such-flag/d")
+    kubelet.edit_etcd(node, "/no-such-flag/d")
     attached.await_healthy(k8s)
+
+
+def test_a_full_database_takes_writes_again(k8s):
+    node, old = k8s.nodes[0], attached.processes(k8s)[0]
+    kubelet.edit_etcd(node, rf"s/- --name=n1/&\n    - --quota-backend-bytes={12 << 20}/")
+    until(lambda: attached.processes(k8s)[0] not in (old, []), "the restart", pause=1.0)
+    kubelet.await_write(node)
+    execute(
+        node, f"for _ in $(seq 20); do {LARGE} | {MAPS} --json @-; {MAPS}/large -X DELETE; done >/dev/null"
+    )
+    assert "alarms.resolve" in drive.run(k8s, "status").out
+    run(k8s, f"alarms.resolve --confirm {k8s.name}")
+    kubelet.await_write(node)
+
+
+def test_a_dead_member_is_removed(k8s):
+    execute(k8s.nodes[2], "systemctl stop kubelet; pkill -9 -x etcd; rm -r /var/lib/etcd/member")
+    run(k8s, f"remove-node --name n3 --confirm {k8s.name}")
+    assert len(attached.status(k8s)["members"]) == 2
+    kubelet.await_write(k8s.nodes[0])

@@ -104,6 +104,9 @@ def test_a_member_that_runs_alone_with_the_same_cluster_id_stops_all_changes(lab
         assert "is split" in run(lab3, "health", 1).out
         assert "is split" in run(lab3, "compact --revision 2 -y", 4).err
         assert "does not count as a backup" in run(lab3, "backup", 1).err
+        execute(lab3.nodes[1], "systemctl stop etcd")
+        assert "does not count as a backup" in run(lab3, "backup", 1).err
+        assert "force-new-cluster would split" in run(lab3, "recover --node n1 -y", 4).err
 
 
 def test_auth_and_another_cluster_id(lab3, tmp_path):
@@ -115,7 +118,11 @@ def test_auth_and_another_cluster_id(lab3, tmp_path):
         assert "root_password: ask" in run(lab3, "backup", 4).err
         adopting.edit(lab3, attach={"root_password": "env:ROOT"})
         assert "does not accept that password" in drive.run(lab3, "status", env={"ROOT": "wrong"}).err
-        for words in (["backup"], ["move-leader", "-y"]):
+        for words in (
+            ["backup"],
+            ["move-leader", "-y"],
+            ["restore", "--from", "latest", "--confirm", lab3.name],
+        ):
             done = drive.run(lab3, *words, env=password)
             assert done.code == 0, done
         adopting.edit(lab3, cluster_id="abc", attach=None)

@@ -50,6 +50,8 @@ HARMLESS = {
     "SaveSnapshot": "reads",
     "SetAside": "looks itself that no etcd has the data",
     "StartEtcd": "restarts only what systemd is about to start again: there is no process",
+    "StartApiServer": "is about a client",
+    "StopApiServer": "is about a client",
     "SwapData": "looks itself that no etcd has the data",
     "TakeBackup": "reads, behind all else that the host has to do",
     "EditSnapshot": "starts a temporary etcd, in its own directory and on sockets there",
@@ -69,13 +71,15 @@ ELSEWHERE = {
     "units.end": "the command of StopEtcd where other data takes the place of its own",
     "units.restart": "the command of RestartEtcd",
     "units.stop": "the command of StopEtcd",
+    "Unit": "it gives StopEtcd its command",
+    "StopApiServer": "stops a client",
     "ByEtcdctl": "it makes the requests of those steps",
     "ByApi": "the same",
 }
 """Who else holds such a command, and why."""
 
 DISTURBS = re.compile(
-    r"""\bunits\.(stop|end|restart)\b | \bunits\ import\b
+    r"""\bunits\.(stop|end|restart)\b | \bunits\ import\b | \.stop_command\(
     | (?<!sudo\ )\bsystemctl\ (stop|restart|kill|try-restart|--no-block\ reboot)\b
     | \)\.(defragment|move_leader|remove_member)\( | ask\("/v3/(maintenance/(defragment|transfer)|cluster/member/remove)
     | "member",\s+"(remove|promote|update)" | \bmember\ (remove|promote|update)\ \W{0,2}\$

@@ -9,6 +9,7 @@ import subprocess
 from etcdctl_remote import scripts
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.state import Data
+from etcdctl_remote.operations.adoption.installation import said_values
 from etcdctl_remote.operations.attach.candidates import candidates
 from tests.shells import runs, sh
 
@@ -92,3 +93,51 @@ def test_a_change_through_the_api_is_held_back_once_the_time_of_its_gate_is_up()
     guarded = scripts.joined(scripts.load("lock/due"), scripts.load("lock/check"))
     assert printed("lock/check") == ""
     assert subprocess.run(sh(guarded, 0, ""), check=False).returncode == 79
+
+
+@runs("attach/stop_pod")
+@runs("attach/start_pod")
+def test_a_manifest_comes_back_as_the_same_file_and_the_log_is_kept(tmp_path):
+    manifest, stopped = tmp_path / "etcd.yaml", tmp_path / "etcd.yaml.stopped"
+    manifest.write_text("pod")
+    (tmp_path / "kube-system_etcd-n1_1").write_text("log")
+    inode = manifest.stat().st_ino
+    for _ in range(2):
+        printed("attach/stop_pod", manifest, stopped, tmp_path / "logs", swapped={"/var/log/pods": tmp_path})
+    assert not manifest.exists()
+    assert [path.read_text() for path in tmp_path.glob("logs/*/*")] == ["log"]
+    for _ in range(2):
+        printed("attach/start_pod", manifest, stopped)
+    assert manifest.stat().st_ino == inode
+
+
+@runs("attach/await_process")
+def test_the_wait_for_a_process_has_an_end():
+    waits = [
+        sh(scripts.load("attach/await_process"), "no-such-name", state, 0) for state in ("ended", "running")
+    ]
+    assert [subprocess.run(wait, check=False).returncode for wait in waits] == [0, 1]
+
+
+@runs("attach/swap")
+def test_swapped_data_is_put_back_and_neither_is_deleted(tmp_path):
+    for path in ("member/wal/old", "restored/member/wal/new"):
+        (tmp_path / path).mkdir(parents=True)
+    programs = program(tmp_path / "sync", ":").parent
+    for verb in ("swap", "put-back", "put-back"):
+        printed("attach/swap", verb, tmp_path, "", "", "kept", "made", programs=programs)
+    found = {str(path.relative_to(tmp_path)) for path in tmp_path.rglob("wal/*")}
+    assert found == {"member/wal/old", "made/member/wal/new"}
+
+
+@runs("attach/before_restore")
+def test_stray_manifests_are_found_but_other_pods_are_no_strays(tmp_path):
+    strays = {"etcd.yaml.bak": "", "old.yaml": "  name: etcd\n", "api.json": '{"name":"kube-apiserver"}'}
+    others = {"etcd.yaml": "name: etcd", ".etcd.yaml.swp": "", "vip.yaml": "name: etcd-certs"}
+    others["api.yaml"] = "- --etcd-servers=https://127.0.0.1:23790"
+    for name, text in (strays | others).items():
+        (tmp_path / name).write_text(text)
+    manifests = [tmp_path / name for name in ("etcd.yaml", "none", "api.yaml", "none")]
+    said = said_values(printed("attach/before_restore", tmp_path, 0, "", 2379, *manifests).splitlines())
+    assert set(said["strays"].split()) == {str(tmp_path / name) for name in strays}
+    assert said["api_server"] == ""

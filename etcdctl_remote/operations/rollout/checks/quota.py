@@ -30,9 +30,10 @@ def refuse_beyond_quota(cluster: ClusterSpec, what: str, database: int) -> None:
     """Refuse to create members from a database that fills their quota: they would start, but reject writes."""
     quotas = {node.name: quota(node.settings.get(FLAG, "0")) for node in cluster.nodes}
     if small := {name: limit for name, limit in quotas.items() if limit and database + LARGEST >= limit}:
+        where = "the inventory's `settings`" if cluster.managed else "each member's settings, and restart it"
         raise Refused(
             f"the database of {what} is {size(database)}, so members with a `{FLAG}` of {size(min(small.values()))} "
             "would reject all writes; nothing was changed",
-            f"set `{FLAG}` to more than {database + LARGEST} in the inventory's `settings`, then run the task again",
+            f"set `{FLAG}` to more than {database + LARGEST} in {where}, then run the task again",
             {name: f"`{FLAG}` is {size(limit)}" for name, limit in small.items()},
         )

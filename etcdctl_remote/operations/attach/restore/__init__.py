@@ -1,0 +1,1 @@
+"""`restore`, `restore --undo` and `recover` on a cluster that we do not manage."""

@@ -1,0 +1,153 @@
+"""Look at the hosts before a restore, and refuse those whose member cannot safely be stopped and started."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+
+from .... import scripts
+from ....desired.inventory.model import ClusterSpec
+from ....errors import Refused, gather, unchanged
+from ....observed.runners import API_SERVER, KUBEADM_ETCD, StaticPod, Stoppable, Unit
+from ....observed.state import ClusterState, Data, HostState
+from ....remote.host import Command, Host
+from ....values import untrusted
+from ...adoption.installation import said_values
+from ...rollout.checks.safety import refuse_unreachable
+from ...rollout.stability import settled
+from ...session import Session
+from ..attach import find_version
+from ..locate import Located
+from ..observer import AttachedObserver, read_host
+from .record import Restores, read_restores
+
+_RANCHER = "/server/db/etcd"
+_FOR_CONTAINERS = (
+    "on each host, run `etcdutl snapshot restore FILE --data-dir NEW --bump-revision 1000000000 --mark-compacted` with that "
+    "member's --name and --initial-advertise-peer-urls, and all members in --initial-cluster. Stop all containers. Move "
+    "{data}/member aside, put NEW/member in its place with the same owner, and start all containers"
+)
+_FOR_RANCHER = (
+    "stop {name} on all servers. On one, run `sudo {name} server --cluster-reset --cluster-reset-restore-path=FILE` "
+    "(without the last flag it keeps its own data), and start it. On the others, move {folder} aside, and start them"
+)
+
+
+@dataclass(frozen=True)
+class MemberHost:
+    """A member that can be restored in place."""
+
+    member: Located
+    runner: Stoppable
+    api_server: bool
+    """Whether its host has the static pod of an API server that uses it."""
+    bound: str = ""
+    """The units that systemd stops with it."""
+
+
+@dataclass(frozen=True)
+class RestoreHosts:
+    """All hosts, as they were when the task began. The session's cluster has the members' version."""
+
+    session: Session
+    now: ClusterState
+    nodes: Mapping[str, MemberHost]
+    restores: Restores
+
+    @property
+    def cluster(self) -> ClusterSpec:
+        return self.session.cluster
+
+    def data_in(self, folder: str) -> ClusterState:
+        """Observe the hosts as if this folder in the data directory held their member's data."""
+        any_cluster = replace(self.cluster, cluster_id=None)
+
+        def read(host: Host) -> HostState:
+            member = self.nodes[host.name].member
+            data = f"{member.data}/{folder}"
+            there = replace(member, etcd=replace(member.etcd, flags={"data-dir": data}))
+            return replace(
+                read_host(any_cluster, there, host),
+                installed=replace(self.now.installed[host.name], data=data),
+            )
+
+        return ClusterState(self.session.fleet.each(read, doing="observe"))
+
+
+def look(session: Session) -> RestoreHosts:
+    """Raises Refused with all obstacles at once."""
+    observer = session.observer
+    assert isinstance(observer, AttachedObserver)  # noqa: S101 (for the type checker)
+    members = observer.connections.members
+    runners = {name: stoppable(name, member) for name, member in members.items()}
+    if session.unreachable:
+        problem = gather(session.unreachable, "look for etcd")
+        lost = "if a host is lost for good, delete it from `nodes`: the new cluster is built without it"
+        problem.hint = "; ".join(filter(None, (problem.hint, lost)))
+        raise problem
+    now = observer.examined(settled(session))
+    refuse_unreachable(now)
+    facts = session.fleet.each(lambda host: _facts(host, members[host.name]), doing="observe")
+    found = {name: "; ".join(obstacles(members[name], now.hosts[name], facts[name])) for name in members}
+    if found := {name: said for name, said in found.items() if said}:
+        raise unchanged(
+            Refused("the data cannot be replaced in place", "follow the advice for each host above", found)
+        )
+    nodes = {
+        name: MemberHost(
+            members[name], runners[name], bool(said.get("api_server")), untrusted.line(said.get("bound", ""))
+        )
+        for name, said in facts.items()
+    }
+    cluster = replace(session.cluster, version=find_version(session, members, now) or session.cluster.version)
+    return RestoreHosts(replace(session, cluster=cluster), now, nodes, read_restores(session, strict=True))
+
+
+def stoppable(node: str, member: Located) -> Stoppable:
+    """Return the runner of a unit or of kubeadm's pod. Refuse any other, with its own way."""
+    runner = member.etcd.runner
+    if member.data.endswith(_RANCHER) or (isinstance(runner, StaticPod) and not runner.by_kubeadm):
+        name = "k3s" if isinstance(runner, Unit) else "rke2"
+        way = _FOR_RANCHER.format(name=name, folder=member.data.removesuffix("/etcd"))
+    elif isinstance(runner, Stoppable):
+        return runner
+    else:
+        way = _FOR_CONTAINERS.format(data=member.data)
+    raise unchanged(Refused(f"{node}: etcd runs in {runner}, which has to be restored by hand", way))
+
+
+def obstacles(member: Located, host: HostState, facts: Mapping[str, str]) -> Iterator[str]:
+    """Say what would keep a member from stopping, or from starting with the restored data."""
+    etcd, data = member.etcd, shlex.quote(member.data)
+    if etcd.flags.get("force-new-cluster", "false").lower() not in ("false", "f", "0"):
+        yield f"force-new-cluster would split the new cluster: remove it from {etcd.runner}, and restart etcd"
+    if etcd.undeclared:
+        yield (
+            f"the running etcd and {etcd.runner} differ in {', '.join(etcd.undeclared)}, so its next start is unknown: have "
+            "the unit start etcd itself, with the settings that it runs with"
+        )
+    if "wal-dir" in etcd.flags:
+        yield "it has a wal-dir, which cannot be swapped safely. Keep that setting, and restore by hand: see `help attached`"
+    if member.data.startswith("/proc/"):
+        yield "its data is in no volume, and would be lost with its pod: run `backup`, then give it a hostPath volume"
+    if host.data is Data.UNKNOWN:
+        yield f"{data} cannot be read: see `sudo ls -lR {data}`"
+    for mount in host.unmounted:
+        yield f"{mount.path} is not mounted, and may have the data: run `sudo systemctl start {shlex.quote(mount.unit)}`"
+    if facts.get("owner") and facts.get("user") not in ("0", facts["owner"]):
+        yield f"etcd's user does not own {data}: run `sudo chown {shlex.quote(etcd.user)} {data}`"
+    if isinstance(etcd.runner, StaticPod) or facts.get("api_server"):
+        if not facts.get("kubelet"):
+            yield "kubelet does not run, so no pod would stop: run `sudo systemctl start kubelet`"
+        for stray in facts.get("strays", "").splitlines():
+            file = shlex.quote(untrusted.clean(stray))
+            yield f"{file} is a stray manifest, which can bring a stopped pod back: run `sudo mv -b {file} /root/`"
+
+
+def _facts(host: Host, member: Located) -> dict[str, str]:
+    unit = member.etcd.runner.name if isinstance(member.etcd.runner, Unit) else ""
+    manifests = (path for pod in (KUBEADM_ETCD, API_SERVER) for path in (pod.manifest, pod.stopped_manifest))
+    values = (member.data, member.etcd.user, unit, str(member.endpoint.port), *manifests)
+    output = host.run(Command(scripts.load("attach/before_restore"), values, "observe", writes=False)).text
+    return {key: value.strip() for key, value in said_values(output.splitlines()).items()}

@@ -1,0 +1,87 @@
+"""Recover in place from one member's data. `recovery/recover.py` lists the dangers, and there are two more:
+
+- A member may have started again empty, and serve alone. Then the operator must choose with `--node`.
+- The data is copied while its member may run. Its log is read again once all have stopped, and must not have grown.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from ....backups.spool import refuse_full
+from ....errors import Failed, Refused, unchanged
+from ....observed.diagnosis.data_loss import with_data
+from ....observed.diagnosis.split import describe_split
+from ....observed.state import ClusterState, quorum
+from ....plan.step import Plan
+from ....values.codes import Coded
+from ...backups.surviving_logs import Survivor, read_logs, snapshot_step
+from ...clients import old_keys
+from ...clients.pause_patroni import Pause
+from ...consent import Consent
+from ...recovery.recover import SNAPSHOT, best_log, hint_next_best, log_notes, loss_note
+from ...rollout.checks.quota import refuse_beyond_quota
+from ...session import Session
+from .hosts import RestoreHosts, look
+from .rebuild import NewData, finish, rebuild
+
+
+def recover(session: Session, consent: Consent, folder: Path, node: str = "") -> Plan:
+    """Rebuild the cluster from the data of `node`, or of the member with the newest log."""
+    hosts = look(session)
+    if finished := finish(hosts, consent, "recover", node):
+        return finished
+    cluster, now = hosts.cluster, hosts.now
+    if reason := _no_quorum(now):
+        raise unchanged(Refused(reason, "see `status`; to go back to a backup, use `restore --from latest`"))
+    logs = read_logs(session, now)
+    if not node:
+        _refuse_to_choose(now, logs)
+    best = best_log(session, now, logs, node)
+    refuse_beyond_quota(cluster, best.node, best.size)
+    refuse_full(folder, best.size)
+
+    pause = Pause(old_keys.on_host(session, best.node, now.installed[best.node].data), {}, folder)
+    copy = snapshot_step(cluster, now, best, folder / SNAPSHOT)
+    same_logs = partial(_refuse_grown, hosts, {node: best} if node else logs)
+    data = NewData("recover", best.node, copy.into, pause, copy=copy, gate=_no_quorum, once_stopped=same_logs)
+    keys = f"the database file of {best.node} has {pause.old.count} keys; all current data is moved aside"
+    heading = Plan(f"recover {cluster.name} from {best.node}", notes=(*log_notes(now, logs, best.node), keys))
+    with hint_next_best(cluster, logs, best):
+        return rebuild(
+            hosts,
+            consent,
+            data,
+            heading.with_dangers([Coded("rebuilds", loss_note(cluster, now, logs, best))]),
+        )
+
+
+def _no_quorum(now: ClusterState) -> str | None:
+    return "the cluster has a quorum, so there is nothing to recover" if now.has_quorum else None
+
+
+def _refuse_to_choose(now: ClusterState, logs: Mapping[str, Survivor]) -> None:
+    having, size = with_data(now), now.size(len(now.hosts))
+    if describe_split(now):
+        why = "the cluster is split, and only you know whose data is right"
+    elif uncertain := [name for name in now.uncertain if name in having]:
+        why = f"etcd runs on {', '.join(uncertain)}, but does not report whether it has a quorum"
+    elif len(having) >= quorum(size):
+        why = f"{len(having)} of {size} members still have data, which is enough for a quorum"
+    else:
+        return
+    hint = "see `status`. `recover --node NODE` rebuilds the cluster from the data of that node"
+    raise unchanged(Refused(why, hint, {name: str(log) for name, log in logs.items()}))
+
+
+def _refuse_grown(hosts: RestoreHosts, before: Mapping[str, Survivor]) -> None:
+    after = read_logs(
+        hosts.session, replace(hosts.now, hosts={name: hosts.now.hosts[name] for name in before})
+    )
+    if grown := [name for name, log in before.items() if name not in after or after[name].rank != log.rank]:
+        raise Failed(
+            f"the log of {', '.join(grown)} has changed since it was copied. All members are stopped, with their data"
+        )

@@ -1,0 +1,57 @@
+"""Steps for the API server of Kubernetes on a member's host. During a restore it would serve from its caches."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Literal
+
+from ... import scripts
+from ...errors import TimedOut
+from ...observed.runners import API_SERVER
+from ...remote.host import Command, Host
+from ..step import Progress
+
+SECONDS = 120
+"""kubelet may need 20 to notice, and gives a pod 30 to end."""
+_SEE_KUBELET = "`sudo journalctl -u kubelet -n 50` on that host shows why"
+
+
+@dataclass(frozen=True)
+class StopApiServer:
+    """Stop its static pod, and wait until the process has ended."""
+
+    host: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"stop the API server, by moving its manifest to {API_SERVER.stopped_manifest}"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        host.run(API_SERVER.stop_command())
+        if not _becomes(host, "ended"):
+            raise TimedOut(f"{self.host}: kube-apiserver still runs after {SECONDS} s", _SEE_KUBELET)
+
+
+@dataclass(frozen=True)
+class StartApiServer:
+    """Put its manifest back. If it does not start, that is only reported: it may have been failing before."""
+
+    host: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return "start the API server"
+
+    def run(self, host: Host, progress: Progress) -> str | None:
+        host.run(API_SERVER.start_command())
+        if _becomes(host, "running"):
+            return None
+        return f"kube-apiserver has not started within {SECONDS} s: {_SEE_KUBELET}"
+
+
+def _becomes(host: Host, state: Literal["running", "ended"]) -> bool:
+    values = ("kube-apiserver", state, str(SECONDS))
+    wait = Command(
+        scripts.load("attach/await_process"), values, "wait for kubelet", writes=False, timeout=3 * SECONDS
+    )
+    return host.run(wait, check=False).exit == 0

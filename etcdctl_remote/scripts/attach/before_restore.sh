@@ -1,0 +1,36 @@
+#!/bin/sh
+# Print what a restore has to know about a member's surroundings, as lines of `key=base64`.
+# Arguments: $1 the data directory, $2 etcd's user, $3 its unit or nothing, $4 its client port; $5 and $6 etcd's manifest
+# and where that is while stopped; $7 and $8 the same for the API server.
+# Writes: nothing.
+
+. lib/say.sh
+
+# kubelet reads every file whose name has no leading dot.
+list_strays() {
+  for file in "${etcd%/*}"/*; do
+    [ -f "$file" ] || continue
+    case $file in
+      "$etcd") ls -d -- "$etcd_stopped" ;;
+      "$api_server") ls -d -- "$api_server_stopped" ;;
+      *.yaml | *.yml | *.json) grep -lE 'name"?: *"?(etcd|kube-apiserver)("|$)' -- "$file" ;;
+      *) printf '%s\n' "$file" ;;
+    esac
+  done
+}
+
+exec 2>/dev/null
+data=$1
+user=$2
+service=$3
+port=$4
+etcd=$5
+etcd_stopped=$6
+api_server=$7
+api_server_stopped=$8
+stat -L -c %u -- "$data" | say owner
+{ id -u -- "$user" || echo "$user"; } | say user
+[ -z "$service" ] || systemctl show -p BoundBy --value -- "$service" | say bound
+grep -lE -e "--etcd-servers=.*:$port([^0-9]|\$)" -- "$api_server" "$api_server_stopped" | say api_server
+grep -lx kubelet /proc/[0-9]*/comm | say kubelet
+list_strays | say strays

@@ -1,0 +1,121 @@
+"""Restores in place under real kubelets, as the API server's clients see them."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.cluster import applications, attached, drive, kubelet
+from tests.cluster.attached import run
+from tests.cluster.follow_advice import next_command
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
+BEFORE_THE_RECORD = ("install etcd *", "restore the snapshot *")
+STEPS = (
+    *BEFORE_THE_RECORD,
+    "write *.unfinished",
+    "stop the API server*",
+    "stop etcd",
+    "move * aside*",
+    "start etcd",
+    "start the API server",
+    "write *.last",
+)
+
+
+def create(lab, name):
+    assert "resourceVersion" in execute(
+        lab.nodes[0], f'{MAPS} --json "$1"', json.dumps({"metadata": {"name": name}})
+    )
+
+
+def config_maps(lab):
+    """Return their names and the revision, once the API server takes writes."""
+    kubelet.await_write(lab.nodes[0])
+    listed = json.loads(execute(lab.nodes[0], MAPS))
+    return {each["metadata"]["name"] for each in listed["items"]}, int(listed["metadata"]["resourceVersion"])
+
+
+def lose_disks(*nodes):
+    each(
+        nodes, lambda node: execute(node, "pkill -STOP -x etcd; rm -r /var/lib/etcd/member; pkill -9 -x etcd")
+    )
+
+
+@pytest.fixture(scope="module")
+def restore(k8s):
+    """The command that brings back the ConfigMap `precious`."""
+    create(k8s, "precious")
+    run(k8s, "backup")
+    return f"restore --from latest --confirm {k8s.name}"
+
+
+@pytest.fixture
+def deleted(k8s, restore):
+    """Delete it, and return the revision. Afterwards the hosts' files must be as they were."""
+    before = attached.owners_files(k8s)
+    execute(k8s.nodes[0], f"{MAPS}/precious -X DELETE; :")
+    names, revision = config_maps(k8s)
+    assert "precious" not in names
+    yield revision
+    assert attached.owners_files(k8s) == before
+    attached.await_healthy(k8s)
+
+
+def test_a_restore_and_its_undo_raise_the_revision(k8s, restore, deleted):
+    create(k8s, "later")
+    run(k8s, restore)
+    names, restored = config_maps(k8s)
+    assert names & {"precious", "later"} == {"precious"}
+    assert execute(k8s.nodes[1], "grep -rl 'ready to serve' /var/lib/etcdctl-remote/pod-logs")
+    run(k8s, f"restore --undo --confirm {k8s.name}")
+    names, undone = config_maps(k8s)
+    assert names & {"precious", "later"} == {"later"}
+    assert deleted < restored < undone
+
+
+def test_a_stray_manifest_is_refused(k8s, restore):
+    execute(k8s.nodes[1], "cd /etc/kubernetes/manifests; cp etcd.yaml etcd.yaml.bak")
+    command = next_command([run(k8s, restore, 4).err], k8s)
+    execute(k8s.nodes[1], command.text)
+    assert execute(k8s.nodes[1], "ls /etc/kubernetes/manifests").split() == ["etcd.yaml"]
+    attached.await_healthy(k8s)
+
+
+def test_with_two_disks_lost_every_write_is_kept(k8s):
+    create(k8s, "acknowledged")
+    before, _ = config_maps(k8s)
+    lose_disks(*k8s.nodes[1:])
+    run(k8s, f"recover --confirm {k8s.name}")
+    assert config_maps(k8s)[0] > before
+
+
+def test_the_first_member_starts_empty_and_alone(k8s):
+    before, _ = config_maps(k8s)
+    lose_disks(*k8s.nodes[:2])
+    until(lambda: "is split" in drive.run(k8s, "status").out, "the empty member", pause=1.0)
+    assert "is split" in run(k8s, f"recover --confirm {k8s.name}", 4).err
+    run(k8s, f"recover --node n3 --confirm {k8s.name}")
+    assert config_maps(k8s)[0] > before
+
+
+def test_a_killed_restore_is_undone(k8s, restore, deleted):
+    attached.kill_after(k8s, "move * aside*", restore)
+    run(k8s, f"restore --undo --confirm {k8s.name}")
+    names, revision = config_maps(k8s)
+    assert ("precious" in names, revision > deleted) == (False, True)
+
+
+@pytest.mark.parametrize("step", STEPS)
+def test_a_killed_restore_is_finished(k8s, restore, deleted, step):
+    attached.kill_after(k8s, step, restore)
+    assert attached.says_unfinished(k8s) == (step not in BEFORE_THE_RECORD)
+    run(k8s, restore)
+    names, revision = config_maps(k8s)
+    assert ("precious" in names, revision > deleted) == (True, True)

@@ -1,0 +1,102 @@
+"""Restores in place under other tools' units."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached, drive, installers
+from tests.cluster.attached import run
+from tests.cluster.installers import INSTALLERS, installed
+
+pytestmark = pytest.mark.cluster
+
+UNSWAP = """cd "$1"; mkdir restored; mv member restored/; mv moved-aside.*/member .; rm -r moved-aside.*
+chown --reference=. restored"""
+
+
+@contextmanager
+def changed_after_backup(lab, name, folder):
+    """Yield the owner's etcdctl. `precious` was `kept` in the backup, and is `later` now."""
+    installer = replace(INSTALLERS[name], nodes=3)
+
+    def etcdctl(*words):
+        return installers.etcdctl(lab.nodes[0], installer, *words).split()[-1]
+
+    with installed(lab, installer, folder):
+        adopting.attach(lab)
+        run(lab, "backup")
+        etcdctl("put", "precious", "later")
+        before = attached.owners_files(lab)
+        yield etcdctl
+        assert attached.owners_files(lab) == before
+        attached.await_healthy(lab)
+
+
+@pytest.mark.parametrize("name", ["debian", "how-to", "percona"])
+def test_restore_undo_and_recover(lab3, tmp_path, name):
+    confirm, installer = f"--confirm {lab3.name}", INSTALLERS[name]
+    with changed_after_backup(lab3, name, tmp_path) as etcdctl:
+        a_colleagues_copy = lab3.inventory.read_text()
+        execute(
+            lab3.nodes[0],
+            'systemd-run --unit client -p "Requires=$1" -p "After=$1" sleep 300',
+            installer.unit,
+        )
+        run(lab3, f"restore --from latest {confirm}")
+        assert (
+            execute(lab3.nodes[0], "systemctl is-active client; systemctl stop client; :").strip() == "active"
+        )
+        assert etcdctl("get", "precious") == "kept"
+        assert lab3.inventory.read_text() != a_colleagues_copy
+        lab3.inventory.write_text(a_colleagues_copy)
+        run(lab3, f"restore --undo {confirm}")
+        assert etcdctl("get", "precious") == "later"
+        assert "undone already" in run(lab3, f"restore --undo {confirm}", 4).err
+        assert "has a quorum" in run(lab3, f"recover {confirm}", 4).err
+        etcdctl("put", "precious", "last")
+        for node in lab3.nodes[1:]:
+            execute(node, 'systemctl stop "$1"; rm -r "$2"', installer.unit, installer.data)
+        run(lab3, f"recover {confirm}")
+        assert etcdctl("get", "precious") == "last"
+
+
+@pytest.mark.parametrize(("then", "value"), [("--from latest", "kept"), ("--undo", "later")])
+def test_a_restore_that_has_reached_two_hosts(lab3, tmp_path, then, value):
+    confirm = f"--confirm {lab3.name}"
+    with changed_after_backup(lab3, "percona", tmp_path) as etcdctl:
+        attached.kill_after(lab3, "move * aside*", f"restore --from latest {confirm}")
+        execute(lab3.nodes[1], UNSWAP, INSTALLERS["percona"].data)
+        assert attached.says_unfinished(lab3)
+        for task in ("defrag", "recover"):
+            assert "has not finished" in run(lab3, f"{task} {confirm}", 4).err
+        run(lab3, f"restore {then} {confirm}")
+        assert etcdctl("get", "precious") == value
+
+
+def test_writes_after_a_killed_restore_are_kept_and_a_killed_undo_is_finished(lab3, tmp_path):
+    restore, undo = (f"restore {what} --confirm {lab3.name}" for what in ("--from latest", "--undo"))
+    with changed_after_backup(lab3, "kubespray", tmp_path) as etcdctl:
+        attached.kill_after(lab3, "start etcd", restore)
+        etcdctl("put", "precious", "meanwhile", "--command-timeout=60s")
+        run(lab3, restore)
+        assert etcdctl("get", "precious") == "meanwhile"
+        for step in ("stop etcd", "move * aside*"):
+            attached.kill_after(lab3, step, undo)
+        run(lab3, undo)
+        assert etcdctl("get", "precious") == "later"
+
+
+def test_a_member_outside_the_inventory_must_be_off_and_adoption_can_follow(lab3, tmp_path):
+    restore = f"restore --from latest --confirm {lab3.name}"
+    with installed(lab3, INSTALLERS["kubespray"], tmp_path):
+        adopting.attach(lab3)
+        run(lab3, "backup")
+        adopting.edit(lab3, nodes={node.name: node.address for node in lab3.nodes[:2]})
+        assert "second cluster" in run(lab3, restore, 4).err
+        execute(lab3.nodes[2], "systemctl stop etcd")
+        assert "off for good" in run(lab3, restore).err
+        assert "Next: `adopt" in drive.must(lab3, "adopt").out
