@@ -7,6 +7,7 @@ from collections.abc import Collection
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
+from ...observed.diagnosis.attached import OWNER
 from ...observed.member_state import Member
 from ...observed.state import ClusterState
 
@@ -22,7 +23,9 @@ def refuse_list_mismatch(cluster: ClusterSpec, now: ClusterState) -> None:
     if len(counts) < 2:
         return
     ((common, count),) = counts.most_common(1)
-    if 2 * count > len(lists):
+    if not cluster.managed:
+        fix = f"replace the members whose list is wrong, with {OWNER}"
+    elif 2 * count > len(lists):
         odd = (name for name in lists if lists[name] != common)
         commands = ", then ".join(f"`replace-node --name {name} --confirm {cluster.name}`" for name in odd)
         fix = f"run {commands} to copy the data from the other members"

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from ...observed import wal_size
-from ...observed.diagnosis.attached import advise_settings
+from ...observed.diagnosis.attached import OWNER, advise_settings
 from ...observed.log_events import SLOW, EventKind, LogEvent
 from ...preflight import latency
 from ...values import untrusted
@@ -41,6 +41,8 @@ def cpu_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
         return
     limit = f"its limit is {host['cpu.cfs_quota_us'] / host['cpu.cfs_period_us']:.0%} of a core"
     help = "raise or remove `CPUQuota`; `systemctl cat etcd` on that host shows where it is set, or its slice"
+    if not evidence.cluster.managed:
+        help = f"raise or remove its CPU limit, with {OWNER}"
     if host.rise("nr_throttled") >= 5 and host.ratio("nr_throttled", "nr_periods") >= 0.25:
         periods = f"{host.rise('nr_throttled'):.0f} of {host.rise('nr_periods'):.0f} periods"
         yield Sign(f"etcd was throttled in {periods}; {limit}", help)
@@ -56,6 +58,8 @@ def memory_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     limit = min((each for each in limits if 0 < each < 1 << 50), default=0)
     used, free = host["memory.current"] or host["memory.usage_in_bytes"], 1024 * host["MemAvailable:"]
     help = "raise `MemoryMax` and `MemoryHigh` (see `systemctl cat etcd` there), add memory, or see `usage`"
+    if not evidence.cluster.managed:
+        help = f"raise its memory limit with {OWNER}, add memory, or see `usage`"
     if host.rate("faults") >= 10 or host.rate("pressure:memory.pressure") >= 100_000:
         waits = f"it read {host.rate('faults'):.0f} pages a second back from disk"
         if limit and used >= 0.8 * limit:
@@ -100,7 +104,9 @@ def slow_disk(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     metrics, host = member.metrics, member.host
     name, rate = host.fastest("wrote")
     beside = _pressure(member, "io") + (f"; {name} writes {size(rate)} a second" if rate >= 10 << 20 else "")
-    help = "give etcd a local SSD of its own; `check` measures a disk"
+    help = "give etcd a local SSD of its own"
+    if evidence.cluster.managed:
+        help += "; `check` measures a disk"
     if metrics.ratio("sync_seconds", "syncs") >= 0.05:
         times = {each.node: each.metrics.ratio("sync_seconds", "syncs") * 1000 for each in evidence.members}
         others = ", ".join(
@@ -194,7 +200,9 @@ def short_timeouts(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]
 
 
 def bad_link(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    help = "look at this host's interface (`ip -s link`), its traffic limits and its switch port; `check` tests the ports"
+    help = "look at this host's interface (`ip -s link`), its traffic limits and its switch port"
+    if evidence.cluster.managed:
+        help += "; `check` tests the ports"
     for bad, describe in _LINK_FAULTS:
         if found := blamed(member, evidence, bad):
             yield Sign("; ".join(map(describe, found)), help)
