@@ -13,7 +13,7 @@ from ..step import Progress
 
 SECONDS = 120
 """kubelet may need 20 to notice, and gives a pod 30 to end."""
-_SEE_KUBELET = "`sudo journalctl -u kubelet -n 50` on that host shows why"
+SEE_KUBELET = "`sudo journalctl -u kubelet -n 50` on that host shows why"
 
 
 @dataclass(frozen=True)
@@ -28,13 +28,13 @@ class StopApiServer:
 
     def run(self, host: Host, progress: Progress) -> None:
         host.run(API_SERVER.stop_command())
-        if not _becomes(host, "ended"):
-            raise TimedOut(f"{self.host}: kube-apiserver still runs after {SECONDS} s", _SEE_KUBELET)
+        if not api_server_becomes(host, "ended"):
+            raise TimedOut(f"{self.host}: kube-apiserver still runs after {SECONDS} s", SEE_KUBELET)
 
 
 @dataclass(frozen=True)
 class StartApiServer:
-    """Put its manifest back. If it does not start, that is only reported: it may have been failing before."""
+    """Put its manifest back."""
 
     host: str
     diff: str = ""
@@ -42,14 +42,12 @@ class StartApiServer:
     def __str__(self) -> str:
         return "start the API server"
 
-    def run(self, host: Host, progress: Progress) -> str | None:
+    def run(self, host: Host, progress: Progress) -> None:
         host.run(API_SERVER.start_command())
-        if _becomes(host, "running"):
-            return None
-        return f"kube-apiserver has not started within {SECONDS} s: {_SEE_KUBELET}"
 
 
-def _becomes(host: Host, state: Literal["running", "ended"]) -> bool:
+def api_server_becomes(host: Host, state: Literal["running", "ended"]) -> bool:
+    """Wait for its process; False if the time is up."""
     values = ("kube-apiserver", state, str(SECONDS))
     wait = Command(
         scripts.load("attach/await_process"), values, "wait for kubelet", writes=False, timeout=3 * SECONDS

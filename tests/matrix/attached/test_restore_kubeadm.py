@@ -16,10 +16,10 @@ from tests.waiting import until
 pytestmark = pytest.mark.cluster
 
 MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
-BEFORE_THE_RECORD = ("install etcd *", "restore the snapshot *")
 STEPS = (
-    *BEFORE_THE_RECORD,
     "write *.unfinished",
+    "install etcd *",
+    "restore the snapshot *",
     "stop the API server*",
     "stop etcd",
     "move * aside*",
@@ -115,7 +115,7 @@ def test_a_killed_restore_is_undone(k8s, restore, deleted):
 @pytest.mark.parametrize("step", STEPS)
 def test_a_killed_restore_is_finished(k8s, restore, deleted, step):
     attached.kill_after(k8s, step, restore)
-    assert attached.says_unfinished(k8s) == (step not in BEFORE_THE_RECORD)
+    assert attached.says_unfinished(k8s)
     run(k8s, restore)
     names, revision = config_maps(k8s)
     assert ("precious" in names, revision > deleted) == (True, True)

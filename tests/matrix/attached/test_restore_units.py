@@ -100,3 +100,21 @@ def test_a_member_outside_the_inventory_must_be_off_and_adoption_can_follow(lab3
         execute(lab3.nodes[2], "systemctl stop etcd")
         assert "off for good" in run(lab3, restore).err
         assert "Next: `adopt" in drive.must(lab3, "adopt").out
+
+
+def test_an_undo_skips_data_that_was_never_in_use_and_reaches_no_earlier_restore(lab3, tmp_path):
+    restore, undo = (f"restore {what} --confirm {lab3.name}" for what in ("--from latest", "--undo"))
+    with changed_after_backup(lab3, "percona", tmp_path) as etcdctl:
+        (older,) = lab3.inventory.parent.rglob("*Z.db")
+        run(lab3, "backup")
+        etcdctl("put", "precious", "newest")
+        attached.kill_after(lab3, "move * aside*", restore)
+        run(lab3, f"restore --from {older.name} --confirm {lab3.name}")
+        assert etcdctl("get", "precious") == "kept"
+        run(lab3, undo)
+        assert etcdctl("get", "precious") == "newest"
+        run(lab3, restore)
+        attached.kill_after(lab3, "install etcd *", restore)
+        run(lab3, undo)
+        assert "undone already" in run(lab3, undo, 4).err
+        assert etcdctl("get", "precious") == "later"

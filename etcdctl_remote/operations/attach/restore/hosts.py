@@ -5,10 +5,11 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
+from datetime import UTC, datetime
 
 from .... import scripts
 from ....desired.inventory.model import ClusterSpec
-from ....errors import Refused, gather, unchanged
+from ....errors import NotOurs, Problem, Refused, gather, unchanged
 from ....observed.runners import API_SERVER, KUBEADM_ETCD, StaticPod, Stoppable, Unit
 from ....observed.state import ClusterState, Data, HostState
 from ....remote.host import Command, Host
@@ -81,13 +82,10 @@ def look(session: Session) -> RestoreHosts:
     assert isinstance(observer, AttachedObserver)  # noqa: S101 (for the type checker)
     members = observer.connections.members
     runners = {name: stoppable(name, member) for name, member in members.items()}
-    if session.unreachable:
-        problem = gather(session.unreachable, "look for etcd")
-        lost = "if a host is lost for good, delete it from `nodes`: the new cluster is built without it"
-        problem.hint = "; ".join(filter(None, (problem.hint, lost)))
-        raise problem
+    _refuse_left_out(session.unreachable)
     now = observer.examined(settled(session))
     refuse_unreachable(now)
+    _refuse_bad_certificates(observer)
     facts = session.fleet.each(lambda host: _facts(host, members[host.name]), doing="observe")
     found = {name: "; ".join(obstacles(members[name], now.hosts[name], facts[name])) for name in members}
     if found := {name: said for name, said in found.items() if said}:
@@ -102,6 +100,38 @@ def look(session: Session) -> RestoreHosts:
     }
     cluster = replace(session.cluster, version=find_version(session, members, now) or session.cluster.version)
     return RestoreHosts(replace(session, cluster=cluster), now, nodes, read_restores(session, strict=True))
+
+
+def _refuse_left_out(problems: Mapping[str, Problem]) -> None:
+    if not problems:
+        return
+    problem = gather(problems, "look for etcd")
+    fix = "if a host is lost for good, delete it from `nodes`: the new cluster is built without it"
+    if any(isinstance(each, NotOurs) for each in problems.values()):
+        fix = (
+            f"if that host's data is wrong, stop its etcd (for kubeadm, move its manifest to "
+            f"{KUBEADM_ETCD.stopped_manifest}), move member/ out of its data directory, and run the task again"
+        )
+    problem.hint = "; ".join(filter(None, (problem.hint, fix)))
+    raise problem
+
+
+def _refuse_bad_certificates(observer: AttachedObserver) -> None:
+    """A cluster lives on its open connections, and would not form again after a stop."""
+    found = {
+        name: member.access.lacking
+        for name, member in observer.connections.members.items()
+        if member.access.lacking
+    }
+    for name, seen in observer.certificates().items():
+        if bad := [
+            each.path for each in seen.owners if not each.leaf or each.leaf.not_after < datetime.now(UTC)
+        ]:
+            found[name] = f"expired or unreadable: {', '.join(bad)}"
+    if found:
+        raise unchanged(
+            Refused("the members would not connect again after a stop", "`certs` says what to do", found)
+        )
 
 
 def stoppable(node: str, member: Located) -> Stoppable:

@@ -63,20 +63,27 @@ def new_members(hosts: RestoreHosts) -> NewMembers:
 def member_notes(hosts: RestoreHosts, new: NewMembers) -> Iterator[str]:
     """Name the new members, and the former ones that must stay off."""
     yield Fact(f"the new cluster has the members {' '.join(new.listed)}")
-    configured = (host.member.etcd.flags.get("initial-cluster", "") for host in hosts.nodes.values())
-    former = {url for member in hosts.now.last_members for url in member.peer_urls} or {
-        untrusted.url(pair.partition("=")[2]) for pairs in configured for pair in pairs.split(",")
-    }
-    if left := sorted(former - {"", *new.urls}):
+    if left := _former_urls(hosts, new):
         yield f"keep the former members at {', '.join(left)} off for good, or you will have two live clusters"
 
 
+def _former_urls(hosts: RestoreHosts, new: NewMembers) -> list[str]:
+    """List the peer URLs of the members that are left out: from the member list, or else from the settings."""
+    configured = (host.member.etcd.flags.get("initial-cluster", "") for host in hosts.nodes.values())
+    known = [(member.name, url) for member in hosts.now.last_members for url in member.peer_urls]
+    known = known or [pair.partition("=")[::2] for pairs in configured for pair in pairs.split(",")]
+    return sorted(
+        {untrusted.url(url) for name, url in known if name not in new.names.values()} - {"", *new.urls}
+    )
+
+
 def _refuse_running(hosts: RestoreHosts, new: NewMembers) -> None:
-    here = {host.holds for host in hosts.now.hosts.values()}
     asking = hosts.session.fleet.hosts[min(hosts.nodes)]
-    others = (url for member in hosts.now.last_members if member.id not in here for url in member.peer_urls)
-    if running := [
-        url for url in others if url not in new.urls and responds(asking, url, None, LINK_SECONDS)
-    ]:
+    if running := [url for url in _former_urls(hosts, new) if responds(asking, url, None, LINK_SECONDS)]:
         said = f"members that are not in the inventory would keep running as a second cluster: {', '.join(running)}"
-        raise unchanged(Refused(said, "add their hosts under `nodes`, or stop them for good"))
+        raise unchanged(
+            Refused(
+                said,
+                "add their hosts under `nodes`, or stop them for good. If they are no members, correct initial-cluster",
+            )
+        )

@@ -1,48 +1,39 @@
 """Give all members the data of one snapshot: prepare beside the data, stop all, swap, start, verify.
 
 The steps are those of `recovery/rebuild.py`, but nothing is installed for good, and no setting changes.
-
-A run may be killed anywhere. Until the first host swaps, the next run starts afresh. From then on it finishes with the data
-that is prepared, so no write to the new cluster is lost.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
 from ....backups.manifest import Content
-from ....desired.inventory import editing
-from ....errors import Failed, Problem
+from ....errors import Problem
 from ....observed.runners import StaticPod
-from ....observed.state import Data
 from ....plan.step import Gate, Plan, Stage, Step
 from ....plan.steps.edit_snapshot import EditSnapshot
 from ....plan.steps.install import InstallRelease
 from ....plan.steps.restore import PrepareData
 from ....releases.acquire import for_hosts, planned
-from ....values.codes import Coded
 from ...cache import cache_dir
 from ...carry_out import carry_out
 from ...clients.pause_patroni import Pause
-from ...clients.resume_patroni import resume
 from ...consent import Consent
 from ...recovery import revisions
 from ...recovery.rebuild import hint_on_failure, undo_hint
-from ...recovery.verify_members import edited_content, verify_members
+from ...recovery.verify_members import edited_content
 from ...rollout.restore_state import stamp_of
-from ...rollout.stability import look_again
 from ...session import Session
 from . import stages
+from .conclude import conclude
 from .hosts import RestoreHosts
 from .new_members import NewMembers, member_notes, new_members
-from .record import RestoreRun, Task, unfinished_refusal
-
-LAST_MEMBER = 90.0
-"""Seconds that the other members get once a quorum serves."""
+from .record import RestoreRun, Task
+from .resume import had_leader
 
 
 @dataclass(frozen=True)
@@ -59,8 +50,8 @@ class NewData:
     """Makes the snapshot from a member's data."""
     gate: Gate | None = None
     """Must hold before anything stops."""
-    once_stopped: Callable[[], None] = lambda: None
-    """Raises if the snapshot has become outdated."""
+    copy_once_stopped: Callable[[], Step] | None = None
+    """If that data may still change: plans `copy` again. The members then stop before anything is prepared."""
 
     @property
     def edited(self) -> Path:
@@ -69,79 +60,55 @@ class NewData:
 
 def rebuild(hosts: RestoreHosts, consent: Consent, data: NewData, heading: Plan) -> Plan:
     """`heading` has the task's title, notes and dangers."""
-    cluster, at, members = hosts.cluster, datetime.now(UTC), new_members(hosts)
-    ids = (*(hosts.restores.ids or [cluster.cluster_id or 0]), members.cluster_id)
-    run = RestoreRun(data.task, data.source, stamp_of(at), tuple(hosts.nodes), ids, data.undoes)
-    command = revisions.restore_command_with_bump(
-        cluster, hosts.now, data.content.revision if data.content else None, at
+    at, members = datetime.now(UTC), new_members(hosts)
+    run = _new_run(hosts, data, members, at)
+    hosts = replace(
+        hosts, session=replace(hosts.session, cluster=replace(hosts.cluster, restored_ids=frozenset(run.ids)))
     )
-    prepare = (_install(hosts, dry_run=consent.dry_run), *_prepare(hosts, data, members, command))
-    begin = replace(
-        stages.write_record(hosts, run, "unfinished", "Record where the current data will be kept"),
-        gate=data.gate,
-    )
-    stop, switch = tuple(stages.stop(hosts)), tuple(stages.switch(hosts, run, hosts.nodes))
-    notes = (*member_notes(hosts, members), *_notes(hosts, data), *revisions.implausible_notes(hosts.now, at))
-    todo = replace(heading, stages=(*prepare, begin, *stop, *switch)).with_notes(notes)
+    revision = data.content.revision if data.content else None
+    command = revisions.restore_command_with_bump(hosts.cluster, hosts.now, revision, at)
+
+    begin = (stages.open_record(hosts, run), _install(hosts, dry_run=consent.dry_run))
+    prepare, stop = tuple(_prepare(hosts, data, members, command)), tuple(stages.stop(hosts, data.gate))
+    early, late = ((), prepare) if data.copy_once_stopped else (prepare, ())
+    switch = tuple(stages.switch(hosts, run, hosts.nodes))
+    todo = replace(heading, stages=(*begin, *early, *stop, *late, *switch, *stages.close_record(hosts, run)))
+    todo = todo.with_notes((*member_notes(hosts, members), *_notes(hosts, data, at)))
 
     def execute(session: Session) -> None:
-        try:
-            session.execute(replace(todo, stages=(*prepare, begin)))
-        except Problem:
-            with suppress(Problem):  # running members need the disk space
-                session.execute(replace(todo, stages=(stages.clean_up(hosts),)))
-            raise
-        with hint_on_failure(*(() if run.undoes else (undo_hint(cluster),))):
+        nonlocal todo, late
+        with _cleanup_on_failure(session, hosts):
+            session.execute(replace(todo, stages=(*begin, *early)))
+        with hint_on_failure(*(() if run.undoes else (undo_hint(hosts.cluster),))):
             session.execute(replace(todo, stages=stop))
-            data.once_stopped()
-            session.execute(replace(todo, stages=switch))
-        _verify(session, run, edited_content(data.content, data.snapshot, data.edited), command)
+            if data.copy_once_stopped:
+                late = tuple(_prepare(hosts, replace(data, copy=data.copy_once_stopped()), members, command))
+            session.execute(replace(todo, stages=(*late, *switch)))
+        content = edited_content(data.content, data.snapshot, data.edited)
+        todo = conclude(replace(hosts, session=session), run, todo, content, command)
 
-    session = replace(hosts.session, cluster=replace(cluster, restored_ids=frozenset(ids)))
-    return _carry_out(replace(hosts, session=session), consent, todo, execute)
-
-
-def finish(hosts: RestoreHosts, consent: Consent, task: Task, source: str = "") -> Plan | None:
-    """Finish the interrupted run, if it has begun to swap and this task asks for the same. None: start afresh."""
-    run = hosts.restores.unfinished
-    if run is None or set(run.nodes) != set(hosts.nodes) or not begun_on(hosts, run):
-        return None
-    unswapped = sorted(hosts.nodes.keys() - stages.holding(hosts.now, run.cluster_id))
-    if not stages.holding(hosts.data_in("restored"), run.cluster_id).issuperset(unswapped):
-        return None
-    if task != run.task or source not in ("", run.source):
-        if unswapped:
-            raise unfinished_refusal(hosts.cluster, run)
-        return None
-    todo = Plan(
-        f"finish {run}", (*(stages.stop(hosts) if unswapped else ()), *stages.switch(hosts, run, unswapped))
-    )
-    if unswapped:
-        lost = f"the old data on {', '.join(unswapped)} is moved aside, with any writes since that run"
-        todo = todo.with_dangers([Coded("loses-writes", lost)])
-    else:
-        todo = todo.with_notes(
-            ["all hosts have the data of that run already. It is kept, with any writes since"]
-        )
-
-    def execute(session: Session) -> None:
-        with hint_on_failure():
-            session.execute(todo)
-        _verify(session, run, None, ())
-
-    return _carry_out(hosts, consent, todo, execute)
-
-
-def begun_on(hosts: RestoreHosts, run: RestoreRun) -> list[str]:
-    """Name the hosts on which this run has begun to swap."""
-    kept = {name for name, host in hosts.data_in(run.aside).hosts.items() if host.data is not Data.ABSENT}
-    return sorted(kept | stages.holding(hosts.now, run.cluster_id))
-
-
-def _carry_out(hosts: RestoreHosts, consent: Consent, todo: Plan, execute: Callable[[Session], None]) -> Plan:
-    if carry_out(hosts.session, consent, todo, hosts.now, execute, canary=False):
-        return todo.then(resume(hosts.session, todo))
+    carry_out(hosts.session, consent, todo, hosts.now, execute, canary=False)
     return todo
+
+
+def _new_run(hosts: RestoreHosts, data: NewData, members: NewMembers, at: datetime) -> RestoreRun:
+    """The data of an interrupted run that was never in use is not what an undo should bring back."""
+    earlier = hosts.restores.unfinished
+    stamp = earlier.stamp if earlier and not had_leader(hosts, earlier) else stamp_of(at)
+    ids = (*(hosts.restores.ids or [hosts.cluster.cluster_id or 0]), members.cluster_id)
+    return RestoreRun(data.task, data.source, stamp, tuple(hosts.nodes), ids, data.undoes)
+
+
+@contextmanager
+def _cleanup_on_failure(session: Session, hosts: RestoreHosts) -> Iterator[None]:
+    """Running members need the disk space. The record stays if an earlier run may have stopped them."""
+    try:
+        yield
+    except Problem:
+        with suppress(Problem):
+            clean_up = stages.clean_up(hosts, with_record=not hosts.restores.unfinished)
+            session.execute(Plan(f"restore {hosts.cluster.name}", (clean_up,)))
+        raise
 
 
 def _install(hosts: RestoreHosts, *, dry_run: bool) -> Stage:
@@ -186,7 +153,8 @@ def _prepare(
     yield Stage("Prepare the new data on all hosts, next to the current data", tuple(steps))
 
 
-def _notes(hosts: RestoreHosts, data: NewData) -> Iterator[str]:
+def _notes(hosts: RestoreHosts, data: NewData, at: datetime) -> Iterator[str]:
+    yield from revisions.implausible_notes(hosts.now, at)
     yield from revisions.restart_notes(hosts.cluster)
     yield from data.pause.notes()
     if data.pause.old.cluster.auth:
@@ -196,18 +164,3 @@ def _notes(hosts: RestoreHosts, data: NewData) -> Iterator[str]:
     for name, host in hosts.nodes.items():
         if host.bound:
             yield f"{name}: systemd stops {host.bound} with etcd, because of `BindsTo=`. Start that again afterwards"
-
-
-def _verify(session: Session, run: RestoreRun, content: Content | None, command: tuple[str, ...]) -> None:
-    try:
-        editing.set_cluster_id(session.cluster.source, run.cluster_id)
-    except Problem as problem:  # the hosts' record leads from the old id to the new one
-        session.ui.warn(str(problem))
-    revisions.tell_restarts(session)
-    all_serve = stages.serving(run.cluster_id, len(run.nodes))
-    now = look_again(session.observe, all_serve, LAST_MEMBER)
-    if reason := all_serve(now):
-        raise Failed(
-            f"the new data is in use, but not every member is healthy: {reason}", "`status` says what to do"
-        )
-    verify_members(session, now, content, command)

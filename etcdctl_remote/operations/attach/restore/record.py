@@ -1,6 +1,6 @@
 """The record of a restore on each host of an attached cluster.
 
-`unfinished` is written once all hosts have prepared the new data, before anything stops. At the end it becomes `last`.
+`unfinished` is written before anything else. At the end it becomes `last`.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class RestoreRun:
 
     task: Task
     source: Message
-    """The name of the backup, or of the node whose data it takes."""
+    """The name and checksum of the backup, or the node whose data it takes."""
     stamp: Stamp
     """When it began. The data that it replaces is kept under this name."""
     nodes: tuple[NodeName, ...]
@@ -58,7 +58,8 @@ class RestoreRun:
         """Say how it is ended, while it is unfinished."""
         undo = f"`restore --undo --confirm {cluster.name}`"
         if self.undoes:
-            return f"run {undo} to finish it"
+            cancel = f"`sudo rm {path_of(cluster, 'unfinished')}` on every host"
+            return f"run {undo} to finish it. If it has stopped nothing yet, {cancel} cancels it"
         return f"run the same {self.task} command again to finish it, or {undo} to put the old data back"
 
 

@@ -1,22 +1,20 @@
 """Recover in place from one member's data. `recovery/recover.py` lists the dangers, and there are two more:
 
 - A member may have started again empty, and serve alone. Then the operator must choose with `--node`.
-- The data is copied while its member may run. Its log is read again once all have stopped, and must not have grown.
+- The members may still take writes then. So all stop first, and their logs are read again.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 from ....backups.spool import refuse_full
-from ....errors import Failed, Refused, unchanged
+from ....errors import Refused, unchanged
 from ....observed.diagnosis.data_loss import with_data
 from ....observed.diagnosis.split import describe_split
 from ....observed.state import ClusterState, quorum
-from ....plan.step import Plan
+from ....plan.step import Plan, Step
 from ....values.codes import Coded
 from ...backups.surviving_logs import Survivor, read_logs, snapshot_step
 from ...clients import old_keys
@@ -25,8 +23,9 @@ from ...consent import Consent
 from ...recovery.recover import SNAPSHOT, best_log, hint_next_best, log_notes, loss_note
 from ...rollout.checks.quota import refuse_beyond_quota
 from ...session import Session
-from .hosts import RestoreHosts, look
-from .rebuild import NewData, finish, rebuild
+from .hosts import look
+from .rebuild import NewData, rebuild
+from .resume import finish
 
 
 def recover(session: Session, consent: Consent, folder: Path, node: str = "") -> Plan:
@@ -46,8 +45,13 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
 
     pause = Pause(old_keys.on_host(session, best.node, now.installed[best.node].data), {}, folder)
     copy = snapshot_step(cluster, now, best, folder / SNAPSHOT)
-    same_logs = partial(_refuse_grown, hosts, {node: best} if node else logs)
-    data = NewData("recover", best.node, copy.into, pause, copy=copy, gate=_no_quorum, once_stopped=same_logs)
+
+    def copy_again() -> Step:
+        return snapshot_step(cluster, now, best_log(session, now, read_logs(session, now), node), copy.into)
+
+    data = NewData(
+        "recover", best.node, copy.into, pause, copy=copy, gate=_no_quorum, copy_once_stopped=copy_again
+    )
     keys = f"the database file of {best.node} has {pause.old.count} keys; all current data is moved aside"
     heading = Plan(f"recover {cluster.name} from {best.node}", notes=(*log_notes(now, logs, best.node), keys))
     with hint_next_best(cluster, logs, best):
@@ -75,13 +79,3 @@ def _refuse_to_choose(now: ClusterState, logs: Mapping[str, Survivor]) -> None:
         return
     hint = "see `status`. `recover --node NODE` rebuilds the cluster from the data of that node"
     raise unchanged(Refused(why, hint, {name: str(log) for name, log in logs.items()}))
-
-
-def _refuse_grown(hosts: RestoreHosts, before: Mapping[str, Survivor]) -> None:
-    after = read_logs(
-        hosts.session, replace(hosts.now, hosts={name: hosts.now.hosts[name] for name in before})
-    )
-    if grown := [name for name, log in before.items() if name not in after or after[name].rank != log.rank]:
-        raise Failed(
-            f"the log of {', '.join(grown)} has changed since it was copied. All members are stopped, with their data"
-        )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from pathlib import Path
 
 from ....observed.diagnosis.data_loss import with_data
@@ -18,15 +19,18 @@ from ...recovery.trial_restore import trial_notes, trial_restore
 from ...rollout.checks.quota import refuse_beyond_quota
 from ...session import Session
 from .hosts import look
-from .rebuild import NewData, finish, rebuild
+from .rebuild import NewData, rebuild
+from .resume import finish
 
 _UNTESTED = "this computer cannot run a test restore. etcd's tool checks the backup on each host, before any member stops"
 
 
 def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: Path) -> Plan:
     """Replace the data of every member with the backup."""
+    with backup.path.open("rb") as file:  # many files are called snapshot.db
+        source = f"{backup.name}, SHA-256 {hashlib.file_digest(file, 'sha256').hexdigest()[:12]}"
     hosts = look(session)
-    if finished := finish(hosts, consent, "restore", backup.name):
+    if finished := finish(hosts, consent, "restore", source):
         return finished
     cluster, now = hosts.cluster, hosts.now
     backup_checks.refuse_newer(cluster, backup)
@@ -45,7 +49,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
     )
     cost = Coded("loses-writes", backup_checks.cost(cluster, backup))
     pause = Pause.of(session, old_keys.in_file(backup.path), folder)
-    data = NewData("restore", backup.name, backup.path, pause, trial.content if trial else backup.content)
+    data = NewData("restore", source, backup.path, pause, trial.content if trial else backup.content)
     return rebuild(
         hosts, consent, data, Plan(f"restore {cluster.name} from {backup.name}", (), notes, dangers=(cost,))
     )

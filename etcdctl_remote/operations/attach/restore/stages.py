@@ -1,8 +1,9 @@
-"""The stages of a restore in place, from the first stop on. Each can be run again. Pure."""
+"""The stages of a restore in place that need no snapshot. Each can be run again. Pure."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 from datetime import UTC, datetime
 
 from ....observed.state import ClusterState, quorum
@@ -19,12 +20,14 @@ from .hosts import RestoreHosts
 from .record import RestoreRun
 
 
-def stop(hosts: RestoreHosts) -> Iterator[Stage]:
-    """Members that are down are stopped too, because their runner would try them again."""
+def stop(hosts: RestoreHosts, gate: Gate | None = None) -> Iterator[Stage]:
+    """Members that are down are stopped too, because their runner would try them again. `gate` guards the first stop."""
     if api_servers := tuple(StopApiServer(name) for name, host in hosts.nodes.items() if host.api_server):
-        yield Stage("Stop the API servers", api_servers)
+        yield Stage("Stop the API servers", api_servers, gate)
     steps = tuple(StopEtcd(name, replaced=True, runner=host.runner) for name, host in hosts.nodes.items())
-    yield Stage("Stop all members", steps, gate=stopping(hosts.now))
+    yield Stage(
+        "Stop all members", steps, gate=replace(stopping(hosts.now), also=None if api_servers else gate)
+    )
     yield _waiting("Wait until no member runs", conditions.none_runs(hosts.nodes))
 
 
@@ -35,8 +38,6 @@ def switch(hosts: RestoreHosts, run: RestoreRun, unswapped: Collection[str]) -> 
     yield start(hosts, hosts.nodes)
     yield _waiting("Wait for a quorum", serving(run.cluster_id, quorum(len(hosts.nodes))))
     yield from start_api_servers(hosts)
-    yield write_record(hosts, run, "last", "Record that the task has finished")
-    yield clean_up(hosts, record.path_of(hosts.cluster, "unfinished"))
 
 
 def put_back(hosts: RestoreHosts, run: RestoreRun, nodes: Collection[str]) -> Stage:
@@ -58,13 +59,21 @@ def start_api_servers(hosts: RestoreHosts) -> Iterator[Stage]:
         yield Stage("Start the API servers", steps)
 
 
-def write_record(hosts: RestoreHosts, run: RestoreRun, kind: record.Kind, title: str) -> Stage:
-    """Write it on all hosts."""
-    return Stage(title, tuple(record.writing(hosts.cluster, name, run, kind) for name in hosts.nodes))
+def open_record(hosts: RestoreHosts, run: RestoreRun) -> Stage:
+    """It comes first: without it, an undo of this run would undo an earlier one."""
+    steps = (record.writing(hosts.cluster, name, run, "unfinished") for name in hosts.nodes)
+    return Stage("Record that the task has started", tuple(steps))
 
 
-def clean_up(hosts: RestoreHosts, *more: str) -> Stage:
-    """Remove our copy of etcd, prepared data that was not used, and then these files."""
+def close_record(hosts: RestoreHosts, run: RestoreRun) -> tuple[Stage, ...]:
+    """Make this run the last one."""
+    steps = (record.writing(hosts.cluster, name, run, "last") for name in hosts.nodes)
+    return Stage("Record that the task has finished", tuple(steps)), clean_up(hosts, with_record=True)
+
+
+def clean_up(hosts: RestoreHosts, *, with_record: bool) -> Stage:
+    """Remove our copy of etcd, prepared data that was not used, and then the record of the unfinished run."""
+    more = [record.path_of(hosts.cluster, "unfinished")] if with_record else []
     steps = (
         Remove(
             name,

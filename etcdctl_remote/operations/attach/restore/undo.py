@@ -23,7 +23,6 @@ from ...backups.surviving_logs import (
     Survivor,
     furthest,
     read_logs,
-    refuse_unread,
     same_cluster,
     snapshot_step,
     without_odd,
@@ -33,19 +32,20 @@ from ...clients import old_keys
 from ...clients.pause_patroni import Pause
 from ...consent import Consent
 from ...recovery.rebuild import hint_on_failure
-from ...rollout.stability import look_again
 from ...session import Session
-from . import record, stages
+from . import stages
+from .conclude import await_all
 from .hosts import RestoreHosts, look
-from .rebuild import LAST_MEMBER, NewData, begun_on, finish, rebuild
+from .rebuild import NewData, rebuild
 from .record import RestoreRun
+from .resume import begun_on, finish, had_leader
 
 
 def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     """Bring back the data that the last run moved aside."""
     hosts = look(session)
     unfinished, last = hosts.restores.unfinished, hosts.restores.last
-    if unfinished and not unfinished.undoes and not _had_leader(hosts, unfinished):
+    if unfinished and not unfinished.undoes and not had_leader(hosts, unfinished):
         return _rename_back(hosts, consent, unfinished)
     if finished := finish(hosts, consent, "restore --undo"):
         return finished
@@ -54,16 +54,9 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
         raise unchanged(Refused("no host has a record of a restore to undo", "see `backup.list`"))
     if run.undoes and not unfinished:
         raise unchanged(
-            Refused("the last restore is undone already", f"if that was a mistake, {_from_file(run.aside)}")
+            Refused("the last restore is undone already", f"for other data, {_from_file(f'{ASIDE}.*')}")
         )
     return _restore_old_data(hosts, consent, run.undoes or run.stamp, folder)
-
-
-def _had_leader(hosts: RestoreHosts, run: RestoreRun) -> bool:
-    swapped = {name: hosts.now.hosts[name] for name in stages.holding(hosts.now, run.cluster_id)}
-    logs = read_logs(hosts.session, replace(hosts.now, hosts=swapped))
-    refuse_unread(replace(hosts.now, hosts=swapped), logs)
-    return any(log.had_leader for log in logs.values())
 
 
 def _restore_old_data(hosts: RestoreHosts, consent: Consent, stamp: str, folder: Path) -> Plan:
@@ -117,24 +110,19 @@ def _rename_back(hosts: RestoreHosts, consent: Consent, run: RestoreRun) -> Plan
         *([stages.put_back(hosts, run, begun)] if begun else ()),
         stages.start(hosts, starting),
         *stages.start_api_servers(hosts),
-        stages.clean_up(hosts, record.path_of(hosts.cluster, "unfinished")),
+        *stages.close_record(hosts, replace(run, undoes=run.stamp)),
     )
     todo = Plan(f"undo {run}", (*stop, *back), ("its data was never in use, so no write is lost",))
 
     def execute(session: Session) -> None:
         with hint_on_failure():
             session.execute(replace(todo, stages=stop))
-            if _had_leader(hosts, run):
+            if had_leader(hosts, run):
                 raise Failed(
                     "the new cluster has come into use meanwhile. All members are stopped, with their data"
                 )
             session.execute(replace(todo, stages=back))
-        all_serve = conditions.all_serve(hosts.nodes)
-        if reason := all_serve(look_again(session.observe, all_serve, LAST_MEMBER)):
-            raise Failed(
-                f"the previous data is back, but not every member is healthy: {reason}",
-                "`status` says what to do",
-            )
+        await_all(hosts, conditions.all_serve(hosts.nodes), "the previous data is back")
 
     carry_out(hosts.session, consent, todo, hosts.now, execute, canary=False)
     return todo
