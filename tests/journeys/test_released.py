@@ -1,6 +1,6 @@
 """An operator deployed with a released version, and goes on with this one.
 
-Here, the oldest and the latest. `tests/matrix/deploy/test_released.py` has every version, with exit codes and backups.
+On nodes, only the latest. `tests/matrix/deploy/test_released.py` has every version, with exit codes and backups.
 """
 
 from __future__ import annotations
@@ -49,16 +49,14 @@ def test_every_task_flag_and_key_is_still_offered(former: released.Installed) ->
 
 
 @pytest.mark.preinstalled
-@pytest.mark.parametrize("former", [OLDEST, LATEST], indirect=True)
+@pytest.mark.parametrize("former", [LATEST], indirect=True)
 def test_cluster_deployed_by_the_released_commit_needs_no_restart(
     lab_factory: drive.Factory, former: released.Installed, tmp_path: Path
 ) -> None:
     lab3 = lab_factory(version=compatibility.ETCD)
     drive.must(lab3, "deploy", "-y", program=compatibility.program(former))
-    documents = {}
-    if former.version == LATEST:
-        drive.must(lab3, "backup", program=compatibility.program(former))
-        documents = compatibility.documents(lab3, former)
+    drive.must(lab3, "backup", program=compatibility.program(former))
+    documents = compatibility.documents(lab3, former)
 
     compatibility.deploy_without_restart(lab3, former, tmp_path)
     compatibility.assert_fields_remain(lab3, documents)
