@@ -39,6 +39,7 @@ FREED = 40.0
 UNLOCKED = f"""n=0; until flock -n /run/etcdctl-remote.lock true
 do n=$((n+1)); [ $n -lt {FREED:.0f} ] || exit 1; sleep 1; done"""
 """Waits for that, also on a host that has left the inventory since: another task would be refused."""
+ENDINGS = """journalctl -u etcd -o short-precise | grep -E 'systemd|panic|fatal|removed|IsLocal' | tail -n 50 | cut -c-300"""
 PACE = 0.1
 """Seconds between two writes of an application where gaps of less do not matter: each makes a new connection."""
 BRIEF = 5.0
@@ -343,7 +344,9 @@ def _judge(lab: Lab, task: Task, fault: Fault, before: Mapping[str, int], struck
             continue
         if own is not None and fault.starts is not None:
             most = task.restarts + own + (task.begins if name == task.subject else 0)
-            assert count - before[name] <= most, f"{name} was started {count - before[name]} times"
+            assert count - before[name] <= most, (
+                f"{name} was started {count - before[name]} times:\n{execute(lab.node(name), ENDINGS)}"
+            )
 
 
 def _seen(lab: Lab, done: drive.Done) -> str:
