@@ -44,7 +44,10 @@ def config_maps(lab):
 
 def lose_disks(*nodes):
     each(
-        nodes, lambda node: execute(node, "pkill -STOP -x etcd; rm -r /var/lib/etcd/member; pkill -9 -x etcd")
+        nodes,
+        lambda node: execute(
+            node, "pkill -STOP -x etcd; rm -r /var/lib/etcd/member || exit; pkill -9 -x etcd; :"
+        ),
     )
 
 
@@ -91,6 +94,9 @@ def test_a_stray_manifest_is_refused(k8s, restore):
 def test_with_two_disks_lost_every_write_is_kept(k8s):
     create(k8s, "acknowledged")
     before, _ = config_maps(k8s)
+    # Their pods stay off, as on broken disks. Otherwise the last member, which lists all, may rejoin by itself.
+    for node in k8s.nodes[1:]:
+        execute(node, "cd /etc/kubernetes; mv manifests/etcd.yaml etcd.yaml.stopped")
     lose_disks(*k8s.nodes[1:])
     run(k8s, f"recover --confirm {k8s.name}")
     assert config_maps(k8s)[0] > before
