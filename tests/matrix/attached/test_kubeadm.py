@@ -79,7 +79,7 @@ def test_a_full_database_takes_writes_again(k8s):
     until(lambda: attached.processes(k8s)[0] not in (old, []), "the restart", pause=1.0)
     kubelet.await_write(node)
     execute(
-        node, f"for _ in $(seq 20); do {LARGE} | {MAPS} --json @-; {MAPS}/large -X DELETE; done >/dev/null"
+        node, f"for _ in $(seq 20); do {LARGE} | {MAPS} --json @-; {MAPS}/large -X DELETE; done >/dev/null; :"
     )
     assert "alarms.resolve" in drive.run(k8s, "status").out
     run(k8s, f"alarms.resolve --confirm {k8s.name}")
