@@ -48,7 +48,8 @@ class Lines:
                 with self._lock:
                     self._reason, self._began = "", self._monotonic()
                 count = f" {number} of {total}" if total else ""
-                self._line(f"stage{count}: {title} ({' '.join(hosts)})")
+                where = f" ({' '.join(hosts)})" if hosts else ""
+                self._line(f"stage{count}: {title}{where}")
             case StepDone(host, step, took):
                 self._line(f"{host} | {step} … done ({seconds(took)})")
             case Said(host, text):

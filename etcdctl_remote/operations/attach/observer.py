@@ -115,8 +115,8 @@ class AttachedObserver(Observer):
         try:
             etcd = stack.enter_context(closing(self.connections.open(host, answers.TIMEOUT)))
             found = answers.asked(etcd, quorum=False)
-        except ConnectionRefusedError:
-            return replace(seen, endpoint_error=f"nothing listens at {config.endpoint}"), None
+        except (ConnectionRefusedError, TimeoutError):
+            return replace(seen, endpoint_error=f"etcd does not respond at {config.endpoint}"), None
         except ERRORS as error:
             return replace(seen, endpoint_error=in_full(host.name, error)), None
         _refuse_other_cluster(self.cluster, host, found.endpoint.cluster_id)

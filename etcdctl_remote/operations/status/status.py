@@ -76,7 +76,7 @@ def status(session: Session) -> Status:
     )
     if not cluster.managed:
         dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
-        usual = _unfinished_restore(session) or (*network.advice, *found.advice, *closed)
+        usual = _after_restore(session, now, (*network.advice, *found.advice, *closed))
         return replace(found, advice=(*dates, *usual))
     advice = (
         *network.advice,
@@ -89,16 +89,16 @@ def status(session: Session) -> Status:
     )
 
 
-def _unfinished_restore(session: Session) -> tuple[Coded, ...]:
-    """On an attached cluster. It replaces the usual advice, which would start members by hand."""
+def _after_restore(session: Session, now: ClusterState, advice: tuple[Coded, ...]) -> tuple[Coded, ...]:
+    """For an attached cluster. An unfinished restore replaces the usual advice, which would start members by hand."""
+    if not session.cluster.restored_ids:
+        return advice
     from ..attach.restore.record import read_restores  # noqa: PLC0415 (slow to load)
+    from ..clients.resume_patroni import still_paused  # noqa: PLC0415
 
-    run = read_restores(session).unfinished
-    return (
-        (Coded("restore-unfinished", f"{run} has not finished: {run.advice(session.cluster)}"),)
-        if run
-        else ()
-    )
+    if run := read_restores(session).unfinished:
+        return (Coded("restore-unfinished", f"{run} has not finished: {run.advice(session.cluster)}"),)
+    return advice if now.denied else (*still_paused(session), *advice)
 
 
 def _applicable(session: Session, now: ClusterState, advice: tuple[Coded, ...]) -> tuple[Coded, ...]:

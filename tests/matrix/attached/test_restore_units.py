@@ -82,7 +82,10 @@ def test_writes_after_a_killed_restore_are_kept_and_a_killed_undo_is_finished(la
     with changed_after_backup(lab3, "kubespray", tmp_path) as etcdctl:
         attached.kill_after(lab3, "start etcd", restore)
         etcdctl("put", "precious", "meanwhile", "--command-timeout=60s")
-        run(lab3, restore)
+        (first,) = lab3.inventory.parent.rglob("*Z.db")
+        run(lab3, "backup")
+        assert first.name in run(lab3, restore, 4).err
+        run(lab3, restore.replace("latest", first.name))
         assert etcdctl("get", "precious") == "meanwhile"
         for step in ("stop etcd", "move * aside*"):
             attached.kill_after(lab3, step, undo)
@@ -118,3 +121,21 @@ def test_an_undo_skips_data_that_was_never_in_use_and_reaches_no_earlier_restore
         run(lab3, undo)
         assert "undone already" in run(lab3, undo, 4).err
         assert etcdctl("get", "precious") == "later"
+
+
+def test_patroni_gets_no_old_leader_and_its_pause_is_reported(lab3, tmp_path):
+    installer = INSTALLERS["percona"]
+    keys = {
+        "config": '{"ttl": 30, "loop_wait": 1, "retry_timeout": 1}',
+        "initialize": "7",
+        "leader": "a",
+        "members/a": "{}",
+    }
+    with installed(lab3, installer, tmp_path):
+        for name, value in keys.items():
+            installers.etcdctl(lab3.nodes[0], installer, "put", f"/service/pg/{name}", value)
+        adopting.attach(lab3)
+        run(lab3, "backup")
+        assert "STILL PAUSED" in str(run(lab3, f"restore --from latest --confirm {lab3.name}", 1))
+        assert installers.etcdctl(lab3.nodes[0], installer, "get", "/service/pg/leader").strip() == ""
+        assert attached.status(lab3)["advice_codes"] == ["patroni-paused"]

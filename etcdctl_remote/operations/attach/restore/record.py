@@ -60,7 +60,9 @@ class RestoreRun:
         if self.undoes:
             cancel = f"`sudo rm {path_of(cluster, 'unfinished')}` on every host"
             return f"run {undo} to finish it. If it has stopped nothing yet, {cancel} cancels it"
-        return f"run the same {self.task} command again to finish it, or {undo} to put the old data back"
+        if self.task == "recover":
+            return f"run `recover --node {self.source} --confirm {cluster.name}` to finish it"
+        return f"finish it by running the restore again with that same backup, or run {undo} to put the old data back"
 
 
 @dataclass(frozen=True)

@@ -25,6 +25,7 @@ from ...rollout.checks.quota import refuse_beyond_quota
 from ...session import Session
 from .hosts import look
 from .rebuild import NewData, rebuild
+from .record import unfinished_refusal
 from .resume import finish
 
 
@@ -38,6 +39,8 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
         raise unchanged(Refused(reason, "see `status`; to go back to a backup, use `restore --from latest`"))
     logs = read_logs(session, now)
     if not node:
+        if (run := hosts.restores.unfinished) and run.task != "recover":
+            raise unfinished_refusal(cluster, run)
         _refuse_to_choose(now, logs)
     best = best_log(session, now, logs, node)
     refuse_beyond_quota(cluster, best.node, best.size)

@@ -32,7 +32,8 @@ def finish(hosts: RestoreHosts, consent: Consent, task: Task, source: str = "") 
     if not stages.holding(hosts.data_in("restored"), run.cluster_id).issuperset(unswapped):
         return None
     if task != run.task or source not in ("", run.source):
-        if unswapped:
+        # `latest` may be another backup by now. A second restore would take the place of this one for an undo.
+        if unswapped or (task == "restore" and had_leader(hosts, run)):
             raise unfinished_refusal(hosts.cluster, run)
         return None
     switch = (*(stages.stop(hosts) if unswapped else ()), *stages.switch(hosts, run, unswapped))

@@ -66,7 +66,7 @@ def _restore_old_data(hosts: RestoreHosts, consent: Consent, stamp: str, folder:
     old = old_keys.newest(session, {name: (before.installed[name].data,) for name in logs})
     if len(logs) < quorum(len(hosts.nodes)):
         said = f"the previous data is only on {len(logs)} of {len(hosts.nodes)} hosts, so it may lack writes"
-        raise unchanged(Refused(said, _from_file(aside)))
+        raise unchanged(Refused(said, _from_file(aside), {name: str(log) for name, log in logs.items()}))
     try:
         best = furthest(without_odd(session, before, logs))
     except Refused as disputed:
