@@ -289,6 +289,7 @@ def pids(lab: Lab) -> dict[str, int]:
 
 STARTS = r"""journalctl --sync; journalctl -q -u etcd.service --no-pager -o cat | awk '
 /^panic: failed to find local ID in cluster members/ { removed = 1 }
+/the member has been permanently removed from the cluster/ { removed = 1 }
 /^etcd.service: Scheduled restart job/ { again = removed }
 /^Starting / { if (!again) count++; removed = again = 0 }
 END { print count + 0 }'"""
@@ -297,8 +298,8 @@ END { print count + 0 }'"""
 def started(lab: Lab) -> dict[str, int]:
     """Count on each node how often systemd has started etcd, by its journal.
 
-    A member that has just been removed ends by itself. Asked for its status in the milliseconds before, etcd panics,
-    and systemd starts it once more, only to end for good: that one does not count.
+    A member that has been removed ends by itself, but not always with exit code 0: it panics if it is asked for its
+    status just then, or reports "listener failed". systemd's retries of such a former member do not count.
     """
     counts = each(lab.nodes, lambda node: execute(node, STARTS))
     return {node.name: int(count) for node, count in zip(lab.nodes, counts, strict=True)}
