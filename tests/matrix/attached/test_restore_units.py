@@ -129,11 +129,13 @@ def test_patroni_gets_no_old_leader_and_its_pause_is_reported(lab3, tmp_path):
         "config": '{"ttl": 30, "loop_wait": 1, "retry_timeout": 1}',
         "initialize": "7",
         "leader": "a",
-        "members/a": "{}",
+        "members/a": '{"role": "primary"}',
     }
     with installed(lab3, installer, tmp_path):
+        lease = installers.etcdctl(lab3.nodes[0], installer, "lease", "grant", "600").split()[1]
         for name, value in keys.items():
-            installers.etcdctl(lab3.nodes[0], installer, "put", f"/service/pg/{name}", value)
+            leased = [f"--lease={lease}"] if name in ("leader", "members/a") else []
+            installers.etcdctl(lab3.nodes[0], installer, "put", f"/service/pg/{name}", value, *leased)
         adopting.attach(lab3)
         run(lab3, "backup")
         assert "STILL PAUSED" in str(run(lab3, f"restore --from latest --confirm {lab3.name}", 1))
