@@ -129,7 +129,7 @@ def test_patroni_gets_no_old_leader_and_its_pause_is_reported(lab3, tmp_path):
         "config": '{"ttl": 30, "loop_wait": 1, "retry_timeout": 1}',
         "initialize": "7",
         "leader": "a",
-        "members/a": '{"role": "primary"}',
+        "members/a": '{"api_url": "http://a"}',
     }
     with installed(lab3, installer, tmp_path):
         lease = installers.etcdctl(lab3.nodes[0], installer, "lease", "grant", "600").split()[1]
