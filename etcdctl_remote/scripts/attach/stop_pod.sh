@@ -5,9 +5,10 @@
 
 manifest=$1
 stopped=$2
+file=${manifest##*/}
 copy=$3/$(date -u +%Y%m%dT%H%M%S)
 [ -e "$manifest" ] || exit 0
 umask 077
 # A full disk must not hold up a restore.
-mkdir -p -- "$copy" && cp -a /var/log/pods/kube-system_"$(basename -- "$manifest" .yaml)"-* "$copy/"
+mkdir -p -- "$copy" && cp -a /var/log/pods/kube-system_"${file%.yaml}"-* "$copy/"
 mv -T -- "$manifest" "$stopped" && sync -- "${manifest%/*}" "${stopped%/*}"

@@ -375,8 +375,13 @@ def test_stop_kills_a_slow_member_whose_data_will_be_replaced(tmp_path: Path, en
     state = '[ "$1" != show ] || echo ' + ("inactive" if ends else "deactivating")
     StopEtcd("n1", replaced=True).run(host(tmp_path, systemctl=state, sleep=""), quiet)
     asked = [call for call in calls(tmp_path) if "show" not in call and "sleep" not in call]
-    killing = ["kill --signal=KILL", "stop", "reset-failed"] if not ends else []
-    assert asked == [f"systemctl {verb} etcd.service" for verb in ("stop --no-block", *killing)]
+    killing = (
+        ["kill --signal=KILL", "stop --job-mode=ignore-requirements", "reset-failed"] if not ends else []
+    )
+    assert asked == [
+        f"systemctl {verb} etcd.service"
+        for verb in ("stop --no-block --job-mode=ignore-requirements", *killing)
+    ]
 
 
 @pytest.mark.parametrize("code", [0, 1, 124], ids=["ready", "failed", "needs others"])
