@@ -18,6 +18,8 @@ from .machine import Say, debian_mirror, need, quiet, sh
 from .scripts import script
 
 SUITES = {"debian12": "bookworm", "debian13": "trixie"}
+UUTILS = {"debian13-uutils": "trixie", "debian14-uutils": "forky"}
+"""Systems with uutils and sudo-rs in the place of GNU coreutils and sudo."""
 REPOSITORY = "etcdctl-remote-lab"
 PACKAGES = (
     "systemd",
@@ -33,72 +35,91 @@ PACKAGES = (
     "tcsh",
     "netbase",
 )
-ONLY = {"trixie": ("sudo-rs",)}
-"""Packages that not every suite has."""
+ONLY = {"debian13": ("sudo-rs",), **dict.fromkeys(UUTILS, ("sudo-rs", "rust-coreutils"))}
+"""Packages that not every system has."""
 OPS_UID, ADMIN_UID = 1000, 1001
 
 
 def ensure(os_name: str, say: Say = quiet) -> str:
-    """Give the tag of the image for `debian12` or `debian13`, making it if it is not there."""
-    suite = suite_of(os_name)
-    tag = f"{REPOSITORY}:{os_name}-{recipe_digest(suite)}"
+    """Give the tag of a system's image, making it if it is not there."""
+    tag = f"{REPOSITORY}:{os_name}-{recipe_digest(os_name)}"
     client = connect(say)
     try:
         client.images.get(tag)
     except ImageNotFound:
         say(f"building the {os_name} node image (about half a minute, only the first time)")
-        _make(suite, tag, say)
+        _make(os_name, tag, say)
     return tag
 
 
 def suite_of(os_name: str) -> str:
     """Give Debian's suite; UsageError for a system the lab has no recipe for."""
-    if os_name not in SUITES:
-        raise UsageError(f"no lab image for {os_name!r}", f"use one of: {', '.join(SUITES)}")
-    return SUITES[os_name]
+    suites = SUITES | UUTILS
+    if os_name not in suites:
+        raise UsageError(f"no lab image for {os_name!r}", f"use one of: {', '.join(suites)}")
+    return suites[os_name]
 
 
-def recipe_digest(suite: str) -> str:
+def recipe_digest(os_name: str) -> str:
     """Return a digest of everything that goes into an image."""
-    recipe = "\n".join([suite, *_packages(suite), script("customise")])
+    recipe = "\n".join([suite_of(os_name), *_packages(os_name), _customise(os_name)])
     return hashlib.sha256(recipe.encode()).hexdigest()[:12]
 
 
-def _packages(suite: str) -> tuple[str, ...]:
-    return PACKAGES + ONLY.get(suite, ())
+def _packages(os_name: str) -> tuple[str, ...]:
+    return PACKAGES + ONLY.get(os_name, ())
 
 
-def _make(suite: str, tag: str, say: Say) -> None:
+def _customise(os_name: str) -> str:
+    return script("customise") + (script("uutils") if os_name in UUTILS else "")
+
+
+def _make(os_name: str, tag: str, say: Say) -> None:
     with tempfile.TemporaryDirectory(prefix="lab-image-") as work:
-        (Path(work) / "customise.sh").write_text(script("customise"), encoding="utf-8")
+        (Path(work) / "customise.sh").write_text(_customise(os_name), encoding="utf-8")
         try:
-            _bootstrap(suite, tag, Path(work), say)
+            _bootstrap(os_name, tag, Path(work), say)
         except Failed as error:
-            say(f"mmdebstrap cannot build the image ({error.message}); trying debian:{suite} from a registry")
-            _build(suite, tag, Path(work), error)
+            say(
+                f"mmdebstrap cannot build the image ({error.message}); trying debian:{suite_of(os_name)} from a registry"
+            )
+            _build(os_name, tag, Path(work), error)
 
 
-def _bootstrap(suite: str, tag: str, work: Path, say: Say) -> None:
+def _bootstrap(os_name: str, tag: str, work: Path, say: Say) -> None:
     """Make the root file system from the machine's mirror, or mmdebstrap's own default."""
     mmdebstrap = need("mmdebstrap", "mmdebstrap", "debian-archive-keyring", say=say)
     archive = work / "root.tar"
     mirror = debian_mirror()
-    options = ["--variant=minbase", f"--include={','.join(_packages(suite))}"]
+    options = ["--variant=minbase", f"--include={','.join(_packages(os_name))}"]
+    # A mirror that is a snapshot has expired lists. They are accepted only if this machine's own apt accepts them.
+    options += (
+        f"--aptopt={line}" for line in sh(["apt-config", "dump", "Acquire::Check-Valid-Until"]).splitlines()
+    )
     inside = ['cp "$0" "$1/customise.sh"', 'chroot "$1" sh /customise.sh', 'rm "$1/customise.sh"']
     hook = " && ".join(inside).replace("$0", str(work / "customise.sh"))
-    sh([mmdebstrap, *options, f"--customize-hook={hook}", suite, str(archive), *([mirror] if mirror else [])])
+    sh(
+        [
+            mmdebstrap,
+            *options,
+            f"--customize-hook={hook}",
+            suite_of(os_name),
+            str(archive),
+            *([mirror] if mirror else []),
+        ]
+    )
     repository, _, version = tag.partition(":")
     changes = ['CMD ["/sbin/init"]']
     connect().api.import_image_from_file(str(archive), repository=repository, tag=version, changes=changes)
     connect().images.get(tag)
 
 
-def _build(suite: str, tag: str, work: Path, first: Failed) -> None:
+def _build(os_name: str, tag: str, work: Path, first: Failed) -> None:
     """Build the image on top of a registry's image, for when mmdebstrap fails."""
     lines = [
-        f"FROM debian:{suite}-slim",
+        f"FROM debian:{suite_of(os_name)}-slim",
         "RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y"
-        f" --no-install-recommends {' '.join(_packages(suite))} && rm -rf /var/lib/apt/lists/*",
+        f" --no-install-recommends {' '.join(_packages(os_name))} && rm -rf /var/lib/apt/lists/*",
         "COPY customise.sh /customise.sh",
         "RUN sh /customise.sh && rm /customise.sh",
         'CMD ["/sbin/init"]',

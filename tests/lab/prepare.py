@@ -45,7 +45,7 @@ def matrix(say: Say) -> None:
     for version in MATRIX_ONLY:
         _try(partial(releases.ensure, version, say=say), say)
     _try(partial(need, "pg_ctlcluster", "postgresql", "python3-venv", say=say), say)
-    for os_name in image.SUITES:
+    for os_name in image.SUITES | image.UUTILS:
         image.ensure(os_name, say)
     _try(partial(_other_architecture, say), say)
 
