@@ -98,7 +98,7 @@ class Layout:
         """The directory with the files of the write-ahead log.
 
         Never `wal` itself, which may be a mount point: etcd creates the log as `wal.tmp` beside this directory, removes
-        this one and renames (server/storage/wal/wal.go, `Create`).
+        this one and renames (server/storage/wal/wal.go, `Create`). After `adopt` it is a link to `wal`, the old `wal-dir`.
         """
         return f"{self.wal or f'{self.data}/member'}/wal"
 

@@ -25,8 +25,6 @@ def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
         return Data.MEMBER if "db" in said or not apart else data, Data.MEMBER if apart else log_dir
     if "log" not in said and said.get("db", "0") == "0":
         return data, log_dir
-    if Data.OTHER in (data, log_dir):
-        return Data.OTHER, log_dir
     return Data.NO_LOG, Data.NO_LOG if apart and "log" in said else log_dir
 
 

@@ -86,6 +86,11 @@ def is_link(host: HostState, path: str) -> bool:
     return path in host.paths and host.paths[path].kind == "link"
 
 
+def has_other_files(host: HostState, path: str) -> bool:
+    """Whether a directory of data or log, observed as `PATH/.`, also holds files that are not etcd's."""
+    return f"{path}/." in host.paths and bool(host.paths[f"{path}/."].others)
+
+
 def other_data_dir(host: HostState) -> str:
     """Return the data directory of the running process, if its unit names another one."""
     flags = dict(flag.split("=", 1) for flag in host.unit.flags or () if "=" in flag)

@@ -44,8 +44,8 @@ class Data(StrEnum):
 
     @property
     def blank(self) -> bool:
-        """Whether it is proven that nothing is there."""
-        return self in (Data.ABSENT, Data.EMPTY)
+        """Whether it is proven that nothing of etcd's is there."""
+        return self in (Data.ABSENT, Data.EMPTY, Data.OTHER)
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,8 @@ from dataclasses import replace
 
 from ..desired.host.identity import Identity, member_id
 from ..desired.inventory.model import ClusterSpec
-from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS, data_paths
+from ..observed.data_location import directory
+from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS, data_paths, shared_with_others
 from ..observed.file_state import Marker
 from ..observed.foreign import STAYS
 from ..observed.matching import advise_name
@@ -95,7 +96,9 @@ def foreign_data_reason(cluster: ClusterSpec, host: HostState, token: str) -> st
         if data is Data.UNKNOWN:
             seen = f"did not report what is in {path}: check that directory, then run the task again"
         elif data is Data.OTHER and not marked and not other_installation_reason(cluster, host):
-            seen = f"{path} contains files that are not etcd's: choose another paths.data"
+            there = directory(host, path)
+            if there is None or there.owner != cluster.user:
+                seen = shared_with_others(cluster, path)
         elif data is Data.NO_LOG and not ours:
             seen = f"{path} {HOLDS[data]}, {NOT_OURS}"
         elif data is Data.MEMBER and not ours:

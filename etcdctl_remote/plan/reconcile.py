@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from ..desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ..desired.layout import Layout
-from ..observed.data_location import directory
+from ..observed.data_location import directory, has_other_files
 from ..observed.file_state import PathState
 from ..observed.state import HostState
 from .step import Step
@@ -39,7 +39,9 @@ def writing(
     links: Iterable[LinkSpec] = (),
 ) -> Iterator[WriteFiles]:
     """Yield the step that writes those of these that differ; nothing if none differs."""
-    dirs = tuple(spec for spec in dirs if _dir_differs(spec, directory(now, spec.path)))
+    dirs = tuple(
+        spec for spec in dirs if _dir_differs(spec, directory(now, spec.path)) and not _keeps_mode(spec, now)
+    )
     links = tuple(spec for spec in links if _link_differs(spec, now.paths.get(spec.path)))
     plain = differing(files, now)
     if dirs or plain or links:
@@ -73,6 +75,13 @@ def _dir_differs(want: DirSpec, now: PathState | None) -> bool:
         return False
     wanted = ("directory", want.mode, want.owner, want.group)
     return (now.kind, now.mode, now.owner, now.group) != wanted
+
+
+def _keeps_mode(want: DirSpec, now: HostState) -> bool:
+    """Whether others may go on reading their files in a data directory. etcd closes its own subdirectories."""
+    seen = directory(now, want.path)
+    fit = seen and seen.owner == want.owner and seen.mode & 0o722 == 0o700
+    return bool(fit) and has_other_files(now, want.path)
 
 
 def _does(want: DirSpec, now: PathState) -> bool:

@@ -137,6 +137,7 @@ class Facts:
     rules: Rules = field(default_factory=Rules)
     """The host's firewall rules. Only read if a port is blocked."""
     proxies: tuple[str, ...] = ()
+    fapolicyd: bool = False
     enforcing: bool | None = None
     settled: bool = False
     """Whether the free ports are certain to stay free, because etcd already runs on other ports."""
@@ -249,6 +250,7 @@ def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Fact
         ),
         firewalls=frozenset(name for name, how in active.items() if how == "active"),
         proxies=tuple(lines("proxies", [])),
+        fapolicyd=_one(said, "fapolicyd") == "active",
         enforcing=None if enforce is None else enforce == "1",
     )
 

@@ -287,6 +287,13 @@ def surroundings(host: CheckedHost) -> Iterator[Finding]:
     if facts.proxies:
         text = f"{', '.join(facts.proxies)} set for all services: etcd's unit unsets them, so peers connect directly"
         yield host.says("proxy", Grade.PASS, text)
+    if facts.fapolicyd:
+        text = (
+            f"fapolicyd is active, and by default runs only the programs of packages. To trust those in {Layout.RELEASES}, "
+            f"where only root can write, run `echo 'allow perm=any all : dir={Layout.RELEASES}/' | "
+            "sudo tee /etc/fapolicyd/rules.d/15-etcd.rules && sudo systemctl restart fapolicyd`"
+        )
+        yield host.says("fapolicyd", Grade.WARN, text)
     if facts.enforcing:
         text = "SELinux is enforcing: if it denies etcd something, `ausearch -m avc -ts recent` shows it"
         yield host.says("selinux", Grade.PASS, text)

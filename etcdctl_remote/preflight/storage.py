@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from ..desired.host import sandbox
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
-from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS
+from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS, shared_with_others
 from ..observed.findings import Finding, Grade
 from ..observed.foreign import STAYS
 from ..observed.state import Data
@@ -26,7 +26,7 @@ QUOTA = 2 * GIB
 
 
 def data(host: CheckedHost) -> Iterator[Finding]:
-    """The data directory must be empty or this cluster's, and so must a separate WAL directory."""
+    """The data directory must hold no other cluster's data, nor must a separate WAL directory."""
     facts, paths = host.facts, host.cluster.paths
     marked = facts.marker is not None
     found = (sent for sent in facts.sent if host.deployed and (sent.holds or facts.data == "member"))
@@ -36,10 +36,8 @@ def data(host: CheckedHost) -> Iterator[Finding]:
     for path, holds in ((paths.data, facts.data), (paths.wal, facts.wal)):
         if path is None:
             continue
-        if holds == "other":
-            key = "paths.data" if path == paths.data else "paths.wal"
-            text = f"{path} contains files that are not etcd's: choose another `{key}`"
-            yield host.says("data", Grade.FAIL, text)
+        if holds is Data.OTHER and (path in facts.misowned or not facts.user_exists):
+            yield host.says("data", Grade.FAIL, shared_with_others(host.cluster, path))
         elif holds is Data.NO_LOG and not host.deployed:
             yield host.says("data", Grade.FAIL, f"{path} {HOLDS[holds]}, {NOT_OURS}")
         elif holds == "member" and not (host.deployed or host.has_our_log):

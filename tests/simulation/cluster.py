@@ -23,7 +23,7 @@ from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.observed.member_state import Endpoint, Member, Served, Wire
 from etcdctl_remote.observed.state import ClusterState, HostState, clock, quorum
 from etcdctl_remote.plan.step import Plan, Stage, Step
-from etcdctl_remote.plan.steps.data import MoveAside, SetAside
+from etcdctl_remote.plan.steps.data import DeleteData, MoveAside, SetAside
 from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.node import (
@@ -227,6 +227,9 @@ class ClusterWorld:
                 machine.paths.pop(Layout.UNIT, None)
             case Remove(paths=paths, certificates=sets):
                 self._remove(machine, (sets, *paths))
+            case DeleteData(path=path):
+                assert path == DATA
+                self._take_data(machine, machine.deleted)
             case MoveAside(path=path):
                 assert path == DATA
                 self._take_data(machine, machine.aside)
@@ -240,8 +243,7 @@ class ClusterWorld:
 
     def _remove(self, machine: Machine, paths: Sequence[str]) -> None:
         for path in filter(None, paths):
-            if path == DATA:
-                self._take_data(machine, machine.deleted)
+            assert path != DATA
             machine.releases.discard(path.removeprefix("/opt/etcd/v"))
             for each in [name for name in machine.paths if name == path or name.startswith(f"{path}/")]:
                 del machine.paths[each]

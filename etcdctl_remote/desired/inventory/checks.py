@@ -127,6 +127,8 @@ def _paths(data: object) -> Iterator[Finding]:
     for key, path in given.items():
         for other, outer in given.items():
             inside = path.startswith(outer + "/") and "bin" not in (key, other)
+            if (key, other) == ("wal", "data"):  # it may lie beside etcd's own files
+                inside = f"{path}/".startswith(f"{outer}/member/")
             if key in paths and (inside or (key > other and path == outer)):
                 where = "the same as" if path == outer else "inside"
                 yield ("paths", key), False, f"{path} is {where} `{other}`; expected a separate directory"

@@ -43,6 +43,12 @@ NOT_OURS = (
 """What to add about such files on a host that this cluster was not deployed to."""
 
 
+def shared_with_others(cluster: ClusterSpec, path: str) -> str:
+    """Say why we do not take a directory with other files. One that etcd's user owns already needs no change."""
+    key = "paths.data" if path == cluster.paths.data else "paths.wal"
+    return f"{path} contains files that are not etcd's, and does not belong to {cluster.user}: choose another `{key}`"
+
+
 def data_paths(cluster: ClusterSpec, host: HostState) -> tuple[tuple[str, Data], ...]:
     """Return each data directory with its state: those of the installed etcd, or else of the inventory."""
     paths = host.installed or cluster.paths

@@ -54,7 +54,7 @@ def refuse_shared_directories(want: DesiredState, now: ClusterState) -> None:
     """Refuse directories that we would give to etcd's user, or later move or remove, if others use them too."""
     checks = (
         _shared,
-        host_setup.unfit_link,
+        host_setup.unfit_data_directory,
         host_setup.shared_directory_unfit,
         host_setup.log_directory_unwritable,
     )

@@ -13,7 +13,6 @@ from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
-from ...observed.data_location import is_link
 from ...observed.diagnosis.data_loss import data_paths, describe_missing, runs_without_data
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
@@ -84,7 +83,7 @@ def plan(
     foreign = {
         name: f"has an etcd that is not part of this {cluster.name} cluster ({host.unit.fragment or cluster.paths.data})"
         for name, host in now.hosts.items()
-        if name not in mine and (host.unit.running or _occupied(cluster, host))
+        if name not in mine and (host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG))
     }
     if foreign:
         raise Refused(
@@ -119,12 +118,6 @@ def plan(
         tuple(stage for stage in stages if stage.steps),
         notes if up or take else (),
     )
-
-
-def _occupied(cluster: ClusterSpec, host: HostState) -> bool:
-    """Whether its data directory is in use. Under a link, other programs' files stay when ours are gone."""
-    other = host.data is Data.OTHER and not is_link(host, cluster.paths.data)
-    return other or host.data in (Data.MEMBER, Data.NO_LOG)
 
 
 def _refuse_moved(cluster: ClusterSpec, mine: Mapping[str, HostState]) -> None:

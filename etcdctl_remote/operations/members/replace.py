@@ -22,7 +22,7 @@ from datetime import UTC, datetime
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
-from ...observed.data_location import is_link, other_data_dir
+from ...observed.data_location import other_data_dir
 from ...observed.diagnosis.data_loss import advise_start
 from ...observed.diagnosis.faults import has_data_only
 from ...observed.health import MemberView
@@ -31,7 +31,6 @@ from ...plan.permit import Permit, permit, planned, without_recent_boots
 from ...plan.quorum_gate import Act, judge
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.data import MoveAside
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import ForgetUnit, Remove
 from ...preflight.packages import with_package_warnings
@@ -40,13 +39,13 @@ from ..auth import node_users
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
 from ..consent import Consent
-from ..ownership import identity_of
 from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restart_member import once_handed_over
+from ..rollout.uninstall import move_aside
 from ..session import Session
 from . import initial_cluster, leave, new_hosts, replaced_member
 from .join import Joiner, join, unaddable
@@ -211,7 +210,7 @@ def _clear_host(change: Replacement, now: ClusterState) -> Iterator[Stage]:
     # The marker goes last: after an interruption the next run must still know that the host is ours.
     steps: list[Step] = [
         *(
-            MoveAside(host.node, path, change.old.stamp, identity_of(cluster, host), is_link(host, path))
+            move_aside(cluster, host, path, change.old.stamp)
             for path in replaced_member.data_to_move(cluster, host)
         ),
         ForgetUnit(host.node),

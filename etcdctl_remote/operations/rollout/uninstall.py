@@ -8,11 +8,11 @@ from ...desired.etcd import logs
 from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...observed.data_location import is_link
+from ...observed.data_location import has_other_files, is_link
 from ...observed.diagnosis.data_loss import data_paths
 from ...observed.state import Data, HostState
 from ...plan.step import Step
-from ...plan.steps.data import MoveAside
+from ...plan.steps.data import DeleteData, Holds, MoveAside
 from ...plan.steps.node import ForgetUnit, Remove
 from ...plan.steps.timer import ForgetTimer
 from ..ownership import identity_of
@@ -35,7 +35,7 @@ def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
         paths.marker,
         paths.identity,
         *schedule.installed(cluster),
-        *paths.directories,
+        *_directories(cluster),
     )
     return {node.name: found for node in cluster.nodes}
 
@@ -50,13 +50,11 @@ def uninstall_steps(
     steps: list[Step] = [*unschedule_steps(cluster, host)]
     for path, data in data_paths(cluster, host):
         if data in OURS:
-            link = is_link(host, path)
-            what = f"the data in {host.paths[path].target}" if link else path
-            delete = Remove(host.node, f"delete {what}", (f"{path}/" if link else path,))
-            aside = MoveAside(host.node, path, stamp, identity_of(cluster, host), link)
-            steps.append(delete if delete_data else aside)
+            steps.append(
+                _delete(cluster, host, path) if delete_data else move_aside(cluster, host, path, stamp)
+            )
     releases = tuple(map(Layout.release, sorted(host.releases)))
-    others = (Layout.UNIT, *schedule.installed(cluster), *cluster.paths.directories)
+    others = (Layout.UNIT, *schedule.installed(cluster), *_directories(cluster))
     files = tuple(path for path in installed(cluster)[host.node] if path in host.paths and path not in others)
     if files or releases:
         taken, pki = (*releases, *files), cluster.paths.pki
@@ -67,6 +65,27 @@ def uninstall_steps(
     if Layout.UNIT in host.paths:
         steps.append(ForgetUnit(host.node))
     return steps
+
+
+def move_aside(cluster: ClusterSpec, host: HostState, path: str, stamp: str) -> MoveAside:
+    """Return the step that moves etcd's files in one directory aside."""
+    within = is_link(host, path) or has_other_files(host, path)
+    return MoveAside(host.node, path, stamp, identity_of(cluster, host), within, _holds(cluster, host, path))
+
+
+def _delete(cluster: ClusterSpec, host: HostState, path: str) -> DeleteData:
+    what = f"etcd's files in {path}" if has_other_files(host, path) else path
+    if is_link(host, path):
+        what = f"the data in {host.paths[path].target}"
+    return DeleteData(host.node, f"delete {what}", path, _holds(cluster, host, path))
+
+
+def _holds(cluster: ClusterSpec, host: HostState, path: str) -> Holds:
+    return "wal" if path in (cluster.paths.wal, host.installed and host.installed.wal) else "member"
+
+
+def _directories(cluster: ClusterSpec) -> Iterator[str]:
+    return (name for path in cluster.paths.directories for name in (path, f"{path}/."))
 
 
 def unschedule_steps(cluster: ClusterSpec, host: HostState) -> Iterator[ForgetTimer]:

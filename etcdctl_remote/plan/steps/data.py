@@ -1,8 +1,9 @@
-"""Steps that move a member's data aside, and back. None deletes any."""
+"""Steps that move a member's data aside and back, or delete it. The files of others stay where they are."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Literal
 
 from ... import scripts
 from ...desired.host.identity import Identity
@@ -11,6 +12,9 @@ from ...observed.data_directory import read_contents
 from ...observed.state import Data
 from ...remote.host import Command, Host
 from ..step import Progress
+
+Holds = Literal["member", "wal"]
+"""What etcd keeps in a directory: its data, or its log."""
 
 IN_USE = 73
 """Exit code of the script if an etcd uses the data, or is about to (EX_CANTCREAT)."""
@@ -28,18 +32,43 @@ class MoveAside:
     stamp: str
     whose: Identity | None = None
     """The member that the data belongs to. It is recorded beside the data, so that the move can be undone."""
-    link: bool = False
-    """Whether it was seen to be a link. As with a mount point, the contents then move within it."""
+    within: bool = False
+    """Whether it was seen to be a link, or to hold other files. As in a mount point, etcd's files then move within it."""
+    holds: Holds = "member"
     diff: str = ""
 
     def __str__(self) -> str:
-        aside = f"{self.path}/{ASIDE}" if self.link else self.path
-        return f"move {self.path} aside to {aside}.{self.stamp}"
+        if self.within:
+            return f"move {self.path}/{self.holds} aside to {self.path}/{ASIDE}.{self.stamp}"
+        return f"move {self.path} aside to {self.path}.{self.stamp}"
 
     def run(self, host: Host, progress: Progress) -> None:
         whose = self.whose.encode().decode() if self.whose else ""
-        values = (self.path, f"{self.path}.{self.stamp}", f"{self.path}/{ASIDE}.{self.stamp}", whose)
+        values = (
+            self.path,
+            f"{self.path}.{self.stamp}",
+            f"{self.path}/{ASIDE}.{self.stamp}",
+            whose,
+            self.holds,
+        )
         host.run(Command(scripts.load("data/move_aside"), values, about=str(self)))
+
+
+@dataclass(frozen=True)
+class DeleteData:
+    """Delete etcd's files in a directory, and the directory if that is all."""
+
+    host: str
+    title: str
+    path: str
+    holds: Holds = "member"
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return self.title
+
+    def run(self, host: Host, progress: Progress) -> None:
+        host.run(Command(scripts.load("data/delete"), (self.path, self.holds), about=self.title, timeout=600))
 
 
 @dataclass(frozen=True)

@@ -3,13 +3,10 @@
 # Arguments: those of `data/set_aside.sh`.
 # Writes: renames.
 
+. lib/etcd_files.sh
 . lib/stopped.sh
 
 require_unlocked "$1"
 aside=moved-aside.$(date -u +%Y%m%dT%H%M%S)
-for place; do
-  for entry in member wal wal.tmp; do
-    [ -e "$place/$entry" ] || continue
-    mkdir -p -- "$place/$aside" && mv -T -- "$place/$entry" "$place/$aside/$entry" || exit 1
-  done
-done
+move_entry "$1" "$1/$aside" member || exit 1
+[ $# = 1 ] || { move_entry "$2" "$2/$aside" wal && move_entry "$2" "$2/$aside" wal.tmp; }

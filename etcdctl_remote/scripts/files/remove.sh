@@ -1,7 +1,7 @@
 #!/bin/sh
 # Remove what a deploy installed.
-# Arguments: $1 a directory of certificates, of which only our generations go; then, up to `--`, paths to remove
-# (`LINK/` takes only etcd's files from the link's directory); then directories to remove if they are empty.
+# Arguments: $1 a directory of certificates, of which only our generations go; then, up to `--`, paths to remove;
+# then directories to remove if they are empty.
 # Writes: removes those.
 
 . lib/as_owner.sh
@@ -9,7 +9,6 @@
 
 four='[0-9a-f][0-9a-f][0-9a-f][0-9a-f]'
 sets=".etcdctl-remote.* $four$four$four$four current"
-etcd_names='member wal wal.tmp .touch moved-aside.* restored restored.new etcdctl-remote.identity'
 # shellcheck disable=SC2016 # the inner shell expands it
 removal='if mountpoint -q -- "$1"; then
   find "$1" -mindepth 1 -delete
@@ -27,14 +26,7 @@ elif [ -d "$1" ]; then
 fi
 shift
 while [ "$1" != -- ]; do
-  if [ "$1" != "${1%/}" ]; then
-    linked "${1%/}" || {
-      echo "${1%/} is not a link that only root can change" >&2
-      exit 1
-    }
-    # shellcheck disable=SC2016 # the inner shell expands it
-    hand_over "$real_path" && as_owner "$real_path" sh -c 'cd -- "$1" && rm -rf -- $2' sh "$real_path" "$etcd_names" || exit 1
-  elif [ -e "$1" ] || [ -L "$1" ]; then
+  if [ -e "$1" ] || [ -L "$1" ]; then
     find_user_directory "${1%/*}"
     if [ -z "$user_directory" ]; then
       take_away "$1"

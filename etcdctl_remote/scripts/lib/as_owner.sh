@@ -72,7 +72,9 @@ hand_over() {
   (
     cd -P -- "$1" && [ ! -O . ] || exit 0
     owner_ids=$(stat -c %u:%g .) || exit
-    for made in ${2:-member wal wal.tmp moved-aside.* restored restored.new *-????????T??????Z.db*}; do
+    names='member wal wal.tmp moved-aside.* restored restored.new *-????????T??????Z.db*'
+    [ ! -L wal ] || names="$names *.wal [01].tmp"
+    for made in ${2:-$names}; do
       { [ ! -e "$made" ] && [ ! -L "$made" ]; } || chown -hR --from=0 -- "$owner_ids" "./$made" || exit
     done
   )

@@ -5,6 +5,8 @@
 # does not say which member it is. Root reads, since an etcd that ran as root may have left the files; `read_bytes`
 # follows no link and waits for no pipe. Every gate runs this, so it starts few programs.
 
+. lib/etcd_files.sh
+
 # $1 a file, $2 the offset, $3 the number of bytes. For `$(…)` only: it ends its shell.
 read_bytes() {
   exec dd if="$1" skip="$2" count="$3" bs=32768 iflag=nofollow,nonblock,skip_bytes,count_bytes status=none
@@ -19,16 +21,11 @@ holds() {
     esac
     return
   }
-  found=empty
-  while IFS= read -r name; do
-    case $name in
-      '' | "$2" | lost+found | wal.tmp | .touch | moved-aside.* | restored | restored.new) ;;
-      *) found=other ;;
-    esac
-  done <<EOF
-$seen
-EOF
-  echo "$found"
+  if has_other_files "$1" "$2"; then
+    echo other
+  else
+    echo empty
+  fi
 }
 
 unread() {

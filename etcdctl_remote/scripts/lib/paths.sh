@@ -84,7 +84,15 @@ each_as_owner() {
 # $1 a directory. Prints one name in it that none of our tasks or etcd creates; other directories are not searched.
 other_entry() {
   case $1 in
-    "$releases" | */"$pki" | */.) ;;
+    "$wal"/.)
+      ! has_other_files "$1" wal || print_safe "$1|$other_name"
+      return
+      ;;
+    */.)
+      ! has_other_files "$1" member || print_safe "$1|$other_name"
+      return
+      ;;
+    "$releases" | */"$pki") ;;
     "$config")
       [ -z "$(other_entry "$1/$pki")" ] || {
         print_safe "$1|$pki"
@@ -97,7 +105,7 @@ other_entry() {
     name=${entry##*/}
     case $name in
       '*' | '.[!.]*' | pki | current | identity | member | before-restore | etcdctl.env | backup.sh | v[0-9]* | etcd-v[0-9]*) ;;
-      lost+found | .etcdctl-remote.* | wal | wal.tmp | .touch | moved-aside.* | restored | restored.new | etcdctl-remote.identity) ;;
+      lost+found | .etcdctl-remote.*) ;;
       ????????????????)
         case $name in
           *[!0-9a-f]*)

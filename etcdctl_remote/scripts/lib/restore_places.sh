@@ -2,6 +2,8 @@
 # Names the arguments that the owner's parts of `restore/swap.sh` and `restore/put_back.sh` share, and gives them
 # two functions.
 
+. lib/etcd_files.sh
+
 # shellcheck disable=SC2034 # not every part needs both names
 data=$1
 wal=$2
@@ -13,7 +15,7 @@ to_disk() {
 }
 
 move_data_to() {
-  [ -z "$wal" ] || [ ! -e "$wal/wal" ] || { mkdir -p -- "$wal/$1" && mv -T -- "$wal/wal" "$wal/$1/wal"; } || exit 1
-  [ ! -e "$data/member" ] || { mkdir -p -- "$data/$1" && mv -T -- "$data/member" "$data/$1/member"; } || exit 1
+  [ -z "$wal" ] || move_entry "$wal" "$wal/$1" wal || exit 1
+  move_entry "$data" "$data/$1" member || exit 1
   to_disk || exit 1
 }

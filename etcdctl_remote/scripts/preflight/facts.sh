@@ -77,13 +77,10 @@ describe_data() {
     done
   done
   section owners
-  for path in "$data" "$wal"; do
-    [ -d "$path" ] || continue
-    [ ! -L "$path" ] || path=$path/
-    # What tasks moved aside, or prepared and left, is root's: etcd never looks there.
-    find "$path" -maxdepth 3 \( -name lost+found -o -name 'moved-aside.*' -o -name restored -o -name restored.new \) -prune \
-      -o ! -user "$user" -print0 2>/dev/null | tr '\n\0' '?\n' | head -n 1
-  done
+  {
+    find -H "$data" ${wal:+"$wal" "$wal/wal"} -maxdepth 0 ! -user "$user" -print0
+    find -H "$data/member" ${wal:+"$wal"/wal/*.wal} -maxdepth 2 ! -user "$user" -print0
+  } 2>/dev/null | tr '\n\0' '?\n' | head -n 2
 }
 
 describe_listeners() {
@@ -200,6 +197,8 @@ describe_restrictions() {
   systemctl is-active $firewalls 2>/dev/null
   section proxies
   systemctl show-environment 2>/dev/null | sed -n 's/^\([a-zA-Z]*_[pP][rR][oO][xX][yY]\)=.*/\1/p'
+  section fapolicyd
+  systemctl is-active fapolicyd 2>/dev/null
   section selinux
   cat /sys/fs/selinux/enforce 2>/dev/null
 }

@@ -6,8 +6,9 @@
 . lib/restore_places.sh
 
 rm -f -- "$data/$kept/whole"
-[ ! -e "$data/$kept/member" ] || mv -T -- "$data/$kept/member" "$data/member" || exit 1
-[ -z "$wal" ] || [ ! -e "$wal/$kept/wal" ] || mv -T -- "$wal/$kept/wal" "$wal/wal" || exit 1
+move_entry "$data/$kept" "$data" member || exit 1
+# A killed swap may have moved only some files of an adopted log, and not its link.
+[ -z "$wal" ] || { move_log_files "$wal/$kept" "$wal" && move_entry "$wal/$kept" "$wal" wal; } || exit 1
 rm -rf -- "$data/$kept/etcdctl-remote.identity"
 rmdir -- "$data/$kept" ${wal:+"$wal/$kept"} 2>/dev/null
 to_disk

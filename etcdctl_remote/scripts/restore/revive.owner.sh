@@ -27,7 +27,7 @@ if [ "$copy" != restored.new ]; then
   }
 fi
 make_place
-need=$(du -skL -- "$data/member/snap" "$log" | {
+need=$(du -skL -- "$data/member/snap" "$log"/*.wal | {
   total=$spare
   while read -r size _; do
     total=$((total + size))
@@ -35,8 +35,9 @@ need=$(du -skL -- "$data/member/snap" "$log" | {
   echo "$total"
 })
 require_room "$need"
-mkdir -- "$place/member" || exit 1
-cp -aL --reflink=auto -- "$data/member/snap" "$log" "$place/member/" || exit 1
+mkdir -- "$place/member" "$place/member/wal" || exit 1
+cp -aL --reflink=auto -- "$data/member/snap" "$place/member/" || exit 1
+cp -aL --reflink=auto -- "$log"/*.wal "$place/member/wal/" || exit 1
 printf %s "$record" | base64 -d | dd of="$place/member/wal/$last" bs=1 seek="$offset" conv=notrunc 2>/dev/null || exit 1
 start_etcd "$root" --force-new-cluster --data-dir="$place" 5<&-
 piped . ask

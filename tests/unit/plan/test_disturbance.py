@@ -37,6 +37,7 @@ HARMLESS = {
     "JoinAsLearner": "a learner has no vote, so the quorum stays what it was",
     "RewriteMembers": "says what every member knows already",
     "LoadUnit": "systemd reads it; what runs, runs on",
+    "DeleteData": "planned behind the stop of who has the data only",
     "MoveAside": "planned behind the stop of who has the data only",
     "MoveBack": "looks itself that no etcd runs",
     "RunCommand": "planned behind the stop of the host's member only",

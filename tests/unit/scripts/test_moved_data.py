@@ -50,3 +50,65 @@ def test_data_in_place_is_never_replaced(host, tmp_path, aside, state, code):
     assert host.run("data/move_back", tmp_path / "etcd", DATE)[0] == code
     assert (tmp_path / "etcd/member/newer").exists()
     assert (tmp_path / aside / "member/wal").is_dir()
+
+
+LOG = ["0000000000000000-0000000000000000.wal", "0000000000000001-0000000000000009.wal"]
+
+
+def names(folder):
+    return sorted(path.name for path in folder.iterdir())
+
+
+@pytest.fixture
+def home(host, tmp_path):
+    """A data directory with the files of others, and with an adopted `wal-dir` that has some too."""
+    host.add("systemctl", "echo inactive")
+    data = tmp_path / "etcd"
+    for name in (
+        ".bashrc",
+        "default/member/snap/db",
+        "member/snap/db",
+        "wal/notes",
+        *(f"wal/{each}" for each in LOG),
+    ):
+        (data / name).parent.mkdir(parents=True, exist_ok=True)
+        (data / name).write_text("old")
+    (data / "wal/wal").symlink_to(".")
+    return data
+
+
+@runs("data/move_aside", "data/move_back")
+def test_only_etcds_files_move_aside_and_back(host, home):
+    wal, aside = home / "wal", f"moved-aside.{DATE}"
+    for place, holds in ((home, "member"), (wal, "wal")):
+        assert host.run("data/move_aside", place, f"{place}.{DATE}", place / aside, "", holds)[0] == 0
+    assert (names(home), names(wal)) == ([".bashrc", "default", aside, "wal"], [aside, "notes"])
+    assert host.run("data/moved", home, wal)[1].split() == [DATE]
+    for place in (wal, home):
+        assert host.run("data/move_back", place, DATE)[0] == 0
+    assert names(home) == [".bashrc", "default", "member", "wal"]
+    assert names(wal / "wal") == [*LOG, "notes", "wal"]
+
+
+@runs("data/delete", "data/delete.owner")
+def test_only_etcds_files_are_deleted(host, home):
+    for place, holds in ((home, "member"), (home / "wal", "wal")):
+        assert host.run("data/delete", place, holds)[0] == 0
+    assert (names(home), names(home / "wal")) == ([".bashrc", "default", "wal"], ["notes"])
+
+
+@runs("restore/swap", "restore/put_back")
+@pytest.mark.parametrize("moves", range(7))
+def test_an_adopted_log_comes_back_whole_wherever_a_swap_ended(host, home, tmp_path, moves):
+    wal = home / "wal"
+    (home / "restored/member").mkdir(parents=True)
+    (wal / "restored/wal").mkdir(parents=True)
+    (wal / "restored/wal" / LOG[0]).write_text("new")
+    words = (home, wal, tmp_path / "member", "moved-aside.1", "moved-aside.2", tmp_path / "identity")
+    host.add("mv", f'[ "$(grep -c ^mv {host.folder}/calls)" -le {moves} ] && exec /bin/mv "$@"')
+    assert (host.run("restore/swap", *words, "whose")[0] == 0) is (moves == 6)
+    (host.folder / "mv").unlink()
+    assert host.run("restore/put_back", *words)[0] == 0
+    assert [
+        path.read_text() for path in (home / "member/snap/db", *wal.glob("wal/*.wal"), wal / "notes")
+    ] == ["old"] * 4

@@ -5,8 +5,11 @@ Each check returns a sentence for every host that fails it.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from ....desired.etcd import logs
 from ....desired.host.render import ASSERTS
+from ....desired.inventory.model import ClusterSpec
 from ....desired.inventory.words import SYSTEM
 from ....desired.layout import Layout
 from ....observed.data_location import is_link
@@ -21,29 +24,43 @@ FIRST_START_KEYS = ("ExecStartPre", "EnvironmentFile")
 """The keys by which a founding member's unit tells etcd that its cluster is new."""
 
 
-def unfit_link(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """A data directory may be a link. A missing target is never created: its disk may just not be mounted."""
-    user, found = want.cluster.user, {}
-    for name, host in now.hosts.items():
-        for path in (path for path in want.cluster.paths.directories if is_link(host, path)):
-            link = f"{path} is a symbolic link to {host.paths[path].target}"
-            there = host.paths.get(f"{path}/.")
-            if there is None:
-                found[name] = (
-                    f"{link}, but there is no such directory: mount its disk. If the disk is lost, run "
-                    f"`sudo rm {path}`, then run the task again"
+def unfit_data_directory(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    return {
+        name: why for name, host in now.hosts.items() for why in data_directory_faults(want.cluster, host)
+    }
+
+
+def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str]:
+    """Say why a directory cannot be given to etcd's user. One without etcd in its path may be mainly for others.
+
+    It may be a link. A missing target is never created: its disk may just not be mounted.
+    """
+    user = cluster.user
+    for path in cluster.paths.directories:
+        there = host.paths.get(f"{path}/.")
+        if not is_link(host, path):
+            if there and there.others and there.owner != user and not there.orphan and "etcd" not in path:
+                yield (
+                    f"{path} belongs to {there.owner} and also holds {there.others[0]}, so it is not given to {user}: "
+                    "move all that is not etcd's elsewhere"
                 )
-            elif there.owner != user and (there.others or host.paths[path].target in SYSTEM):
-                found[name] = (
-                    f"{link}, which is not only etcd's, and etcd needs it to itself (owner {user}, mode 0700): put the "
-                    "data into a directory of its own there, and link to that"
-                )
-            elif there.owner not in (user, "root") and not there.orphan:
-                found[name] = (
-                    f"{link}, which belongs to {there.owner}: if that directory is only for etcd, run "
-                    f"`sudo chown -R {user}: {path}/`, then run the task again"
-                )
-    return found
+            continue
+        link = f"{path} is a symbolic link to {host.paths[path].target}"
+        if there is None:
+            yield (
+                f"{link}, but there is no such directory: mount its disk. If the disk is lost, run "
+                f"`sudo rm {path}`, then run the task again"
+            )
+        elif there.owner != user and (there.others or host.paths[path].target in SYSTEM):
+            yield (
+                f"{link}, which is not only etcd's, and etcd needs it to itself (owner {user}, mode 0700): put the "
+                "data into a directory of its own there, and link to that"
+            )
+        elif there.owner not in (user, "root") and not there.orphan:
+            yield (
+                f"{link}, which belongs to {there.owner}: if that directory is only for etcd, run "
+                f"`sudo chown -R {user}: {path}/`, then run the task again"
+            )
 
 
 def digest_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
@@ -160,7 +177,7 @@ def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, s
 
 SETUP = (
     overridden,
-    unfit_link,
+    unfit_data_directory,
     digest_cleared,
     guard_cleared,
     masked,

@@ -98,7 +98,7 @@ def _foreign_data(want: DesiredState, now: ClusterState, name: str) -> str:
     if not listed or host.data is not Data.MEMBER or host.installed or host.marker or host.foreign:
         return ownership.foreign_data_reason(want.cluster, host, want.generation.token)
     paths = want.cluster.paths
-    old = {paths.data: "member"} | ({paths.wal: "[0-9]*"} if paths.wal else {})
+    old = {paths.data: "member"} | ({paths.wal: "*wal"} if paths.wal else {})
     aside = " && ".join(
         f"mkdir -m 700 {path}/moved-aside.old && mv {path}/{what} {path}/moved-aside.old/"
         for path, what in old.items()

@@ -334,8 +334,8 @@ def test_data_in_a_mount_point_is_moved_aside_within_the_mount(tmp_path: Path) -
         (data / name).mkdir(parents=True)
     for _ in range(2):
         MoveAside("n1", "/var/lib/etcd", "S").run(host(tmp_path, mountpoint=""), quiet)
-    assert sorted(path.name for path in data.iterdir()) == ["lost+found", "moved-aside.S"]
-    assert sorted(path.name for path in (data / "moved-aside.S").iterdir()) == [".hidden", "member"]
+    assert sorted(path.name for path in data.iterdir()) == [".hidden", "lost+found", "moved-aside.S"]
+    assert sorted(path.name for path in (data / "moved-aside.S").iterdir()) == ["member"]
 
 
 @pytest.mark.parametrize("linked", [True, False])

@@ -16,7 +16,7 @@ from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.spec import DirSpec
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed import database_copies
-from etcdctl_remote.plan.steps.data import MoveAside
+from etcdctl_remote.plan.steps.data import DeleteData, MoveAside
 from etcdctl_remote.plan.steps.node import Remove
 from etcdctl_remote.plan.steps.upkeep import RemoveCopies
 from etcdctl_remote.preflight import disk
@@ -102,7 +102,7 @@ def test_remove_deletes_links_but_not_their_targets(data: Path) -> None:
     Remove("n1", "remove", (f"{data}/restored", f"{data.parent}/none/restored")).run(host, quiet)
     assert [path.name for path in data.iterdir()] == ["member"]
     (data / "member/link").symlink_to(data.parent / "theirs")
-    Remove("n1", "delete", (str(data),)).run(host, quiet)
+    DeleteData("n1", "delete", str(data)).run(host, quiet)
     assert not data.exists()
 
 
@@ -143,18 +143,18 @@ def test_directory_is_created_in_a_users_directory_but_not_via_a_link(data: Path
     assert [path.owner() for path in (data.parent / "own", data.parent / "own/logs")] == ["root", "daemon"]
 
 
-def test_root_owned_folders_in_the_data_directory_are_moved_and_removed(data: Path) -> None:
+def test_root_owned_folders_in_the_data_directory_stay_unless_they_are_named(data: Path) -> None:
     (data / "backups").mkdir(mode=0o700)
     (data / "backups/a.db").touch()
     (data / "moved-aside.1/member").mkdir(parents=True)
     MoveAside("n1", str(data), "2").run(mounted(data.parent), quiet)
-    assert sorted(path.name for path in data.iterdir()) == ["moved-aside.1", "moved-aside.2"]
-    assert (data / "moved-aside.2/backups/a.db").exists()
+    assert sorted(path.name for path in data.iterdir()) == ["backups", "moved-aside.1", "moved-aside.2"]
+    assert (data / "backups/a.db").owner() == "root"
     (data / "inner/backups").mkdir(parents=True, mode=0o700)
     (data / "inner/backups/a.db").touch()
     os.chown(data / "inner", ETCD, ETCD)
     Remove("n1", "delete", (f"{data}/inner", f"{data}/moved-aside.1")).run(LocalHost("n1"), quiet)  # type: ignore[arg-type]
-    assert [path.name for path in data.iterdir()] == ["moved-aside.2"]
+    assert sorted(path.name for path in data.iterdir()) == ["backups", "moved-aside.2"]
 
 
 def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path) -> None:
@@ -169,7 +169,7 @@ def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path) -> None:
     assert set(host.run(disk.command(f"{data.parent}/none")).text.split()) == {"0"}
 
 
-@runs("data/move_aside", "files/remove", "files/write")
+@runs("data/move_aside", "data/delete", "files/write")
 def test_root_owned_link_to_the_data_directory_is_followed_and_kept(data: Path) -> None:
     host: Any = LocalHost("n1")
     link = data.parent / "link"
@@ -178,7 +178,7 @@ def test_root_owned_link_to_the_data_directory_is_followed_and_kept(data: Path) 
     MoveAside("n1", str(link), "2").run(host, quiet)
     assert (link / "moved-aside.2/member/snap").is_dir()
     assert (data / "moved-aside.2").owner() == "daemon"
-    Remove("n1", "empty", (f"{link}/",)).run(host, quiet)
+    DeleteData("n1", "empty", str(link)).run(host, quiet)
     files.write(host, dirs=[DirSpec(str(link), 0o750, "daemon", "daemon")])
     assert (link.is_symlink(), list(data.iterdir()), data.stat().st_mode & 0o777) == (True, [], 0o750)
 
@@ -192,7 +192,7 @@ def test_root_owned_link_to_another_users_link_is_not_followed(data: Path) -> No
     with pytest.raises(CommandFailed, match="which is not owned by root"):
         files.write(host, dirs=[DirSpec(str(link), 0o700, "daemon", "daemon")])
     with pytest.raises(CommandFailed, match="not a link that only root can change"):
-        Remove("n1", "empty", (f"{link}/",)).run(host, quiet)
+        DeleteData("n1", "empty", str(link)).run(host, quiet)
     with pytest.raises(CommandFailed, match="Permission denied"):
         MoveAside("n1", str(link), "2", WHOSE).run(host, quiet)
     assert (data.parent / "theirs").owner() == "root"

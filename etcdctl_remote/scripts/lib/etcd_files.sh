@@ -1,0 +1,42 @@
+#!/bin/sh
+# Functions that tell etcd's files from those of others. A data directory can also be a user's home, for example.
+#
+# In an adopted `wal-dir`, the log's files lie in the directory itself, and `wal` is a link to `.` until the member gets a
+# new log. Such files move with the link, and before it: etcd sees them only through the link.
+
+# $1 a path in a directory, $2 what that directory is for: `member` or `wal`. Whether etcd or one of our tasks made it.
+is_etcd_file() {
+  case $2/${1##*/} in
+    member/member | wal/wal | */wal.tmp | */.touch) ;;
+    */moved-aside.* | */restored | */restored.new | */etcdctl-remote.identity | */.etcdctl-remote*) ;;
+    wal/*.wal | wal/*.wal.broken | wal/[01].tmp) [ -L "${1%/*}/wal" ] ;;
+    *) return 1 ;;
+  esac
+}
+
+# $1 a directory, $2 what it is for. Whether it has files of others; sets `other_name` to the first.
+has_other_files() {
+  for entry in "$1"/* "$1"/.[!.]* "$1"/..?*; do
+    other_name=${entry##*/}
+    [ -e "$entry" ] || [ -L "$entry" ] || continue
+    [ "$other_name" = lost+found ] || is_etcd_file "$entry" "$2" || return 0
+  done
+  return 1
+}
+
+# $1 and $2 directories. Moves the files of an adopted log from one to the other, the oldest first.
+move_log_files() {
+  for entry in "$1"/*.wal "$1"/*.wal.broken "$1"/[01].tmp; do
+    [ ! -e "$entry" ] || mv -T -- "$entry" "$2/${entry##*/}" || return
+  done
+}
+
+# $1 and $2 directories, $3 a name. Moves that entry from one to the other, if it exists.
+move_entry() {
+  [ -e "$1/$3" ] || return 0
+  mkdir -p -- "$2" || return
+  if [ "$1/$3" -ef "$1" ]; then
+    move_log_files "$1" "$2" || return
+  fi
+  mv -T -- "$1/$3" "$2/$3"
+}
