@@ -48,6 +48,13 @@ class Installer:
     tools: tuple = ("etcdctl", "etcdutl")
     afterwards: str = ":"
     nodes: int = 3
+    service: str = "Type=notify"
+    """Lines of the unit."""
+    counts_processors: bool = False
+    name: str = "{name}"
+    advertised: str = "{address}"
+    first_data: bool = False
+    """Whether the data stays that Debian's package made at its first start."""
 
     @property
     def scheme(self):
@@ -88,7 +95,7 @@ INSTALLERS = {
     ),
     "percona": Installer(
         "3.5.37", "file", "/etc/etcd/etcd.conf.yaml", clients="http://0.0.0.0:2379", peers="http://0.0.0.0:2380",
-        settings={"heartbeat-interval": 100, "grpc-keepalive-timeout": 20_000_000_000},
+        settings={"heartbeat-interval": 100, "grpc-keepalive-timeout": 20_000_000_000}, counts_processors=True,
     ),
 }  # fmt: skip
 
@@ -100,7 +107,7 @@ def installed(lab, installer, folder):
     files = _certificates(lab, installer, folder)
     try:
         if installer.style == "package":
-            each(lab.nodes, lambda node: _install_package(node, debian_packages.fetched(lab.os)))
+            each(lab.nodes, lambda node: _install_package(node, installer, debian_packages.fetched(lab.os)))
         else:
             preinstalled.preinstall(lab, installer.version, releases.ensure(installer.version))
         each(lab.nodes, lambda node: _install(lab, node, installer, files[node.name]))
@@ -118,14 +125,14 @@ def end(node, installer):
 # Leaves only our own keys, where the search for leaked keys looks for them.
 _END = """systemctl kill -s KILL "$1" etcd 2>/dev/null; systemctl stop "$1" etcd backup-etcd.timer 2>/dev/null
 ! dpkg -s etcd-server >/dev/null 2>&1 || dpkg --purge etcd-server etcd-client pipexec >/dev/null 2>&1
-rm -rf /etc/etcd; [ ! -e /etc/etcdctl-remote/pki/current ] || mv /etc/etcdctl-remote /etc/etcd"""
+rm -rf /etc/etcd /data /var/log/etcd.log; [ ! -e /etc/etcdctl-remote/pki/current ] || mv /etc/etcdctl-remote /etc/etcd"""
 
 
 def etcdctl(node, installer, *words, program=""):
     """Run the installation's own etcdctl with its own certificates."""
     stem = _stem(installer, "server")
     tls = (f"--cacert={installer.ca}", f"--cert={stem}.pem", f"--key={stem}-key.pem") if installer.ca else ()
-    endpoint = f"--endpoints={installer.scheme}://{node.address}:2379"
+    endpoint = f"--endpoints={installer.scheme}://{_spelled(installer.advertised, node)}:2379"
     return execute(node, '"$@"', program or f"{installer.bin}/etcdctl", endpoint, *tls, *words)
 
 
@@ -139,11 +146,16 @@ def _stem(installer, kind):
     return f"{installer.leaves}/{'etcd' if installer.shared else kind}"
 
 
-def _install_package(node, packages):
-    """Install it as Debian does, and remove the cluster of one that it starts."""
+def _install_package(node, installer, packages):
+    """Install it as Debian does, which starts a cluster of one."""
     debian_packages.offer(node, packages)
     execute(node, "apt-get update -qq && apt-get install -qq -y etcd-server etcd-client >/dev/null 2>&1")
-    execute(node, "systemctl stop etcd; rm -rf /var/lib/etcd/default")
+    execute(
+        node,
+        "systemctl stop etcd"
+        if installer.first_data
+        else "systemctl stop etcd; rm -rf /var/lib/etcd/default",
+    )
 
 
 def _install(lab, node, installer, files):
@@ -152,7 +164,7 @@ def _install(lab, node, installer, files):
         execute(node, _PROGRAMS, installer.user, installer.bin, installer.data, "etcd", *installer.tools)
         files = {**files, f"{UNITS}/{installer.unit}": _unit(installer, settings).encode()}
     if installer.style == "file":
-        files = {**files, installer.config: yaml.safe_dump(settings).encode()}
+        files = {**files, installer.config: yaml.safe_dump(_in_sections(settings)).encode()}
     elif installer.config:
         lines = (f'ETCD_{name.upper().replace("-", "_")}="{value}"\n' for name, value in settings.items())
         files = {**files, installer.config: "".join(lines).encode()}
@@ -172,16 +184,35 @@ for name do [ ! -e /opt/etcd/v*/"$name" ] || cp /opt/etcd/v*/"$name" "$bin/"; do
 rm -rf /opt/etcd"""
 
 
+def _spelled(pattern, node):
+    return pattern.format(name=node.name, address=node.address)
+
+
+def _in_sections(settings):
+    found = {}
+    for name, value in settings.items():
+        key = name.removeprefix("peer-")
+        if key in ("cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "auto-tls"):
+            section = found.setdefault(f"{'client' if key == name else 'peer'}-transport-security", {})
+            section[key] = True if value == "true" else value
+        else:
+            found[name] = value
+    return found
+
+
 def _settings(lab, node, installer):
-    scheme = installer.scheme
+    scheme, advertised = installer.scheme, _spelled(installer.advertised, node)
     found = {
-        "name": node.name,
+        "name": _spelled(installer.name, node),
         "data-dir": installer.data,
         "listen-peer-urls": installer.peers.format(scheme=scheme, address=node.address),
         "listen-client-urls": installer.clients.format(scheme=scheme, address=node.address),
-        "initial-advertise-peer-urls": f"{scheme}://{node.address}:2380",
-        "advertise-client-urls": f"{scheme}://{node.address}:2379",
-        "initial-cluster": ",".join(f"{other.name}={scheme}://{other.address}:2380" for other in lab.nodes),
+        "initial-advertise-peer-urls": f"{scheme}://{advertised}:2380",
+        "advertise-client-urls": f"{scheme}://{advertised}:2379",
+        "initial-cluster": ",".join(
+            f"{_spelled(installer.name, other)}={scheme}://{_spelled(installer.advertised, other)}:2380"
+            for other in lab.nodes
+        ),
         "initial-cluster-token": "etcd-cluster-0",
         "initial-cluster-state": "new",
     }
@@ -189,18 +220,20 @@ def _settings(lab, node, installer):
         stem = _stem(installer, kind)
         tls = {"cert-file": f"{stem}.pem", "key-file": f"{stem}-key.pem", "trusted-ca-file": installer.ca}
         found |= {prefix + name: value for name, value in (tls | {"client-cert-auth": "true"}).items()}
-    return found | installer.settings
+    return {name: value for name, value in (found | installer.settings).items() if value is not None}
 
 
 def _unit(installer, settings):
     program = f"{installer.bin}/etcd"
     flags = " \\\n  ".join(f'--{name}="{value}"' for name, value in settings.items())
-    start = {
-        "flags": f"ExecStart={program} {flags}",
-        "environment": f"EnvironmentFile={installer.config}\nExecStart={program}",
-        "file": f'ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) {program} --config-file {installer.config}"',
-    }[installer.style]
-    service = f"Type=notify\nUser={installer.user}\n{start}\nRestart=always\nRestartSec=5"
+    start = {"flags": f"{program} {flags}", "file": f"{program} --config-file {installer.config}"}.get(
+        installer.style, program
+    )
+    if installer.counts_processors:
+        start = f'/bin/bash -c "GOMAXPROCS=$(nproc) {start}"'
+    service = f"{installer.service}\nUser={installer.user}\nExecStart={start}\nRestart=always\nRestartSec=5"
+    if installer.style == "environment":
+        service += f"\nEnvironmentFile={installer.config}"
     return f"[Service]\n{service}\n[Install]\nWantedBy=multi-user.target\n"
 
 

@@ -15,7 +15,7 @@ from ..host import service
 from ..layout import Layout
 from . import attached, clients, places, signers, words
 from .model import Version
-from .relations import relations
+from .relations import relations, unfit_key
 from .yamltree import Finding, Mistake, Path, Tree, mapping
 
 
@@ -165,6 +165,7 @@ def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
     version, common = _version(data), mapping(data, "settings")
     if version is None:
         return
+    key = str(mapping(data, "pki").get("key") or "")
     for item in check(common, version):
         yield ("settings", item.flag), item
     for name, node in mapping(data, "nodes").items():
@@ -172,7 +173,11 @@ def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
         for item in check(own, version):
             yield ("nodes", name, "settings", item.flag), item
         merged = resolve(version, common, own)
-        for item in (*relations(merged), *logs.complaints(merged, _places(data), mapping(data, "service"))):
+        for item in (
+            *relations(merged),
+            *unfit_key(merged, key),
+            *logs.complaints(merged, _places(data), mapping(data, "service")),
+        ):
             path: Path = ("nodes", name, "settings") if item.flag in own else ("settings",)
             yield (*path, item.flag), item
 

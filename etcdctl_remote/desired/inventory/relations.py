@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from ..etcd.settings import Complaint
+from .model import PkiSpec
 
 
 def relations(merged: Mapping[str, str]) -> list[Complaint]:
@@ -39,6 +40,20 @@ def relations(merged: Mapping[str, str]) -> list[Complaint]:
         text = f"mode revision needs a number of revisions in `auto-compaction-retention`, not {kept}"
         found.append(Complaint("auto-compaction-mode", text))
     return found + _cautions(merged)
+
+
+def fitting_key(nodes: Iterable[Mapping[str, str]]) -> str:
+    """Return the default of `pki.key`, given each node's settings."""
+    return "rsa-2048" if any(unfit_key(merged, PkiSpec().key) for merged in nodes) else PkiSpec().key
+
+
+def unfit_key(merged: Mapping[str, str], key: str) -> list[Complaint]:
+    """Warn if no cipher suite of TLS 1.2 works with this type of key. Our tasks use TLS 1.3, and would not notice."""
+    kinds = {kind for kind in ("rsa", "ecdsa") if f"_{kind}_" in merged.get("cipher-suites", "").lower()}
+    if not key or not kinds or key.partition("-")[0] in kinds:
+        return []
+    text = f"none of these suites works with `pki.key: {key}`, so clients with TLS 1.2 cannot connect; remove `pki.key`"
+    return [Complaint("cipher-suites", text, warning=True)]
 
 
 def _cautions(merged: Mapping[str, str]) -> list[Complaint]:

@@ -28,6 +28,7 @@ from .model import (
     SshSpec,
     TlsSpec,
 )
+from .relations import fitting_key
 from .words import OWN_ADDRESS
 
 
@@ -37,10 +38,11 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
     home = path.absolute().parent
     archive = _local(model.release.archive, home)
     metrics = model.ports.metrics
+    nodes = tuple(_node(model, name, home) for name in model.nodes)
     return ClusterSpec(
         name=model.cluster,
         version=version,
-        nodes=tuple(_node(model, name, home) for name in model.nodes),
+        nodes=nodes,
         source=path,
         release=ReleaseSpec(
             model.release.url,
@@ -55,7 +57,7 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
         listen=_listen(model.listen, metrics),
         tls=TlsSpec(**model.tls.model_dump()),
         user=model.user,
-        pki=_pki(model.pki, model.cluster, home),
+        pki=_pki(model.pki, model.cluster, home, nodes),
         backup=_backup(model.backup, home),
         warnings=warnings,
         auth=model.auth,
@@ -71,10 +73,12 @@ def _listen(model: schema.Listen, port: schema.MetricsPort | None) -> ListenSpec
     return ListenSpec(tuple(model.client), tuple(model.peer), tuple(model.metrics or plain))
 
 
-def _pki(model: schema.Pki, cluster: str, home: Path) -> PkiSpec:
+def _pki(model: schema.Pki, cluster: str, home: Path, nodes: tuple[NodeSpec, ...]) -> PkiSpec:
     key = model.ca_key
     sealing = CaKeySpec(key.protect, key.passphrase, tuple(key.recipients), _local(key.identity, home))
     plain = model.model_dump(exclude={"names", "ca_key", "external", "shared"})
+    if "key" not in model.model_fields_set:
+        plain["key"] = fitting_key(node.settings for node in nodes)
     external = _external(model.external, cluster, home) if model.external else None
     shared = _shared(model.shared, home) if model.shared else None
     return PkiSpec(**plain, names=tuple(model.names), ca_key=sealing, external=external, shared=shared)

@@ -17,7 +17,10 @@ from ...pki.inspect import Leaf, is_ca
 from ...pki.profiles import Kind
 from .config import Flags
 
+IMPORT = "save a snapshot with its own etcdctl, and run `restore --from FILE --foreign` on other hosts"
+"""The way out for a cluster that cannot be adopted."""
 PREFIXES: Mapping[Port, str] = {"client": "", "peer": "peer-"}
+PORTS: Mapping[Port, Kind] = {"client": Kind.SERVER, "peer": Kind.PEER}
 
 
 @dataclass(frozen=True)
@@ -61,11 +64,13 @@ def certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[bytes]]
             continue
         paths = [flags.get(f"{prefix}{name}-file", "") for name in ("cert", "trusted-ca", "key")]
         if not all(paths):
-            raise ValueError(f"its {port} port has TLS without a certificate file or without a trusted CA")
+            raise ValueError(
+                f"its {port} port has TLS without a certificate file or without a trusted CA: {IMPORT}"
+            )
         shown, cas = map(bundle, read(paths[:2]))
         if not (shown and cas and all(is_ca(ca.certificate) for ca in cas)):
             raise ValueError(f"{paths[0]} is not a certificate, or {paths[1]} has more than CAs")
-        leaves[Kind.PEER if prefix else Kind.SERVER] = LeafFile(
+        leaves[PORTS[port]] = LeafFile(
             shown[0], chain.pem(each.certificate for each in shown), paths[0], paths[2]
         )
         trusted[port], ca_paths[port] = chain.pem(ca.certificate for ca in cas), paths[1]

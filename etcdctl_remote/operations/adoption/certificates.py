@@ -25,6 +25,7 @@ from ..certificates import from_hosts
 from ..certificates.backup import signing_key_file, staged, swap_in
 from ..certificates.init import Imports, imported
 from ..session import Session
+from .certificate_files import PORTS
 from .installation import Installation, read_files
 from .survey import Found, refusing
 
@@ -67,7 +68,7 @@ def _from_installations(
         credentials = {(node, kind): each for node, own in read.items() for kind, each in own.items()}
         leaves = {slot: read_leaf(each.certificate_pem, each.key_pem) for slot, each in credentials.items()}
         cas: dict[Port, Authority] = {}
-        for port, kind in _PORTS.items():
+        for port, kind in PORTS.items():
             if port in trusted:
                 signed = [
                     leaf for slot, leaf in leaves.items() if slot[1] is kind or cluster.pki.peer_ca == "same"
@@ -78,17 +79,12 @@ def _from_installations(
                 cas[port] = given.get(port) or Authority.create(
                     name, cluster.pki.key, cluster.pki.ca_days, clock
                 )
-        if not all(ca.trust for ca in cas.values()):
-            raise ValueError("the members trust an intermediate CA without its root")
     begun = from_cas(Authorities(cas["client"], None if cluster.pki.peer_ca == "same" else cas["peer"]))
     bundles = trusted.get("client", begun.ca_bundle), trusted.get("peer", begun.peer_ca_bundle)
     taken = replace(
         begun, ca_bundle=bundles[0], peer_ca_bundle=bundles[1], credentials=credentials, leaves=leaves
     )
     return renewed(replace(taken, issued=TAKEN, seen=("-",)), cluster, clock)
-
-
-_PORTS: Mapping[Port, Kind] = {"client": Kind.SERVER, "peer": Kind.PEER}
 
 
 def _credentials(host: Host, found: Installation) -> dict[Kind, Credential]:

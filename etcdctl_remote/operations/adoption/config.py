@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 import yaml
 
 from ...desired.etcd import settings
+from ...desired.inventory.model import Version
 from ...values import untrusted
 
 Flags = Mapping[str, str]
@@ -32,6 +33,16 @@ _ALLOWED = {
     "peer-allowed-hostname": "peer-cert-allowed-hostname",
     "peer-allowed-cn": "peer-cert-allowed-cn",
 }
+_NOT_IN_FILES = (
+    *(
+        "client-crl-file",
+        "peer-crl-file",
+        "peer-skip-client-san-verification",
+        "experimental-snapshot-catchup-entries",
+    ),
+    *("raft-read-timeout", "raft-write-timeout", "socket-reuse-address", "socket-reuse-port"),
+)
+"""Flags for which a config file has no key of the same name."""
 _BOOLEANS = {**dict.fromkeys(("1", "t", "true"), "true"), **dict.fromkeys(("0", "f", "false"), "false")}
 
 
@@ -76,6 +87,17 @@ def from_file(text: str) -> dict[str, str]:
             if (name := _ALLOWED.get(f"{prefix}{key}", f"{prefix}{key}")) in nested:
                 found[name] = value
     return _checked({name: _text(name, value) for name, value in found.items() if value is not None})
+
+
+def ignored(flags: Flags, version: Version, *, in_file: bool) -> Iterator[str]:
+    """Name the settings that have no effect. As flags in our unit, they would take effect, or make etcd exit."""
+    for name in sorted(flags):
+        if not settings.flags()[name].known_to(version) or (in_file and name in _NOT_IN_FILES):
+            yield name
+    for port, prefix in (("client", ""), ("peer", "peer-")):
+        needed = "https://" in flags.get(f"listen-{port}-urls", "") and f"{prefix}cert-file" not in flags
+        if flags.get(f"{prefix}auto-tls") == "true" and not needed:
+            yield f"{prefix}auto-tls"
 
 
 def absolute(flags: Flags, cwd: str) -> dict[str, str]:

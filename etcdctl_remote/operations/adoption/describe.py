@@ -1,12 +1,12 @@
 """Describe what was found as an inventory, so that our unit runs each member exactly as it runs now. Pure.
 
-A layout that an inventory cannot express raises ValueError, with one sentence.
+Listeners that an inventory cannot express raise ValueError, with one sentence. `obstacles` finds what else it would lose.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 from urllib.parse import SplitResult, urlsplit
@@ -15,6 +15,8 @@ from ...desired.etcd import settings
 from ...desired.etcd.owned import OWNED
 from ...desired.host import service
 from ...desired.inventory import words
+from ...desired.inventory.model import PkiSpec
+from ...desired.inventory.relations import fitting_key
 from ...desired.layout import Layout
 from ...observed.member_state import Member
 from ...pki.profiles import Kind
@@ -24,38 +26,25 @@ from .installation import Installation
 Data = dict[str, Any]
 """Plain data, as in an inventory."""
 
-UNSUPPORTED = (
-    *("wal-dir", "listen-client-http-urls", "force-new-cluster", "proxy", "auto-tls", "peer-auto-tls"),
-    *("client-cert-file", "peer-client-cert-file", "client-crl-file", "peer-crl-file"),
-)
-KEY_TYPES = ("ecdsa-p384", "rsa-2048", "rsa-3072", "rsa-4096")
-_LOCAL = ("localhost", "127.0.0.1", "::1")
+KEY_TYPES = ("ecdsa-p256", "ecdsa-p384", "rsa-2048", "rsa-3072", "rsa-4096")
+LOCAL = ("localhost", "127.0.0.1", "::1")
 _EVERYWHERE = tuple(each.strip("[]") for each in words.EVERYWHERE)
 
 
 def describe(found: Installation) -> Data:
     """Return the inventory of this member alone, without `cluster` and `ssh`."""
     flags, member = found.flags, own_entry(found)
-    if used := [name for name in UNSUPPORTED if flags.get(name, "false") not in ("false", "off")]:
-        raise ValueError(f"it runs with `{used[0]}`, which etcdctl-remote cannot keep")
-    if len(member.peer_urls) != 1 or len(member.client_urls) != 1:
-        raise ValueError(
-            "it advertises several URLs for clients or for peers, and an inventory has one of each"
-        )
     peer, client = urlsplit(member.peer_urls[0]), urlsplit(member.client_urls[0])
-    if peer.hostname != client.hostname:
-        raise ValueError(
-            f"it advertises {client.hostname} to clients but {peer.hostname} to peers, and an inventory has one"
-        )
-    address = _address(found, peer.hostname or "")
+    address = _address(found, client.hostname or "")
     sections: Data = {
         "version": str(found.version),
         "nodes": {
             member.name: {"address": address}
-            | ({} if address == peer.hostname else {"advertise": peer.hostname})
+            | ({} if address == client.hostname else {"advertise": client.hostname})
         },
         "user": found.user,
-        "paths": {"config": Layout.ADOPTED_CONFIG, "data": flags["data-dir"]},
+        "paths": {"config": Layout.ADOPTED_CONFIG, "data": flags["data-dir"]}
+        | ({"wal": found.wal} if found.wal else {}),
         "ports": {
             kind: url.port
             for kind, url, usual in (("client", client, 2379), ("peer", peer, 2380))
@@ -76,6 +65,8 @@ def own_entry(found: Installation) -> Member:
     mine = [each for each in found.member.members or () if each.id == found.member.member_id]
     if not mine or mine[0].name != found.flags["name"]:
         raise ValueError("another member answers at its client URL, or its name was changed since it started")
+    if not (mine[0].peer_urls and mine[0].client_urls):
+        raise ValueError("it advertises no URL for clients or for peers")
     return mine[0]
 
 
@@ -98,7 +89,7 @@ def _urls(found: Installation, kind: str) -> list[SplitResult]:
 def _address(found: Installation, advertised: str) -> str:
     """Return the address that it binds. If it listens everywhere, the advertised address or name will do."""
     bound = [url.hostname or "" for kind in ("peer", "client") for url in _urls(found, kind)]
-    own = [host for host in bound if host not in (*_LOCAL, *_EVERYWHERE)]
+    own = [host for host in bound if host not in (*LOCAL, *_EVERYWHERE)]
     if advertised == "localhost":
         return "127.0.0.1"
     return advertised if advertised in own or not own else own[0]
@@ -119,7 +110,8 @@ def _listen(found: Installation, address: str, client: SplitResult, peer: SplitR
             f"{scheme}://{entries[0]}" in entries for scheme in ("http", "https")
         ):
             raise ValueError(
-                f"its {kind} port does not listen on {address} with just the scheme and port that it advertises"
+                f"its {kind} port does not listen on {address} with just the scheme and port that it advertises: "
+                f"correct `listen-{kind}-urls`, and restart the member"
             )
         if main.scheme == "http" and any(each.startswith("https://") for each in entries):
             raise ValueError(f"its {kind} port advertises http, but also listens on https")
@@ -140,14 +132,22 @@ def _pki(found: Installation) -> Data:
     """Later certificates get the key type of the present ones: clients, or `cipher-suites`, may allow no other."""
     trusted, server = found.certificates.trusted, found.certificates.leaves.get(Kind.SERVER)
     shared = {"peer_ca": "same"} if trusted.get("client", b"") == trusted.get("peer") else {}
-    return shared | ({"key": server.leaf.key_type} if server and server.leaf.key_type in KEY_TYPES else {})
+    fitting = fitting_key([found.flags])
+    key = server.leaf.key_type if server and server.leaf.key_type in KEY_TYPES else fitting
+    return shared | ({} if key == fitting == PkiSpec().key else {"key": key})
 
 
 def _service(found: Installation) -> Data:
-    more = found.open_files > int(service.DEFAULTS["LimitNOFILE"][0])
-    return ({"LimitNOFILE": found.open_files} if more else {}) | (
-        {"Environment": list(found.runtime)} if found.runtime else {}
-    )
+    options: Data = {}
+    if found.open_files > int(service.DEFAULTS["LimitNOFILE"][0]):
+        options["LimitNOFILE"] = found.open_files
+    if kept := [
+        each for each in found.runtime if not (found.counts_processors and each.startswith("GOMAXPROCS="))
+    ]:
+        options["Environment"] = kept
+    if any(path.startswith(("/home/", "/root/")) for path in (found.flags["data-dir"], found.wal or "")):
+        options["ProtectHome"] = False
+    return options
 
 
 def _settings(found: Installation) -> Data:
@@ -174,16 +174,23 @@ def _plain(value: Any) -> Any:
     )
 
 
-def merged(members: Mapping[str, Installation]) -> Data:
-    """Return the inventory of all members, by SSH host. Only settings and certificate names may differ between them."""
-    each = {host: describe(found) for host, found in members.items()}
-    (first, common), *_ = each.items()
+def differences(each: Mapping[str, Data]) -> Iterator[str]:
+    """Say where the inventories of single members differ, but a common one has one value. They are given by host."""
+    values: dict[str, dict[str, str]] = {}
     for host, data in each.items():
-        for key in sorted({*data, *common} - {"nodes", "settings"}):
-            if data.get(key) != common.get(key):
-                raise ValueError(
-                    f"the hosts differ in `{key}`: {first} has {common.get(key)}, and {host} has {data.get(key)}"
-                )
+        for key in data.keys() - {"nodes", "settings"}:
+            for inner, value in data[key].items() if isinstance(data[key], dict) else [("", data[key])]:
+                values.setdefault(f"{key}.{inner}".rstrip("."), {})[host] = settings.as_text(value)
+    for key, by_host in sorted(values.items()):
+        if len({by_host.get(host) for host in each}) > 1:
+            seen = ", ".join(f"{host} has {by_host.get(host, 'the default')}" for host in each)
+            yield f"the hosts differ in `{key}`: {seen}"
+
+
+def merged(members: Mapping[str, Installation]) -> Data:
+    """Return the inventory of members without `differences`, which are given by SSH host."""
+    each = {host: describe(found) for host, found in members.items()}
+    common = next(iter(each.values()))
     shared = {
         name: value
         for name, value in common.get("settings", {}).items()
@@ -212,7 +219,7 @@ def merged(members: Mapping[str, Installation]) -> Data:
 def _names(members: Mapping[str, Installation], each: Mapping[str, Data]) -> dict[str, set[str]]:
     """List the further names in each server certificate. Clients may use them, so later certificates get them too."""
     nodes = [(name.lower(), *node.values()) for data in each.values() for name, node in data["nodes"].items()]
-    known = {*_LOCAL, *(word for node in nodes for word in node)}
+    known = {*LOCAL, *(word for node in nodes for word in node)}
     found: dict[str, set[str]] = {host: set() for host in members}
     for host, one in members.items():
         server = one.certificates.leaves.get(Kind.SERVER)

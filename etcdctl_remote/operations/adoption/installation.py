@@ -1,7 +1,7 @@
 """Look at the etcd of another installation on one host: its process, unit, settings, certificates and member.
 
-Nothing is changed. Its files are read, and its etcdctl is run, as the user that it runs as. A layout that cannot be
-adopted raises Refused, with one sentence.
+Nothing is changed. Its files are read, and its etcdctl is run, as the user that it runs as. A host without one etcd
+in a unit of its own raises Refused. `obstacles` judges all else.
 """
 
 from __future__ import annotations
@@ -26,11 +26,9 @@ from ...values import untrusted
 from ...values.codes import Coded
 from ...values.secret import Login
 from . import config
-from .certificate_files import CertificateFiles, certificate_files, key_names
+from .certificate_files import IMPORT, CertificateFiles, certificate_files, key_names
 
 OLDEST = Version(3, 4, 0)
-IMPORT = "save a snapshot with its own etcdctl, and run `restore --from FILE --foreign` on other hosts"
-"""The way out for a cluster that cannot be adopted."""
 
 
 @dataclass(frozen=True)
@@ -46,6 +44,8 @@ class Installation:
     """What `systemctl show` says of the unit, by property."""
     flags: config.Flags
     """Its configuration, with absolute paths."""
+    ignored: tuple[str, ...] = ()
+    """The settings that etcd ignores. They are not among `flags`."""
     config_file: str = ""
     cwd: str = "/"
     runtime: tuple[str, ...] = ()
@@ -57,13 +57,46 @@ class Installation:
     """The version of Debian's package, if the running program is its file."""
     timers: tuple[str, ...] = ()
     """Timers and cron files that mention etcd."""
+    agents: tuple[str, ...] = ()
+    """Signs of Puppet or the like: services, and files that they maintain."""
+    releases: tuple[str, ...] = ()
+    """What has the name of one of our releases, in the directory for those."""
     certificates: CertificateFiles = field(default_factory=CertificateFiles)
     ca_keys: tuple[str, ...] = ()
     """Files beside its CAs that are named like their keys. They are never read."""
     member: HostState = field(default_factory=lambda: HostState(""))
     """What the member answered."""
+    unasked: tuple[str, ...] = ()
+    """The reasons why the member could not be asked."""
     auth: bool = False
     """Whether etcd's auth is on."""
+
+    @property
+    def wal(self) -> str | None:
+        """Its `wal-dir`, unless that is etcd's default."""
+        path = self.flags.get("wal-dir")
+        return None if path == Layout(data=self.flags["data-dir"]).log else path
+
+    @property
+    def etcdctl(self) -> tuple[str, ...]:
+        """Its own etcdctl, with its certificates and the URL that its clients use."""
+        url = self.flags.get("advertise-client-urls", "http://localhost:2379").partition(",")[0].rstrip("/")
+        return (self.tools["etcdctl"], f"--endpoints={untrusted.url(url)}", *self.certificates.etcdctl_flags)
+
+    @property
+    def lacks_etcdutl(self) -> bool:
+        """Whether its version needs an etcdutl that the host does not have."""
+        return "etcdutl" in programs(self.version) and "etcdutl" not in self.tools
+
+    @property
+    def counts_processors(self) -> bool:
+        """Whether its unit computes GOMAXPROCS at each start, as Go does by itself."""
+        return bool(re.search("GOMAXPROCS=[$`]", "".join(self.shown("ExecStart"))))
+
+    @property
+    def dependents(self) -> list[str]:
+        """The units that systemd stops with its unit."""
+        return " ".join((*self.shown("RequiredBy"), *self.shown("BoundBy"))).split()
 
     def shown(self, name: str) -> list[str]:
         """Return the values of one of the unit's properties; none if it is empty."""
@@ -73,21 +106,51 @@ class Installation:
         """List the files from which the unit takes variables."""
         return [value.partition(" (")[0] for value in self.shown("EnvironmentFiles")]
 
+    def files(self) -> list[str]:
+        """List all files that decide how it starts."""
+        units = " ".join((*self.shown("FragmentPath"), *self.shown("DropInPaths"))).split()
+        return list(filter(None, (*units, *self.environment_files(), self.config_file)))
+
 
 def look(host: Host, root: Login | None = None) -> Installation:
     """Find the one etcd of a host, and ask its member; as `root`, if that is given."""
     about = "look for a running etcd"
-    output = host.run(Command(scripts.load("adoption/find"), (Layout.OWN,), about=about, writes=False)).text
+    output = host.run(
+        Command(scripts.load("adoption/find"), (Layout.OWN, Layout.RELEASES), about=about, writes=False)
+    ).text
     try:
         found = read_process(output)
         if path := found.config_file:
             (text,) = read_files(host, found.pid, [path])
             found = replace(found, flags=config.from_file(text.decode("utf-8", "replace")))
-        found = replace(found, flags=config.absolute(found.flags, found.cwd))
-        files = certificate_files(found.flags, lambda paths: read_files(host, found.pid, paths))
-        return _asked(host, replace(found, certificates=files), root)
     except ValueError as error:
         raise Refused(Coded("not-adoptable", f"{host.name}: {error}")) from None
+    ignored = tuple(config.ignored(found.flags, found.version, in_file=bool(found.config_file)))
+    flags = config.absolute(
+        {name: value for name, value in found.flags.items() if name not in ignored}, found.cwd
+    )
+    found = _with_access(host, replace(found, flags=flags, ignored=ignored, agents=_agents(host, found)))
+    return found if found.unasked else _asked(host, found, root)
+
+
+def _agents(host: Host, found: Installation) -> tuple[str, ...]:
+    about = "look for Puppet and the like"
+    command = Command(scripts.load("adoption/agents"), tuple(found.files()), about=about, writes=False)
+    return tuple(map(untrusted.clean, host.run(command).text.splitlines()))
+
+
+def _with_access(host: Host, found: Installation) -> Installation:
+    """Add the certificates with which the member can be asked, or the reasons why it cannot."""
+    reasons = []
+    if "etcdctl" not in found.tools:
+        reasons.append(
+            f"there is no etcdctl {found.version.line} beside etcd or in /usr/local/bin: copy one there"
+        )
+    try:
+        files = certificate_files(found.flags, lambda paths: read_files(host, found.pid, paths))
+    except ValueError as error:
+        return replace(found, unasked=(*reasons, str(error)))
+    return replace(found, certificates=files, unasked=tuple(reasons))
 
 
 def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
@@ -134,6 +197,7 @@ def read_process(output: str) -> Installation:
         tools=_tools(version, facts.get("tools", "")),
         build=untrusted.matching(BUILD, facts.get("build")),
         timers=tuple(map(untrusted.clean, said.get("host", {}).get("timers", "").split())),
+        releases=tuple(map(untrusted.clean, said.get("host", {}).get("releases", "").splitlines())),
     )
 
 
@@ -169,11 +233,6 @@ def _unit(pid: str, facts: Mapping[str, str]) -> tuple[str, dict[str, list[str]]
         raise ValueError(
             "etcd was not started by a systemd service of its own, so it could not be given back"
         )
-    needing = " ".join((*shown.get("RequiredBy", ()), *shown.get("BoundBy", ()))).split()
-    if needing and unit != "etcd.service":
-        raise ValueError(
-            f"{needing[0]} requires {unit}, which etcd.service would replace: change that to `Wants=`"
-        )
     return unit, shown
 
 
@@ -186,28 +245,22 @@ def _tools(version: Version, lines: str) -> dict[str, str]:
         found.setdefault(name, words.remote_path(path))
     if version.line == "3.5" and "etcdctl" in found:
         found.setdefault("etcdutl", found["etcdctl"])
-    if missing := [name for name in programs(version)[1:] if name not in found]:
-        raise ValueError(
-            f"there is no {missing[0]} {version.line} beside etcd or in /usr/local/bin: copy one there"
-        )
     return found
 
 
 def _asked(host: Host, found: Installation, root: Login | None) -> Installation:
-    """Ask the member at the URL that its clients use."""
-    endpoint = untrusted.url(
-        found.flags.get("advertise-client-urls", "http://localhost:2379").partition(",")[0].rstrip("/")
-    )
+    """Ask the member, if it really runs with the data and the log that its settings name."""
     data, keys = found.flags["data-dir"], key_names(found.certificates.ca_paths.values())
-    etcdctl = (found.tools["etcdctl"], f"--endpoints={endpoint}", *found.certificates.etcdctl_flags)
-    values = (str(found.pid), data, *keys, "--", *etcdctl)
+    log = found.wal or Layout(data=data).log
+    values = (str(found.pid), data, log, *keys, "--", *found.etcdctl)
     command = Command(scripts.load("adoption/ask"), values, about="ask the member", writes=False, timeout=90)
     login = b"%s:%s\n" % (root.user.encode(), root.password.reveal) if root else b""
     said = sections(host.run(replace(command, secret=bool(login)), login).text)
-    if not said.get("data"):
-        raise ValueError(
-            f"its settings name {data}, but it runs with other data: restart it, or undo the edit"
-        )
+    if unused := [
+        path for kind, path in (("database", data), ("log", log)) if kind not in said.get("open", [])
+    ]:
+        reason = f"its settings name {unused[0]}, but it runs with another directory: undo that edit before it restarts"
+        return replace(found, unasked=(reason,))
     unit = UnitState(active="active", sub="running", pid=found.pid)
     member = with_answers(HostState(host.name, unit=unit), said)
     ca_keys = tuple(key for key in keys if key in said.get("exist", []))

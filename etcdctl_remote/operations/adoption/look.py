@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -15,21 +15,18 @@ from ...desired.inventory import editing, reader, words
 from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from ...desired.inventory.yamltree import mapping
-from ...errors import BadInventory, Refused, UsageError
+from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
 from ...pki.keyring import Passphrase
 from ...remote.fleet import Fleet
 from ...values.codes import Coded
 from ..deploy.init import anchored, refuse_existing, write_new
 from ..user_interface import UserInterface
-from .describe import Data, merged, own_entry
-from .notes import findings
-from .survey import Found, refuse_unfit_certificates, refuse_unhealthy, refusing, survey
-
-HEAD = """\
-# Written by `adopt` from what runs on the hosts. Review it; `adopt` then takes the members over.
-# Until that is done, change only `ssh`, `backup` and `release`. A setting that is null stays at etcd's own default.
-"""
+from . import obstacles
+from .describe import merged, own_entry
+from .inventory import HEAD, inventory_text, parsed, ssh_section
+from .notes import dangers, findings
+from .survey import Found, survey
 
 
 @dataclass(frozen=True)
@@ -95,43 +92,19 @@ def _look_at(named: ClusterSpec, asked: LookRequest, ui: UserInterface) -> Found
     hosts, path = [node.host for node in named.nodes], named.source
     fleet, _ = Fleet.connect(named, read_only=True, password=ui.password, tell=ui.tell)
     with closing(fleet):
-        found = survey(fleet, hosts, asked.root_password)
-    now = ClusterState({host: each.member for host, each in found.items()})
-    refuse_unhealthy(now)
-    _refuse_other_members(now, asked.name, asked.hosts, asked.login)
-    with refusing():
-        text = inventory_text(asked.name, merged(found), anchored(asked.login, path))
-        members = {own_entry(each).name: each for each in found.values()}
+        seen = survey(fleet, hosts, asked.root_password)
+        found = seen.found
+        now = ClusterState({host: each.member for host, each in found.items() if not each.unasked})
+        unnamed = (
+            _other_members(now, asked.name, asked.hosts, asked.login)
+            if len(now.serving) == len(hosts)
+            else ()
+        )
+        obstacles.refuse(named, fleet, seen, (*obstacles.unhealthy(now), *unnamed))
+    text = inventory_text(asked.name, merged(found), anchored(asked.login, path))
+    members = {own_entry(each).name: each for each in found.values()}
     cluster = parsed(text, path)
-    refuse_unfit_certificates(cluster, members)
-    return FoundCluster(cluster, members, tuple(findings(members)), text)
-
-
-def inventory_text(name: str, data: Data, login: SshFlags) -> str:
-    """Write an inventory; YAML's own writer quotes what a host said."""
-    ssh = ssh_section(login)
-    whole = {"cluster": name, "version": data["version"], **({"ssh": ssh} if ssh else {}), **data}
-    return HEAD + yaml.safe_dump(whole, sort_keys=False, width=1000)
-
-
-def ssh_section(login: SshFlags) -> dict[str, str]:
-    """Return the inventory's `ssh` for these flags."""
-    given = {"user": login.user, "key": login.key, "known_hosts": login.known_hosts}
-    return {key: value for key, value in given.items() if value}
-
-
-def parsed(text: str, path: Path) -> ClusterSpec:
-    """Read an inventory that was made from a host's facts; Refused if it is not a valid one."""
-    try:
-        return reader.parse(text, path)
-    except BadInventory as error:
-        raise Refused(
-            Coded(
-                "not-adoptable",
-                f"an inventory cannot describe this cluster; nothing was changed:\n{error.what}",
-            ),
-            "change that with the tool that installed the cluster, then run the task again",
-        ) from None
+    return FoundCluster(cluster, members, (*dangers(members), *findings(cluster, members)), text)
 
 
 def named_hosts(task: str, path: Path, asked: LookRequest) -> ClusterSpec:
@@ -157,15 +130,15 @@ def named_hosts(task: str, path: Path, asked: LookRequest) -> ClusterSpec:
     )
 
 
-def _refuse_other_members(now: ClusterState, name: str, hosts: Sequence[str], login: SshFlags) -> None:
-    """Refuse unless each member was named once. We never connect to an address that only a member list gave us."""
-    ids = [host.member_id for host in now.hosts.values()]
+def _other_members(now: ClusterState, name: str, hosts: Sequence[str], login: SshFlags) -> Iterator[str]:
+    """Find members that were not named. We never connect to an address that only a member list gave us."""
+    ids = [host.member_id for host in now.hosts.values() if host.member_id]
     if len(set(ids)) < len(ids):
         raise UsageError("two of the hosts are the same member; nothing was changed", "name each host once")
-    if others := [member for member in now.members if member.id not in ids]:
+    if others := [member for member in now.members if member.id not in ids and member.started]:
         more = [urlsplit(url).hostname or "" for member in others for url in member.peer_urls[:1]]
         flags = [*ssh_section(login).items(), *(("host", host) for host in (*hosts, *more))]
         command = shlex.join(word for flag, value in flags for word in (f"--{flag.replace('_', '-')}", value))
-        said = f"the cluster has more members: {', '.join(member.name for member in others)}; nothing was changed"
+        said = f"the cluster has more members: {', '.join(member.name for member in others)}"
         fix = f"run `adopt --cluster {name} {command}`" if hosts else "add them under `nodes`"
-        raise Refused(Coded("not-in-inventory", said), f"if their hosts are yours too, {fix}")
+        yield Coded("not-in-inventory", f"{said}. If their hosts are yours too, {fix}")

@@ -2,30 +2,80 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 from ...desired.etcd import versions
 from ...desired.inventory.model import ClusterSpec, TlsSpec
 from ...desired.layout import Layout
 from ...pki.generation import Generation
 from ...pki.shared_secrets import USER
+from ...values.codes import Coded
 from ..rollout.desired_state import DesiredState
 from .installation import Installation
 from .survey import Found
 
 HOOKS = ("ExecStartPre", "ExecStartPost", "ExecStop", "ExecStopPost")
+OPTIONS = {
+    "OOMScoreAdjust": ("OOMScoreAdjust", "0"),
+    "Nice": ("Nice", "0"),
+    "IOSchedulingClass": ("IOSchedulingClass", "best-effort"),
+    "Restart": ("Restart", "no"),
+    "MemoryMax": ("MemoryMax", "infinity"),
+    "CPUQuota": ("CPUQuotaPerSecUSec", "infinity"),
+    "CPUAffinity": ("CPUAffinity", "all"),
+}
+"""The options of a unit whose change is reported: their name in `systemctl show`, and systemd's default."""
+IO_CLASSES = {"0": "best-effort", "1": "realtime", "2": "best-effort", "3": "idle"}
 
 
-def findings(found: Found) -> Iterator[str]:
-    """Say what the old installation has that our unit will not, or that stays. Hosts share a line."""
+def findings(cluster: ClusterSpec, found: Found) -> Iterator[str]:
+    """Say what the old installation has that our unit will not, or that stays."""
+    return _by_hosts(
+        {name: (*_findings(each), *_unit_changes(cluster, each)) for name, each in found.items()}
+    )
+
+
+def dangers(found: Found) -> tuple[Coded, ...]:
+    """Warn of Puppet and the like."""
+    said = {
+        name: [
+            f"a configuration manager may maintain {each.unit} ({', '.join(each.agents)}). Its next run would put the old "
+            "unit back, and could restart all members at once. First take etcd out of its configuration"
+        ]
+        for name, each in found.items()
+        if each.agents
+    }
+    return tuple(Coded("other-manager", line) for line in _by_hosts(said))
+
+
+def _by_hosts(said: Mapping[str, Iterable[str]]) -> Iterator[str]:
+    """Let hosts share a line."""
     hosts: dict[str, list[str]] = {}
-    for name, each in sorted(found.items()):
-        for line in _findings(each):
+    for name in sorted(said):
+        for line in said[name]:
             hosts.setdefault(line, []).append(name)
     return (f"{', '.join(names)}: {line}" for line, names in hosts.items())
 
 
+def _unit_changes(cluster: ClusterSpec, found: Installation) -> Iterator[str]:
+    changes = []
+    for option, (shown, default) in OPTIONS.items():
+        old, new = "".join(found.shown(shown)) or default, "".join(cluster.service.get(option, ())) or default
+        if option == "IOSchedulingClass":
+            old = IO_CLASSES.get(old, old)
+        if old != new:
+            changes.append(f"{option} from {old} to {new}")
+    also = f", and changes {', '.join(changes)}" if changes else ""
+    yield f"our unit runs etcd in a sandbox{also}. `service` in the inventory can set other values"
+
+
 def _findings(found: Installation) -> Iterator[str]:
+    if found.ignored:
+        yield f"etcd {found.version} ignores these settings here, so they are left out: {', '.join(found.ignored)}"
+    if found.counts_processors:
+        yield "GOMAXPROCS is left out: etcd counts the processors by itself"
+    if found.lacks_etcdutl:
+        yield f"there is no etcdutl, so it comes from the release of etcd {found.version}. Without internet, set `release`"
     for key in found.ca_keys:
         yield (
             f"{key} is probably the key of the CA. It is not taken: it may sign for Kubernetes or PostgreSQL too. To "
@@ -44,7 +94,7 @@ def _findings(found: Installation) -> Iterator[str]:
     ]
     if dropins:
         yield f"drop-ins no longer apply, except for the etcd settings in them: {', '.join(dropins)}"
-    if needing := " ".join((*found.shown("RequiredBy"), *found.shown("BoundBy"))).split():
+    if needing := found.dependents:
         yield f"systemd restarts {', '.join(needing)} whenever etcd restarts, because of `Requires=` or `BindsTo=`"
 
 

@@ -19,15 +19,14 @@ from ..rollout.desired_state import DesiredState
 from . import state
 from .describe import describe
 from .installation import Installation
-from .look import inventory_text, parsed
-from .survey import Found, refuse_unfit_certificates, refuse_unhealthy, refusing
+from .inventory import inventory_text, parsed
+from .obstacles import lacking_addresses
+from .survey import Found, refusing
 
 
 def refuse(cluster: ClusterSpec, now: ClusterState, found: Found) -> None:
-    """Refuse before any change. Once an adoption has begun, the gate judges the members' health instead."""
+    """Refuse before any change."""
     new = [name for name, host in now.hosts.items() if not host.token]
-    if new:
-        refuse_unhealthy(now)
     others = [member for member in now.members if member.name not in now.hosts]
     more = [urlsplit(url).hostname or "" for member in others for url in member.peer_urls[:1]]
     with refusing(f"to have a new inventory written, run {look_command(cluster, more)}"):
@@ -47,55 +46,35 @@ def refuse(cluster: ClusterSpec, now: ClusterState, found: Found) -> None:
             f"written, run {look_command(cluster)}",
             {name: said for name, said in changes.items() if said},
         )
-    refuse_unfit_certificates(cluster, found)
 
 
-def refuse_shared_directories(want: DesiredState, now: ClusterState) -> None:
-    """Refuse directories that we would give to etcd's user, or later move or remove, if others use them too."""
-    checks = (
-        _shared,
-        host_setup.unfit_data_directory,
-        host_setup.shared_directory_unfit,
-        host_setup.log_directory_unwritable,
-    )
-    new = replace(now, hosts={name: host for name, host in now.hosts.items() if not host.token})
-    if seen := {name: what for check in checks for name, what in check(want, new).items() if what}:
+def refuse_shared_config(want: DesiredState, now: ClusterState) -> None:
+    """Refuse a `paths.config` in which our files would not be safe. The plan secures the directory of the releases."""
+    hosts = {
+        name: replace(
+            host, paths={path: seen for path, seen in host.paths.items() if path != Layout.RELEASES}
+        )
+        for name, host in now.hosts.items()
+    }
+    if unfit := host_setup.shared_directory_unfit(want, replace(now, hosts=hosts)):
         said = Coded(
             "not-adoptable", "etcdctl-remote cannot have its directories to itself; nothing was changed"
         )
-        raise Refused(said, "follow the advice for each host", seen)
-
-
-def _shared(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    data, release, above = want.cluster.paths.data, Layout.release(want.cluster.version), Layout.RELEASES
-    seen = {}
-    for name, host in now.hosts.items():
-        if (inside := host.paths.get(f"{data}/.")) and inside.others:
-            seen[name] = (
-                f"the data directory {data} also holds {inside.others[0]}, which is not etcd's: move that elsewhere"
-            )
-        elif release in host.paths and not state.old_unit(host):
-            seen[name] = (
-                f"{release} exists, and `adopt --undo` would remove it: rename it, and correct what uses it"
-            )
-        elif (top := host.paths.get(above)) and not top.holds_files_for(""):
-            seen[name] = (
-                f"others can write to {above}: run `sudo chown root: {above} && sudo chmod 755 {above}`"
-            )
-    return seen
+        raise Refused(said, "follow the advice for each host", unfit)
 
 
 def _changes(cluster: ClusterSpec, name: str, found: Installation) -> Iterator[str]:
     """Compare how the inventory would run a member with how it runs."""
     node = cluster.node(name)
     running = parsed(inventory_text(cluster.name, describe(found), SshFlags()), cluster.source)
-    running = replace(running, paths=replace(cluster.paths, data=running.paths.data, wal=None))
+    running = replace(running, paths=replace(cluster.paths, data=running.paths.data, wal=running.paths.wal))
     (member,) = running.with_addresses({running.nodes[0].name: node.bind}).nodes
     has, wants = (
         {"version": str(each.version), "user": each.user, "pki.peer_ca": each.pki.peer_ca}
         | flags(each, one, Membership("", "existing", {}))
         for each, one in ((running, member), (cluster, node))
     )
+    yield from lacking_addresses(cluster, name, found)
     if cluster.pki.external:
         yield "`pki.external` is set"
     for key in sorted({*has, *wants} - BOOTSTRAP_ONLY):

@@ -34,8 +34,8 @@ RECORD = (
 
 def observe(session: Session, want: DesiredState | None = None) -> ClusterState:
     """Observe the hosts with their records and links, once their state is stable; with `want`, its paths too."""
-    ours, release = verify.paths(want) if want else {}, Layout.release(session.cluster.version)
-    asked = {name: (*RECORD, release, *ours.get(name, ())) for name in session.fleet.hosts}
+    ours = verify.paths(want) if want else {}
+    asked = {name: (*RECORD, session.cluster.paths.log, *ours.get(name, ())) for name in session.fleet.hosts}
     return session.observer.examined(settled(session, asked, AllLinks(session.fleet.hosts)))
 
 

@@ -19,13 +19,14 @@ from dataclasses import replace
 from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.layout import Layout
 from ...errors import Failed, Problem
-from ...observed.state import ClusterState, HostState
+from ...observed.state import ClusterState, Data, HostState
 from ...observed.unit_state import UnitConfig
 from ...pki.keyring import Passphrase
 from ...plan.reconcile import writing
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.adoption import BeginRecord, CopyRelease
-from ...plan.steps.node import CreateUser
+from ...plan.steps.adoption import BeginRecord, CopyRelease, LinkLog, SecureReleases
+from ...plan.steps.install import InstallRelease
+from ...plan.steps.node import CreateUser, Remove
 from ...preflight.packages import with_package_warnings
 from ...values.quantities import counted
 from ..carry_out import carry_out, confirmed, take_back
@@ -34,10 +35,11 @@ from ..consent import Consent
 from ..rollout import apply
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import DesiredState, stale
+from ..rollout.install import release_steps
 from ..rollout.restart_member import order
 from ..rollout.trials.new_settings import refuse_unstartable
 from ..session import Session, resolved
-from . import certificates, login, notes, refusals, state
+from . import certificates, login, notes, obstacles, refusals, state
 from .forced_start import refuse_forced_start
 from .installation import Installation
 from .restarts import give_back_stage, take_over_stage
@@ -58,10 +60,19 @@ def take_over(
     cluster, first = resolved(session.cluster), state.observe(session)
     refuse_unreachable(first)
     old = [name for name, host in first.hosts.items() if not host.installed or _runs_old(host)]
-    found = survey(session.fleet, old, root_password)
+    seen = survey(session.fleet, old, root_password)
+    found, begun = seen.found, [name for name, host in first.hosts.items() if host.token]
     first = _with_old_members(session, first, found)
-    refusals.refuse(cluster, first, found)
     refuse_forced_start(session.fleet, first, found)
+    # Once all hosts have our files, the gate judges the members' health instead.
+    obstacles.refuse(
+        cluster,
+        session.fleet,
+        seen,
+        obstacles.unhealthy(first) if len(begun) < len(first.hosts) else (),
+        begun,
+    )
+    refusals.refuse(cluster, first, found)
 
     auth = any(each.auth for each in found.values())
     held = certificates.certificates(session, first, found, imports)
@@ -69,7 +80,12 @@ def take_over(
         held = held.with_shared(Layout.LOGIN)
     want = DesiredState(cluster, held)
     now = _with_old_members(session, state.observe(session, want), found)
-    refusals.refuse_shared_directories(want, now)
+    refusals.refuse_shared_config(want, now)
+    lacking = {name: now.hosts[name] for name, each in found.items() if each.lacks_etcdutl}
+    if lacking:
+        want = replace(
+            want, archives=apply.archives(session, cluster.version, ClusterState(lacking), consent.dry_run)
+        )
     todo = plan(want, now, found)
     if todo:
         todo = with_package_warnings(todo, cluster, session.fleet)
@@ -113,7 +129,8 @@ def plan(want: DesiredState, now: ClusterState, found: Found) -> Plan:
     return Plan(
         title,
         (*_preparation(want, now, found), *turns),
-        (*notes.findings(found), *notes.additions(want), BACKUP),
+        (*notes.findings(cluster, found), *notes.additions(want), BACKUP, *notes.dangers(found)),
+        dangers=notes.dangers(found),
     )
 
 
@@ -155,7 +172,8 @@ def _with_old_members(session: Session, now: ClusterState, found: Found) -> Clus
             hosts[name] = replace(
                 hosts[name],
                 **{key: getattr(member, key) for key in _ANSWERS},
-                installed=UnitConfig(paths.data, "", paths.config, paths.etcdctl, endpoint),
+                installed=UnitConfig(paths.data, paths.wal or "", paths.config, paths.etcdctl, endpoint),
+                data=Data.MEMBER,  # it runs with its log, which we may see only after `LinkLog`
                 old_unit=each.unit,
                 builds={version: each.build} if each.build else {},
             )
@@ -179,8 +197,9 @@ def _preparing(want: DesiredState, host: HostState, found: Installation | None) 
         yield BeginRecord(
             name, found.unit, _obsolete(found, state.programs(cluster)), state.programs(cluster)
         )
-        tools = found.tools["etcdctl"], found.tools.get("etcdutl", "")
-        yield CopyRelease(name, str(cluster.version), found.build, found.pid, *tools)
+        yield from _copying(want, host, found)
+    if cluster.paths.wal and cluster.paths.log not in host.paths:
+        yield LinkLog(name, cluster.paths.wal)
     if not host.user_exists:
         yield CreateUser(name, cluster.user, cluster.paths.data)
     files, links = {each.path: each for each in spec.files}, {each.path: each for each in spec.links}
@@ -192,6 +211,27 @@ def _preparing(want: DesiredState, host: HostState, found: Installation | None) 
     yield from writing(name, host, files.values(), spec.dirs, links.values())
     yield from writing(name, host, [FileSpec(Layout.STAGED_UNIT, unit.data)])
     yield from writing(name, host, [identity], links=[marker])
+
+
+def _copying(want: DesiredState, host: HostState, found: Installation) -> Iterator[Step]:
+    """Make a release of the programs that run. A missing etcdutl comes from the official one, unpacked for a moment."""
+    name, version, release = host.node, str(found.version), Layout.release(found.version)
+    if (top := host.paths.get(Layout.RELEASES)) and not top.holds_files_for(""):
+        yield SecureReleases(name)
+    copy = CopyRelease(
+        name, version, found.build, found.pid, found.tools["etcdctl"], found.tools.get("etcdutl", "")
+    )
+    if not found.lacks_etcdutl:
+        yield copy
+        return
+    for step in release_steps(want, host):
+        if isinstance(step, InstallRelease):
+            official = Layout.release(version, release)
+            yield replace(step, releases=release)
+            yield replace(copy, etcdutl=f"{official}/etcdutl")
+            yield Remove(name, f"remove {official}, of which only etcdutl was needed", (official,))
+        else:
+            yield step
 
 
 def _obsolete(found: Installation, ours: tuple[str, ...]) -> tuple[str, ...]:

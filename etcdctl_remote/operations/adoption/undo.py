@@ -13,9 +13,10 @@ from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...errors import Refused
+from ...observed.data_location import is_link
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.adoption import RestorePrograms
+from ...plan.steps.adoption import EndRecord, RestorePrograms
 from ...plan.steps.node import Remove
 from ...values.codes import Coded
 from ..carry_out import carry_out
@@ -88,6 +89,8 @@ def _changed(cluster: ClusterSpec, host: HostState, files: state.OldFiles) -> st
     adopted = state.digest(host, Layout.ADOPTED_UNIT)
     if {state.digest(host, Layout.UNIT), host.unit.digest or ""} - {"", adopted}:
         return "its version, settings, user or CAs have changed since the adoption"
+    if host.installed and host.installed.wal and not is_link(host, host.installed.paths.log):
+        return f"the old unit would not find the log, which is in {host.installed.paths.log} since a restore or replacement"
     if files.missing:
         return f"the old unit would not start, because {files.missing[0]} is gone"
     if files.version and Version.leading(files.version) != cluster.version:
@@ -106,10 +109,11 @@ def _removal(cluster: ClusterSpec, host: HostState) -> tuple[Step, ...]:
         Layout.BACKUP_DROPIN,
         Layout.release(cluster.version),
         Layout.LAST_CHANGE,
-        Layout.ADOPTION,
     )
-    parents = (dirname(Layout.BACKUP_DROPIN), paths.pki, paths.config, Layout.RELEASES, Layout.OWN)
-    title = f"remove {paths.config}, {Layout.release(cluster.version)} and {Layout.ADOPTION}"
-    return RestorePrograms(name, state.programs(cluster)), Remove(
-        name, title, files, parents, certificates=paths.pki
+    parents = (dirname(Layout.BACKUP_DROPIN), paths.pki, paths.config)
+    title = f"remove {paths.config} and {Layout.release(cluster.version)}"
+    return (
+        RestorePrograms(name, state.programs(cluster)),
+        Remove(name, title, files, parents, certificates=paths.pki),
+        EndRecord(name, paths.wal or ""),
     )

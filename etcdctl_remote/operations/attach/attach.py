@@ -25,7 +25,8 @@ from ...observed.state import ClusterState
 from ...remote.fleet import Fleet
 from ...remote.host import Command
 from ...values import untrusted
-from ..adoption.look import LookRequest, named_hosts, parsed, ssh_section
+from ..adoption.inventory import parsed, ssh_section
+from ..adoption.look import LookRequest, named_hosts
 from ..deploy.init import anchored, refuse_existing, write_new
 from ..session import Session
 from ..user_interface import UserInterface

@@ -13,7 +13,7 @@ from ...etcd_api.gateway import ERRORS, Denied
 from ...observed import answers
 from ...remote.fleet import Fleet
 from ...remote.host import Host
-from ..adoption.survey import root_login
+from ..adoption.survey import LOST_PASSWORD, root_login
 from ..session import Session
 from .certificates import borrow
 from .connections import AttachedConnections, AttachedMember
@@ -54,7 +54,7 @@ def with_members(session: Session, members: Mapping[str, AttachedMember]) -> Ses
     if password and denied(connections, session.fleet):
         raise UsageError(
             "etcd does not accept that password of its root user; nothing was changed",
-            f"run the task again with the right one; {password.by} says where it is read from",
+            f"run the task again with the right one; {password.by} says where it is read from. {LOST_PASSWORD}",
         )
     return replace(
         session,

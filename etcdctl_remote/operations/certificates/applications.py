@@ -144,7 +144,7 @@ class Applications:
     def _unregistered(self, here: Generation) -> Lockout:
         """Say what every application needs before the next state, and how to confirm that all have it."""
         old, new = (each.client.common_name for each in rotation.old_and_new(here))
-        lost = "the register of applications is lost, so you must"
+        lost = "the certificate store does not know who uses the old CA, so you must"
         if rotation.of(here).state is State.TRUST_BOTH:
             return Lockout(
                 (f"every application that does not trust the CA {new!r}",),

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, TlsSpec
 from ...desired.layout import Layout
 from ...errors import NotOurs
 from ...local.background import started
@@ -41,7 +41,6 @@ from ..session import Session
 
 SLOW_EVENTS = 10
 """In a minute. A few are normal, for example after a start."""
-_LEAVES = frozenset(f"{kind.stem}.crt" for kind in Kind)
 
 
 def status(session: Session) -> Status:
@@ -56,7 +55,7 @@ def status(session: Session) -> Status:
     now = session.observer.examined(settled(session, paths, dials, within=SHORT_SETTLE))
     certificates = on_disk.result()
     now = with_unusable(now, held, certificates)
-    days = {name: days_left(seen) for name, seen in certificates.items()}
+    days = {name: days_left(seen, session.observer.running(name).tls) for name, seen in certificates.items()}
     pending = pending_change.advice(cluster, now)
     network = connection_faults(
         session, now, certificates, expired=any((left or 0) < 0 for left in days.values())
@@ -220,9 +219,10 @@ def _served(held: Generation | None, now: ClusterState) -> str:
     return str(held.formed) if held and held.formed and not (now.formed or now.unreachable) else ""
 
 
-def days_left(seen: NodeCertificates) -> int | None:
-    """Return the days until the first certificate on the node's disk expires."""
-    leaves = [bundle(file.pem)[:1] for name, file in seen.files.items() if name in _LEAVES]
+def days_left(seen: NodeCertificates, tls: TlsSpec) -> int | None:
+    """Return the days until the first certificate on the node's disk expires. Those of a port without TLS are unused."""
+    used = {f"{kind.stem}.crt" for kind in Kind if (tls.peers if kind is Kind.PEER else tls.clients) != "off"}
+    leaves = [bundle(file.pem)[:1] for name, file in seen.files.items() if name in used]
     ends = [leaf.not_after for first in leaves for leaf in first]
     ends += [each.leaf.not_after for each in seen.owners if each.leaf]
     return (min(ends) - datetime.now(UTC)).days if ends else None

@@ -116,7 +116,8 @@ class NodeReader:
 
     def _read_certificates(self, host: Host) -> None:
         with suppress(Problem):
-            self.certificate_days = days_left(self._session.observer.certificates_of(host))
+            observer = self._session.observer
+            self.certificate_days = days_left(observer.certificates_of(host), observer.running(host.name).tls)
 
     def _failed(self, error: str, *, down: bool = False) -> None:
         self.latest = MemberReading(time.monotonic(), error=error, down=down)

@@ -29,6 +29,37 @@ class BeginRecord:
 
 
 @dataclass(frozen=True)
+class SecureReleases:
+    """Give root the directory of the programs that it will run."""
+
+    host: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"give {Layout.RELEASES} to root, with mode 0755; the files in it stay as they are"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        host.run(
+            Command(scripts.load("adoption/secure"), (Layout.ADOPTION, Layout.RELEASES), about=str(self))
+        )
+
+
+@dataclass(frozen=True)
+class LinkLog:
+    """Let our unit and the old one use the same log."""
+
+    host: str
+    wal: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"link {self.wal}/wal to {self.wal}, where the log stays"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        host.run(Command(scripts.load("adoption/link_log"), (self.wal,), about=str(self)))
+
+
+@dataclass(frozen=True)
 class CopyRelease:
     """Copy the running etcd and its tools into the version's directory."""
 
@@ -94,3 +125,19 @@ class RestorePrograms:
     def run(self, host: Host, progress: Progress) -> None:
         words = (Layout.ADOPTION, Layout.RELEASES, *self.programs)
         host.run(Command(scripts.load("adoption/forget"), words, about=str(self), timeout=300))
+
+
+@dataclass(frozen=True)
+class EndRecord:
+    """Undo `SecureReleases`, `LinkLog` and `BeginRecord`."""
+
+    host: str
+    wal: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"leave {' and '.join(filter(None, (Layout.RELEASES, self.wal)))} as before, and remove {Layout.ADOPTION}"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        words = (Layout.ADOPTION, Layout.RELEASES, self.wal)
+        host.run(Command(scripts.load("adoption/end_record"), words, about=str(self), timeout=300))

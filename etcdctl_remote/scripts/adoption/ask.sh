@@ -1,7 +1,7 @@
 #!/bin/sh
 # Ask the member of another installation with its own etcdctl, as its own user; and look for the keys of its CAs.
-# Arguments: $1 etcd's process id, $2 its data directory by its settings; then files to look for, up to `--`; then
-# etcdctl with its endpoint and certificates. On standard input: USER:PASSWORD, or nothing.
+# Arguments: $1 etcd's process id, $2 and $3 the directories of its data and its log, by its settings; then files to look
+# for, up to `--`; then etcdctl with its endpoint and certificates. On standard input: USER:PASSWORD, or nothing.
 # Writes: nothing.
 #
 # A login with an unknown name fails only if etcd's auth is on. etcd 3.4 has no `auth status`.
@@ -21,10 +21,14 @@ call() {
 
 pid=$1
 data=$2
-shift 2
-section data
+log=$3
+shift 3
+section open
 for open in /proc/"$pid"/fd/*; do
-  [ ! "$open" -ef "$data/member/snap/db" ] || echo open
+  [ ! "$open" -ef "$data/member/snap/db" ] || echo database
+  for file in "$log"/*.wal; do
+    [ ! "$open" -ef "$file" ] || echo log
+  done
 done
 section exist
 while [ "$1" != -- ]; do

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Print what the kernel, systemd and the package manager know of each running etcd, as lines of `key=base64`.
-# Arguments: $1 our own directory, where drills run.
+# Arguments: $1 our own directory, where drills run; $2 that of our releases.
 # Writes: nothing.
 #
 # Flags and environment are those of the process, so they are what etcd read, whatever unit or shell started it.
@@ -38,7 +38,8 @@ describe() {
     tools "$1" "$place" </dev/null
   done | say tools
   systemctl show -p MainPID -p FragmentPath -p DropInPaths -p EnvironmentFiles -p RequiredBy -p BoundBy -p ExecStart \
-    -p ExecStartPre -p ExecStartPost -p ExecStop -p ExecStopPost -- "$unit" | say show
+    -p ExecStartPre -p ExecStartPost -p ExecStop -p ExecStopPost -p OOMScoreAdjust -p Nice -p Restart \
+    -p IOSchedulingClass -p MemoryMax -p CPUQuotaPerSecUSec -p CPUAffinity -- "$unit" | say show
   if owned "$program"; then
     # shellcheck disable=SC2016 # dpkg's variable
     dpkg-query -W -f '${Version}' etcd-server | say build
@@ -64,3 +65,4 @@ section host
   systemctl list-unit-files --no-legend --state=enabled '*etcd*.timer' | sed 's/ .*//'
   grep -lsE '^[^#]*etcd' /etc/crontab /etc/cron.d/* /var/spool/cron/crontabs/* /var/spool/cron/root
 } 2>/dev/null | say timers
+find "$2" -mindepth 1 -maxdepth 1 -name 'v[0-9]*' 2>/dev/null | say releases

@@ -4,7 +4,7 @@
 #   unit             the name of the old unit             enabled    exists if that unit started at boot
 #   obsolete         what only the old unit needs         programs/  the files that our links and wrapper replaced
 #   staged.service   our unit, while the old one runs     units/     the unit files and drop-ins that ours replaced
-#   adopted.service  the same file, once ours runs
+#   adopted.service  the same file, once ours runs        rights     the former owner and mode of the releases' directory
 #
 # A kept file's name is its path, with `|` for each `/`.
 
@@ -35,6 +35,11 @@ put_back() {
       cp -aT --remove-destination -- "$copy" "$path.etcdctl-remote" && mv -fT -- "$path.etcdctl-remote" "$path"
     fi && sync -f -- "${path%/*}" || return
   done
+}
+
+# $1 the record, $2 the directory of our releases
+put_back_rights() {
+  read -r owner mode <"$1/rights" && chown -- "$owner" "$2" && chmod -- "$mode" "$2"
 }
 
 # $1 a unit file: whether we wrote it

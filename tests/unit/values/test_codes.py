@@ -44,7 +44,7 @@ inventory-outdated,
 just-booted, known-bugs, learner, locks-out, loses-writes, masked, member-change-unfinished, members-differ,
 mixed-versions, needs-repair, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
 no-quorum, no-response, no-spare, no-tls, not-a-member, not-adoptable, not-compared, not-in-inventory, not-in-plan,
-not-managed,
+not-managed, other-manager, v2-keys, v2-clients,
 not-installed, not-ours, not-running, only-voter, other-version, outage, patroni-paused, plain-clients, quorum-unknown,
 quota-nearly-full, rebuilds, replaceable, restarting, restore-unfinished, revisions-go-back, security-holes,
 schedule-failed, schedule-incomplete, several-clusters, spare-in-use, start-unguarded, store-missing,
@@ -53,7 +53,7 @@ unhealthy, unit-disabled, unknown-data, unknown-serial, unknown-version, unreach
 wrong-certificate, wrong-data, wrong-name
 """
 CHECKS = """
-access, address, architecture, certificates, client, clock, commands, config, data, disk, facts, firewall, fsync,
+access, address, architecture, certificates, client, clock, commands, config, data, disk, facts, fapolicyd, firewall, fsync,
 inventory, latency, limits, member, memory, mounts, names, network, os, owner, package, ports, programs,
 proxy, release, sandbox, selinux, service, ssh, store, sudo, sudo log, systemd, unit
 """

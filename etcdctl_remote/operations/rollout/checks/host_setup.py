@@ -5,7 +5,7 @@ Each check returns a sentence for every host that fails it.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from ....desired.etcd import logs
 from ....desired.host.render import ASSERTS
@@ -135,21 +135,23 @@ def user_missing(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def log_directory_unwritable(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """etcd does not start if it cannot create its log file, and we do not change other programs' directories."""
-    user = want.cluster.user
-    found = [
-        (node.name, path, seen)
-        for node in want.cluster.nodes
-        if (host := now.hosts.get(node.name))
-        for path in logs.directories(node.settings)
-        if (seen := host.paths.get(path)) and not seen.takes_files_of(user)
-    ]
     return {
-        name: f"the user {user} cannot create a log file in {path} ({seen.owner}:{seen.group} {seen.mode:04o}). Set "
-        f"another directory in `log-outputs`. Or, if the directory is only for etcd, run `sudo rmdir {path}` (deploy "
-        f"creates it again), or `sudo chown -R {user}: {path}` if it already holds etcd's logs"
-        for name, path, seen in found
+        node.name: why
+        for node in want.cluster.nodes
+        if node.name in now.hosts
+        for why in log_directory_faults(want.cluster.user, node.settings, now.hosts[node.name])
     }
+
+
+def log_directory_faults(user: str, settings: Mapping[str, str], host: HostState) -> Iterator[str]:
+    """etcd does not start if it cannot create its log file, and we do not change other programs' directories."""
+    for path in logs.directories(settings):
+        if (seen := host.paths.get(path)) and not seen.takes_files_of(user):
+            yield (
+                f"the user {user} cannot create a log file in {path} ({seen.owner}:{seen.group} {seen.mode:04o}). Set "
+                f"another directory in `log-outputs`. Or, if the directory is only for etcd, run `sudo rmdir {path}` "
+                f"(deploy creates it again), or `sudo chown -R {user}: {path}` if it already holds etcd's logs"
+            )
 
 
 def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, str]:

@@ -1,0 +1,52 @@
+"""Write what was found as the text of an inventory, and read that back. Pure."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import yaml
+
+from ...desired.inventory import reader
+from ...desired.inventory.init import SshFlags
+from ...desired.inventory.model import ClusterSpec
+from ...errors import BadInventory, Refused
+from ...values.codes import Coded
+from .describe import Data
+
+HEAD = """\
+# Written by `adopt` from what runs on the hosts. Review it; `adopt` then takes the members over.
+# Until that is done, change only `ssh`, `backup` and `release`. A setting that is null stays at etcd's own default.
+"""
+
+
+def inventory_text(name: str, data: Data, login: SshFlags) -> str:
+    """Write an inventory; YAML's own writer quotes what a host said."""
+    ssh = ssh_section(login)
+    whole = {"cluster": name, "version": data["version"], **({"ssh": ssh} if ssh else {}), **data}
+    return HEAD + yaml.safe_dump(whole, sort_keys=False, width=1000)
+
+
+def ssh_section(login: SshFlags) -> dict[str, str]:
+    """Return the inventory's `ssh` for these flags."""
+    given = {"user": login.user, "key": login.key, "known_hosts": login.known_hosts}
+    return {key: value for key, value in given.items() if value}
+
+
+def parsed(text: str, path: Path) -> ClusterSpec:
+    """Read an inventory that was made from a host's facts; Refused if it is not a valid one."""
+    try:
+        return reader.parse(text, path)
+    except BadInventory as error:
+        said = "\n".join(
+            ("an inventory cannot describe this cluster; nothing was changed:", *mistakes(error))
+        )
+        raise Refused(
+            Coded("not-adoptable", said),
+            "change that with the tool that installed the cluster, then run the task again",
+        ) from None
+
+
+def mistakes(error: BadInventory) -> list[str]:
+    """List the mistakes without their places: the file was never written."""
+    return [re.sub(r"^.*?:\d+:\d+: ", "", line) for line in error.what.splitlines()]

@@ -1,0 +1,204 @@
+"""Find all that prevents an adoption, and refuse with the whole list. The look and the takeover both ask here."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
+from dataclasses import replace
+from urllib.parse import urlsplit
+
+from ...desired.etcd import logs
+from ...desired.inventory import reader
+from ...desired.inventory.init import SshFlags
+from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
+from ...errors import BadInventory, Refused, bare
+from ...observed.observe import Question, observe
+from ...observed.state import ClusterState, HostState
+from ...pki.from_nodes import authority_of
+from ...pki.inspect import lacking_names
+from ...pki.profiles import node_profiles
+from ...remote.fleet import Fleet
+from ...remote.host import Host
+from ...values.codes import Coded, code_of
+from ..certificates.from_hosts import refuse_logged_output
+from ..rollout.checks import host_setup
+from . import state
+from .certificate_files import PORTS
+from .describe import LOCAL, describe, differences, own_entry
+from .forced_start import forced_start
+from .installation import Installation
+from .inventory import inventory_text, mistakes
+from .survey import Found, HostSurvey
+
+_REMOVE = "remove that setting, and restart the member"
+_REVOKED = f"{_REMOVE}. The revoked certificates then work again, until you run `rotate-certs --ca` after the adoption"
+UNSUPPORTED = {
+    "listen-client-http-urls": f"{_REMOVE}. Its HTTP clients must then use the client port",
+    "force-new-cluster": _REMOVE,
+    "proxy": _REMOVE,
+    "client-cert-file": "if `cert-file` allows client authentication, remove both `client-…-file` "
+    "settings, and restart the member",
+    "peer-client-cert-file": "if `peer-cert-file` allows client authentication, remove both `peer-client-…-file` "
+    "settings, and restart the member",
+    "client-crl-file": _REVOKED,
+    "peer-crl-file": _REVOKED,
+}
+"""The settings that our unit cannot keep, and what to do about each."""
+REISSUE = "issue new certificates with the tool that installed the cluster"
+
+
+def refuse(
+    cluster: ClusterSpec, fleet: Fleet, seen: HostSurvey, more: Iterable[str], begun: Collection[str] = ()
+) -> None:
+    """Refuse if there is any obstacle. `more` are further ones of the cluster. The hosts in `begun` have our files."""
+
+    def on_host(host: Host) -> list[str]:
+        found = seen.found[host.name]
+        return [*of_member(cluster, found), *(() if host.name in begun else _of_host(cluster, host, found))]
+
+    listed = fleet.each(on_host, tuple(seen.found), doing="look for obstacles")
+    hosts = {**seen.unfit, **{name: "\n    ".join(lines) for name, lines in listed.items() if lines}}
+    common = [*more, *between_members(seen.found)]
+    if common or hosts:
+        said = "\n  ".join((f"{cluster.name} cannot be adopted as it is; nothing was changed", *common))
+        refusal = Refused(
+            Coded("not-adoptable", said), "fix that, on one member at a time, then run the task again", hosts
+        )
+        refusal.code = next(filter(None, map(code_of, common)), refusal.code)
+        raise refusal
+
+
+def unhealthy(now: ClusterState) -> Iterator[str]:
+    """Find two clusters, learners, alarms, and members that do not serve. Hosts that were not named are not judged."""
+    repair = "To find and repair the fault, see `help attached`"
+    if len(now.cluster_ids) > 1:
+        groups = " and ".join(", ".join(names) for names in now.cluster_ids.values())
+        yield f"the hosts belong to different clusters: {groups}. {repair}"
+    for name, host in now.hosts.items():
+        if not host.health.ok:
+            why = host.endpoint_error or host.members_error or "it has no leader"
+            quorum = "" if now.has_quorum else ", and there is no quorum"
+            yield f"the member on {name} does not serve{quorum}: {why}. {repair}"
+    for member in now.members:
+        if member.learner or not member.started:
+            what = "is a learner" if member.learner else "has never started"
+            yield f"the member {member.name or f'{member.id:x}'} {what}: promote or remove it first"
+    if alarms := {kind for end in now.endpoints.values() for _, kind in end.alarms}:
+        yield f"the alarm {' and '.join(sorted(alarms))} is active. {repair}"
+
+
+def between_members(found: Found) -> Iterator[str]:
+    """Find differences that one inventory cannot hold. Pure."""
+    described = {}
+    for name, each in found.items():
+        with suppress(ValueError):  # `of_member` reports it
+            described[name] = describe(each)
+    yield from differences(described)
+    if len({tuple(found[name].certificates.trusted.items()) for name in described}) > 1:
+        yield f"the members trust different CAs: {REISSUE}"
+
+
+def of_member(cluster: ClusterSpec, found: Installation) -> Iterator[str]:
+    """Find what our unit could not keep of one member. Pure."""
+    yield from found.unasked
+    for name, remedy in UNSUPPORTED.items():
+        if found.flags.get(name, "false") not in ("false", "off"):
+            yield f"it runs with `{name}`, which etcdctl-remote cannot keep: {remedy}"
+    if found.dependents and found.unit != "etcd.service":
+        yield f"{found.dependents[0]} requires {found.unit}, which etcd.service would replace: change that to `Wants=`"
+    yield from dict.fromkeys(_of_certificates(found))
+    if not found.member.members:
+        return
+    try:
+        yield from _of_urls(found)
+        alone = reader.parse(inventory_text(cluster.name, describe(found), SshFlags()), cluster.source)
+    except ValueError as error:
+        yield str(error)
+    except BadInventory as error:
+        yield from (f"an inventory cannot describe it: {line}" for line in mistakes(error))
+    else:
+        yield from dict.fromkeys(lacking_addresses(alone, alone.nodes[0].name, found))
+
+
+def _of_urls(found: Installation) -> Iterator[str]:
+    """etcd stores the peer URLs at a member's first start, and ignores that setting from then on."""
+    member = own_entry(found)
+    peer, client = urlsplit(member.peer_urls[0]), urlsplit(member.client_urls[0])
+    etcdctl = shlex.join((*found.etcdctl, "--user=root") if found.auth else found.etcdctl)
+
+    def update(url: str) -> str:
+        return f"run `sudo {etcdctl} member update {member.id:x} --peer-urls={shlex.quote(url)}`"
+
+    if len(member.client_urls) > 1:
+        yield "it advertises several URLs to clients: keep one in `advertise-client-urls`, and restart the member"
+    if len(member.peer_urls) > 1:
+        yield f"it advertises several URLs to peers: if all members reach the first, {update(member.peer_urls[0])}"
+    elif peer.hostname in LOCAL and peer.hostname != client.hostname and len(found.member.members or ()) == 1:
+        url = f"{peer.scheme}://{client.netloc.rpartition(':')[0]}:{peer.port}"
+        yield f"its stored peer URL is still {member.peer_urls[0]}: {update(url)}. That needs no restart"
+    elif peer.hostname not in {urlsplit(url).hostname for url in member.client_urls}:
+        yield f"it advertises {client.hostname} to clients but {peer.hostname} to peers, and an inventory has one"
+
+
+def _of_certificates(found: Installation) -> Iterator[str]:
+    for port, trusted in found.certificates.trusted.items():
+        file = found.certificates.leaves[PORTS[port]]
+        if not file.leaf.key_type.startswith(("rsa", "ecdsa")):
+            yield f"the key of {file.path} is neither RSA nor ECDSA: {REISSUE}"
+        try:
+            if not authority_of([file.leaf], trusted).trust:
+                yield f"{found.certificates.ca_paths[port]} has an intermediate CA without its root: append the root"
+        except ValueError:
+            yield f"{file.path} was not signed by a CA that the member trusts: {REISSUE}"
+
+
+def lacking_addresses(cluster: ClusterSpec, name: str, found: Installation) -> Iterator[str]:
+    """Find certificates with which our tasks could not reach a member, if its address is known. Pure."""
+    node = cluster.node(name)
+    for kind, file in found.certificates.leaves.items() if node.address else ():
+        if lacking := lacking_names(file.leaf, node_profiles(cluster, node)[kind]):
+            yield f"{file.path} is not valid for {', '.join(lacking)}: {REISSUE}"
+
+
+def _of_host(cluster: ClusterSpec, host: Host, found: Installation) -> Iterator[str]:
+    """Look at the directories that we would use, at the old unit's next start, and at sudo."""
+    paths = Layout(data=found.flags["data-dir"], wal=found.wal)
+    cluster = replace(cluster, paths=paths, user=found.user)
+    inside = (f"{path}/." for path in paths.directories)
+    asked = (
+        Layout.RELEASES,
+        Layout.OLD_UNIT_NAME,
+        *paths.directories,
+        *inside,
+        *logs.directories(found.flags),
+    )
+    seen = observe(cluster, Question(cluster.node(host.name), asked, etcdctl=False), host)
+    yield from host_setup.data_directory_faults(cluster, seen)
+    yield from host_setup.log_directory_faults(found.user, found.flags, seen)
+    yield from _of_releases(found, seen)
+    if forced := forced_start(host, found.unit, found.files()):
+        yield f"{forced}: remove that setting"
+    try:
+        if found.certificates.leaves:
+            refuse_logged_output(host)
+    except Refused as refusal:
+        yield f"{bare(host.name, refusal)}: {refusal.hint}"
+
+
+def _of_releases(found: Installation, seen: HostState) -> Iterator[str]:
+    """The plan gives the directory to root. It does not open a closed one, in which the old installation may keep keys."""
+    place, top = Layout.RELEASES, seen.paths.get(Layout.RELEASES)
+    if top is None:
+        return
+    rename = "rename it, and correct what uses it"
+    if top.kind != "directory":
+        yield f"{place} is not a directory: {rename}"
+    elif not top.mode & 0o001:
+        yield f"{place} is closed to other users: if that protects no secret in it, run `sudo chmod 755 {place}`"
+    for release in found.releases:
+        if release == Layout.release(found.version) and not state.old_unit(seen):
+            yield f"{release} exists, and `adopt --undo` would remove it: {rename}"
+        elif not top.holds_files_for(""):
+            yield f"root would run the programs in {release}, which others can have written: {rename}"

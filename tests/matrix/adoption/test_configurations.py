@@ -1,0 +1,113 @@
+"""Popular configurations are adopted with no edit by hand, and given back as they were."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, drive, installers
+from tests.cluster.configurations import CONFIGURATIONS
+from tests.cluster.installers import installed
+
+pytestmark = pytest.mark.cluster
+
+SAID = {
+    "kubespray": "left out: experimental-initial-corrupt-check",
+    "hard-way": "only etcdutl was needed",
+    "kubeasz": "OOMScoreAdjust from -999 to -900",
+    "opsnull": "where the log stays",
+    "kubekey": "left out: enable-v2",
+    "binary-kubernetes": "left out: debug, auto-tls, peer-auto-tls",
+    "autobase": "Nice from -20 to -10",
+    "githubixx": "give /opt/etcd to root",
+}
+
+
+@pytest.mark.parametrize("name", CONFIGURATIONS)
+def test_it_is_adopted_and_given_back(lab_factory, tmp_path, name):
+    installer = CONFIGURATIONS[name]
+    lab = lab_factory(1, version=installer.version)
+    (node,), confirm = lab.nodes, ("--confirm", lab.name)
+    with installed(lab, installer, tmp_path):
+        if name == "linode":
+            execute(node, re.search("`(sudo [^`]+ member update [^`]+)`", adopting.look(lab).err)[1])
+        before = adopting.files(lab), adopting.member_list(lab, installer)
+        adopting.written(lab)
+        assert SAID.get(name, "Nice from 0 to -10") in drive.must(lab, "adopt", *confirm).err
+        assert adopting.managers(lab, installer) == ["ours"]
+        assert "GOMAXPROCS" not in lab.inventory.read_text()
+        drive.assert_converged(lab)
+        (member,) = drive.document(lab, "status")["members"]
+        assert (member["cert_days"] is None) is (not installer.ca)
+        drive.must(lab, "adopt", "--undo", *confirm)
+        assert (adopting.files(lab) ^ before[0], adopting.member_list(lab, installer)) == (set(), before[1])
+        assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "kept"]
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    ("name", "wal"), [("binary-kubernetes", "/var/lib/etcd/wal"), ("autobase", "/srv/etcd-log")]
+)
+def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_path, name, wal):
+    base = CONFIGURATIONS[name]
+    installer = replace(
+        base, settings=base.settings | {"wal-dir": wal}, afterwards=f"{base.afterwards}; chmod 777 /srv"
+    )
+    lab = lab_factory(version=installer.version)
+    confirm = ("--confirm", lab.name)
+    others = ("/var/lib/etcd/default/member/snap/db", "/var/lib/etcd/.notes", f"{wal}/README")
+
+    def run(*words):
+        drive.must(lab, *words, *confirm)
+        for node in lab.nodes:
+            assert execute(node, 'stat -c %U:%s "$@"', *others).split() == ["root:7"] * 3, words
+
+    def values():
+        return {drive.get(node, "precious") for node in lab.nodes}
+
+    with installed(lab, installer, tmp_path):
+        for node in lab.nodes:
+            execute(
+                node, 'chmod 755 /srv; for file do mkdir -p "${file%/*}"; echo theirs >"$file"; done', *others
+            )
+        adopting.written(lab)
+        with adopting.traffic(lab, installer, tmp_path, wait=1.0):
+            run("adopt", "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
+        installers.etcdctl(lab.nodes[0], installer, "put", "precious", "newer")
+        run("restore", "--from", "latest")
+        assert values() == {"kept"}
+        assert "would not find the log" in drive.run(lab, "adopt", "--undo", "-y").err
+        run("restore", "--undo")
+        adopting.edit(lab, user="etcd")
+        run("deploy")
+        run("replace-node", "--name", "n2")
+        run("destroy")
+        run("destroy", "--undo")
+        assert values() == {"newer"}
+        for node in lab.nodes[1:]:
+            execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
+        run("recover")
+        assert values() == {"newer"}
+        drive.assert_converged(lab)
+        run("destroy", "--delete-data")
+        run("deploy")
+        assert values() == {""}
+
+
+def test_clients_with_tls_1_2_connect_after_tls_is_turned_on_under_rsa_suites(lab_factory, tmp_path):
+    installer = CONFIGURATIONS["sample"]
+    lab = lab_factory(1, version=installer.version)
+    with installed(lab, installer, tmp_path):
+        adopting.written(lab)
+        drive.must(lab, "adopt", "--confirm", lab.name)
+        adopting.edit(lab, tls={"clients": "both", "peers": "off"})
+        drive.must(lab, "deploy", "--confirm", lab.name)
+        connect = (
+            "openssl s_client -tls1_2 -connect 127.0.0.1:2379 -cert etcdctl.crt -key etcdctl.key </dev/null"
+        )
+        assert "Cipher is ECDHE-RSA" in execute(
+            lab.nodes[0], f"cd /etc/etcdctl-remote/pki/current; {connect}"
+        )
