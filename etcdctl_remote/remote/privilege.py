@@ -50,10 +50,11 @@ def line(mode: Mode, nonce: str, size: int, limit: float | None, *, detects_log:
     `limit` is in seconds; the host kills a command that takes longer, even when we are gone.
     With `detects_log`, $stdin and $stdout tell the script what these were before sudo. They are empty without sudo.
     """
+    # Not `sudo -S`: the `env` of older uutils takes that option for its own.
     sudo = {
         "plain": "",
         "free": f" sudo -n -- {ENVIRONMENT}",
-        "password": f" sudo -S -p {prompt(nonce).decode()} -- {ENVIRONMENT}",
+        "password": f" sudo --stdin -p {prompt(nonce).decode()} -- {ENVIRONMENT}",
     }[mode]
     before = f" sh -c {_word(scripts.load('ssh/before_sudo'))} sh" if detects_log and sudo else ""
     limited = "" if limit is None else f" timeout -k {KILL_AFTER} {math.ceil(limit)}"

@@ -206,7 +206,7 @@ class SshHost:
         return self.run(look, check=False).exit == 0
 
     def _with_password(self, command: Command, text: bytes, limit: float | None) -> RunningCommand:
-        """Start by `sudo -S`: the password goes out only after our own prompt was seen."""
+        """Start by `sudo --stdin`: the password goes out only after our own prompt was seen."""
         running = self._start(command, text, "password", limit)
         try:
             self._until(running, lambda: running.ready or running.asked > 0)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
+from etcdctl_remote.lab.image import UUTILS
 from tests import released
 from tests.cluster import adopting, compatibility, folders, installers
 
@@ -32,7 +33,7 @@ class Birth:
     def parse(cls, text):
         origin, version, *options = text.split(",")
         assert any(origin in kind for kind in ORIGINS), f"unknown origin: {origin}"
-        assert set(options) <= set(OPTIONS), f"the options are: {', '.join(OPTIONS)}"
+        assert set(options) <= {*OPTIONS, *UUTILS}, f"the options are: {', '.join((*OPTIONS, *UUTILS))}"
         return cls(origin, version, tuple(options))
 
     @classmethod
@@ -42,6 +43,10 @@ class Birth:
 
     def __str__(self):
         return ",".join((self.origin, self.version, *self.options))
+
+    @property
+    def os(self):
+        return next((name for name in self.options if name in UUTILS), "debian12")
 
     @property
     def facts(self):

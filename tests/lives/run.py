@@ -66,7 +66,7 @@ def _new_life(request, birth, release):
         folder = fixture("tmp_path_factory").getbasetemp() / "released"
         return compatibility.program(released.install(version, folder)) if version else drive.PROGRAM
 
-    lab = fixture("lab_factory")(4, version=birth.version)
+    lab = fixture("lab_factory")(4, version=birth.version, os=birth.os)
     life = Life(lab, fixture("tmp_path"), fixture("programs")(NEWEST) / "etcdctl", program(release))
     try:
         with born(life, birth, program(birth.origin if birth.origin in released.COMMITS else release)):

@@ -4,4 +4,4 @@
 # Writes: renames the manifest.
 
 [ ! -e "$1" ] || exit 0
-mv -T -- "$2" "$1" && sync -- "${1%/*}" "${2%/*}"
+mv -T -- "$2" "$1" && sync -d -- "${1%/*}" "${2%/*}"

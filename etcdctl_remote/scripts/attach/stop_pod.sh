@@ -11,4 +11,4 @@ copy=$3/$(date -u +%Y%m%dT%H%M%S)
 umask 077
 # A full disk must not hold up a restore.
 mkdir -p -- "$copy" && cp -a /var/log/pods/kube-system_"${file%.yaml}"-* "$copy/"
-mv -T -- "$manifest" "$stopped" && sync -- "${manifest%/*}" "${stopped%/*}"
+mv -T -- "$manifest" "$stopped" && sync -d -- "${manifest%/*}" "${stopped%/*}"

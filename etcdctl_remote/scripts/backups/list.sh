@@ -14,8 +14,10 @@ show() {
   systemctl show "$1" -p "$2" --value
 }
 
+# $1 a time as systemd prints it. The `date` of older uutils reads neither its weekday nor its zone.
 at() {
-  [ -z "$1" ] || [ "$1" = n/a ] || date -d "$1" +%s
+  set -- "${1#??? }"
+  [ -z "$1" ] || [ "$1" = n/a ] || date -d "${1% UTC}" +%s
 }
 
 timer=$1

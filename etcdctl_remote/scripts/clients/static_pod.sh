@@ -38,7 +38,7 @@ cp -p -- "$2" "$new"
 sed -e "s|- --etcd-servers=.*|- --etcd-servers=$endpoints|" \
   -e "\\|^    $annotation:|d" \
   -e "s|^  annotations:\$|&\\n    $annotation: \"$(date -u +%FT%T.%NZ)\"|" -- "$2" >"$new"
-sync -- "$new"
+sync -d -- "$new"
 mv -f -- "$new" "$2"
 
 end=$(($(date +%s) + $3))

@@ -5,4 +5,4 @@
 
 . lib/as_owner.sh
 
-as_owner "$1" sync -- "$1/member/snap"
+as_owner "$1" sync -d -- "$1/member/snap"

@@ -10,9 +10,9 @@ compressed() {
   }
   part=$(head -c 1048576 | base64 -w0)
   most=838860
-  began=$(date +%s%6N)
+  began=$(date +%s%N)
   left=$(first_part | nice gzip -1 | wc -c)
-  took=$(($(date +%s%6N) - began))
+  took=$((($(date +%s%N) - began) / 1000))
   if [ "$left" -gt 0 ] && [ "$left" -le $most ] && [ $((took * LINE_SPEED / 1000000)) -le $most ]; then
     {
       first_part

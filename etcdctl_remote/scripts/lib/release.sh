@@ -26,7 +26,7 @@ finish_release() {
       echo "the program is not etcd ${release##*/v}, or does not run on this host" >&2
       return 65
     }
-  sync -- "$new"/etcd* && (
+  sync -d -- "$new"/etcd* && (
     umask 022
     mkdir -p -- "$release"
   ) || return

@@ -82,7 +82,7 @@ put_in_place() {
       case $entry in
         aside=*)
           aside=${entry#*=}
-          with "$kind=$aside/" move "$@"
+          with "$kind=$aside/" "move_${kind}s" "$@"
           ;;
       esac
     done
@@ -127,12 +127,20 @@ set_owner() {
   chown -h -- "$owner" "$@"
 }
 
+# Without `-d`, the `sync` of uutils flushes the whole machine.
 to_disk() {
-  sync -- "$@"
+  sync -d -- "$@"
 }
 
-move() {
+move_files() {
   mv -f -t "${aside%/*}/" -- "$@"
+}
+
+# The `mv` of older uutils refuses a link that leads nowhere yet. Its `ln` removes the old link an instant before.
+move_links() {
+  move_files "$@" 2>/dev/null || for link; do
+    [ ! -L "$link" ] || ln -sfT -- "$(readlink -- "$link")" "${aside%/*}/${link##*/}"
+  done
 }
 
 relabel() {

@@ -10,5 +10,5 @@ record=$(cat)
 [ "${#record}" = "$3" ]
 [ -d "${2%/*}" ] || mkdir -- "${2%/*}"
 printf '%s\n' "$in_use" "$record" >"$2.new"
-sync -- "$2.new"
+sync -d -- "$2.new"
 mv -f -- "$2.new" "$2"

@@ -3,4 +3,4 @@
 # Arguments: none.
 # Writes: nothing.
 
-head -c 1 >/dev/null && began=$(date +%s%6N) && cat >/dev/null && echo $(($(date +%s%6N) - began))
+head -c 1 >/dev/null && began=$(date +%s%N) && cat >/dev/null && echo $((($(date +%s%N) - began) / 1000))

@@ -1,0 +1,78 @@
+"""Hosts that have uutils and sudo-rs in the place of GNU coreutils and sudo."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.lab import engine, image
+from etcdctl_remote.lab.access import give_password
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import drive, terminal
+from tests.lives.run import live
+from tests.lives.script import Script
+
+pytestmark = pytest.mark.cluster
+
+ROOT = Path(__file__).parents[3]
+LIFE = "deployed,3.5.37,debian14-uutils,auth,clients,schedule"
+
+
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("os", image.UUTILS)
+def test_the_tests_of_the_scripts_pass(os):
+    """They run in the nodes' image, with this machine's Python."""
+    if sys.base_prefix == "/usr":
+        pytest.skip("the system's own Python cannot be mounted into another system")
+    container = engine.connect().containers.run(
+        image.ensure(os),
+        [
+            sys.executable,
+            "-m",
+            "pytest",
+            "-q",
+            "--tb=short",
+            "-pno:cacheprovider",
+            "-mruns",
+            "-kdash",
+            "tests/unit",
+        ],
+        volumes=[f"{path}:{path}:ro" for path in {str(ROOT), sys.prefix, sys.base_prefix}],
+        working_dir=str(ROOT),
+        environment={"HYPOTHESIS_STORAGE_DIRECTORY": "/root/hypothesis"},
+        cap_add=["SYS_PTRACE"],
+        network_mode="none",
+        init=True,
+        detach=True,
+    )
+    try:
+        assert container.wait()["StatusCode"] == 0, container.logs().decode()
+    finally:
+        container.remove(force=True)
+
+
+@pytest.mark.parametrize("os", image.UUTILS)
+def test_the_common_tasks_work_also_with_a_sudo_password(lab_factory, os):
+    lab = lab_factory(1, os=os)
+    confirm = ("--confirm", lab.name)
+    assert "GNU" not in execute(lab.nodes[0], "mv --version")
+    assert "sudo-rs" in execute(lab.nodes[0], "sudo --version 2>&1")
+    drive.deploy(lab)
+    drive.must(lab, "rotate-certs", "--force", *confirm)
+    drive.must(lab, "backup.schedule", "--every", "1d", *confirm)
+    drive.must(lab, "backup")
+    assert "next" in drive.must(lab, "backup.list").out
+    drive.must(lab, "restore", "--from", "latest", *confirm)
+    drive.assert_converged(lab)
+    password = give_password(lab)
+    terminal.login(lab, "admin", lab.key)
+    done = terminal.run(lab, "health", answers=[("sudo password", password)])
+    assert done.code == 0, done
+
+
+@pytest.mark.preinstalled
+@pytest.mark.timeout(3600)
+def test_a_long_life(request):
+    live(request, Script.parse(LIFE))
