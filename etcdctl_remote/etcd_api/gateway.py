@@ -127,10 +127,10 @@ class Gateway:
             raise ConnectionError(CLOSED)
         return found
 
-    def get(self, path: str) -> str:
+    def get(self, path: str, method: str = "GET") -> str:
         """Fetch a page such as /metrics; raises `ERRORS`."""
         self._stream.begin()
-        self._stream.send(f"GET {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\n\r\n".encode())
+        self._stream.send(f"{method} {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\n\r\n".encode())
         return body_of(self._stream)
 
     def close(self) -> None:

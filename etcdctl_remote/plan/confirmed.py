@@ -16,10 +16,11 @@ from .step import Plan, Stage, Step
 from .steps.auth import ChangeAuth
 from .steps.leadership import MoveLeader
 from .steps.recover import SnapshotFromData
-from .steps.release import CancelDowngrade, EnableDowngrade, RewriteMembers
+from .steps.release import AddEntries, CancelDowngrade, EnableDowngrade, RewriteMembers
 from .steps.upkeep import DisarmAlarms, ProveWrites
 
 _ON_ANY_MEMBER = (
+    AddEntries,
     CancelDowngrade,
     ChangeAuth,
     DisarmAlarms,

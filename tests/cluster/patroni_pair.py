@@ -127,12 +127,16 @@ class Pair:
 
 
 @contextmanager
-def deployed(lab, programs, *, declared, auth=None, namespace="/service/", pace=postgres.PACE):
-    """Deploy the lab, and start pg1 as the primary and pg2 as its replica."""
+def deployed(lab, programs, *, declared, auth=None, namespace="/service/", pace=postgres.PACE, section=""):
+    """Deploy the lab, and start pg1 as the primary and pg2 as its replica. With Patroni's `section`, etcd runs already."""
     base = postgres.place()
     pair = Pair(base, {name: Postgres(base / name, programs, free_port()) for name in ("pg1", "pg2")})
     try:
-        _deploy(lab, base, declared, auth)
+        (base / "given").mkdir()
+        if section:
+            (base / "given/patroni.yml").write_text(section)
+        else:
+            _deploy(lab, base, declared, auth)
         (base / "replicating").write_text(f"{USER}\n")
         for name, member in pair.members.items():
             _configure(base, member, namespace, pace)
@@ -153,7 +157,6 @@ def deployed(lab, programs, *, declared, auth=None, namespace="/service/", pace=
 
 def _deploy(lab, base, declared, auth):
     given, reload = base / "given", _RELOAD.format(base=base).replace("\n", " ")
-    given.mkdir()
     if declared:
         client = {"kind": "patroni", "to": str(base / "delivered"), "reload": reload}
         declared_clients.declare(lab, auth, pg=client)

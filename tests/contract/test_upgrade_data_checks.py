@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import os
+import socket
 import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -12,10 +14,15 @@ from typing import Any
 
 import pytest
 
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.plan.steps.release import CheckV2Store
+from etcdctl_remote.etcd_api.gateway import Gateway
+from etcdctl_remote.observed.v2_store import V2Api, read_files
+from etcdctl_remote.plan.steps.release import AddEntries, CheckV2Store
+from etcdctl_remote.plan.steps.v2_keys import RemoveV2Keys
 from tests.lab.fixture_types import Release
 from tests.ports import free_port
+from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 from tests.waiting import PATIENCE, until
 
@@ -91,6 +98,35 @@ def test_v2_data_is_found_by_etcds_own_tool(begin: Callable[..., Alone], program
         member.ask("put", "a", str(number))
     with pytest.raises(
         Refused,
-        match=r"etcd 3\.6 would not start with the data in .*custom content in v2store.*; nothing was stopped",
+        match=r"etcd 3\.6 would not start with the data in .*custom content in v2store",
     ):
         step.run(local, no_progress)
+
+
+@runs("releases/read_v2", "releases/add_entries")
+def test_v2_keys_are_removed_only_once_all_are_saved(begin, tmp_path):
+    member, local = begin("3.5.37", "n1", "--enable-v2=true", "--snapshot-count=2"), LocalHost("n1")
+    address = ("127.0.0.1", int(member.url.rpartition(":")[2]))
+    api = V2Api("n1", lambda: Gateway(socket.create_connection(address), None, address[0], PATIENCE))
+
+    def files():
+        etcdctl = (str(member.programs / "etcdctl"), f"--endpoints={member.url}")
+        AddEntries("n1", 3, etcdctl).run(local, no_progress)
+        return read_files(local, Layout(data=str(member.data)))
+
+    def remove(keys):
+        RemoveV2Keys("n1", tmp_path / "saved/keys.json", api, keys).run(local, no_progress)
+
+    assert not files().logged
+    writes = api.writes()
+    api.ask("PUT", "/v2/keys/a%20b/_hidden?value=1", dict)
+    early = until(lambda: files().keys, "a snapshot")
+    api.ask("PUT", "/v2/keys/late?value=2", dict)
+    with pytest.raises(Refused, match="has just written /late"):
+        remove(early)
+    assert (api.writes() - writes, len(api.listed())) == (2, 2)
+    until(lambda: len(files().keys) == 3, "a snapshot")
+    remove(files().keys)
+    saved = json.loads((tmp_path / "saved/keys.json").read_text())
+    assert {each["key"]: each["value"] for each in saved} == {"/a b": None, "/a b/_hidden": "1", "/late": "2"}
+    assert (api.listed(), files().logged) == ((), True)

@@ -84,15 +84,34 @@ def refuse_uneditable(edit: Callable[..., bool], *args: Any) -> None:
         ) from problem
 
 
-def set_version(path: Path, version: Version, *, trial: bool = False) -> bool:
-    """Write `version` and keep its quotes; return whether the file changed.
+def set_version(path: Path, version: Version, *, without: str = "", trial: bool = False) -> bool:
+    """Write `version` and keep its quotes, and remove the setting `without`; return whether the file changed.
 
     A `trial` writes nothing, and fails where the edit would.
     """
     document = read_document(path)
-    if Version.parse(document.data["version"]) == version:
+    edit = _new_value(document, "version", str(version))
+    if without in (document.data.get("settings") or {}):
+        edit = _also_without(document, edit, without)
+    elif Version.parse(document.data["version"]) == version:
         return False
-    return _write(document, _new_value(document, "version", str(version)), trial=trial)
+    return _write(document, edit, trial=trial)
+
+
+def _also_without(document: Document, edit: Edit, setting: str) -> Edit:
+    """The last setting takes `settings` along."""
+    last = len(document.data["settings"]) == 1
+
+    def meant(data: Data) -> None:
+        edit.meant(data)
+        del data["settings"][setting]
+        if last:
+            del data["settings"]
+
+    parent = document.root if last else _map_of(document.top("settings"))
+    entry = _find_entry(parent, "settings" if last else setting)
+    cuts = [yamltext.dropped(document.text, parent, entry)] if parent and entry else []
+    return Edit(meant, (*edit.cuts, *cuts), edit.at, f"{edit.by_hand}, and `settings` without `{setting}`")
 
 
 def set_cluster_id(path: Path, id: int) -> None:

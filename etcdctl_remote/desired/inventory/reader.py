@@ -46,11 +46,12 @@ def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
         )
 
 
-def mistakes_at(path: Path, releases: Iterable[Version]) -> list[str]:
-    """List what would be wrong with an inventory if its `version` were one of these, each with its line."""
+def mistakes_at(path: Path, releases: Iterable[Version], without: str = "") -> list[str]:
+    """List what would be wrong with an inventory if its `version` were one of these, and it were `without` a setting."""
     text = _text(path)
     parse(text, path)
     tree = read_tree(text)
+    (tree.data.get("settings") or {}).pop(without, None)
     first: dict[tuple[int, int], Mistake] = {}
     for version in releases:
         tree.data["version"] = str(version)

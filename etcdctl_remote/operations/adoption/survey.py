@@ -21,7 +21,7 @@ Found = Mapping[str, Installation]
 LOST_PASSWORD = (
     "If it is lost, move the data to a new cluster: stop the applications and etcd, copy member/snap/db from the data "  # noqa: S105
     "directory of the last leader to this computer, and run `restore --from FILE --foreign` with an inventory of other "
-    "hosts. There, `etcdctl -- user passwd root` sets a new password"
+    "hosts. On one of those, `sudo /usr/local/bin/etcdctl.sh user passwd root` then sets a new password"
 )
 
 

@@ -7,6 +7,7 @@ from contextlib import closing
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
+from typing import cast
 
 from ...errors import Failed, Refused, in_full
 from ...etcd_api.gateway import ERRORS, Denied, Gateway, MemberApi, Token, opening
@@ -66,6 +67,11 @@ def as_node(session: Session, node: str, limit: int) -> MemberApi:
     if seen and seen.installed and seen.installed.connect:
         return seen.installed.connect(session.fleet.hosts[node], SECONDS)
     return connect(session, node, _own(require_certificates(session), node), limit=limit)
+
+
+def http_as_node(session: Session, node: str) -> Gateway:
+    """Connect by HTTP, with the certificate of that node's etcdctl."""
+    return cast(Gateway, connect(session, node, _own(require_certificates(session), node), gateway=True))
 
 
 def _own(held: Generation, node: str, root: Login | None = None) -> Caller:

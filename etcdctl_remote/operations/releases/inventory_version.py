@@ -1,4 +1,4 @@
-"""Keep the inventory's `version` at the release that all members run. Nothing else of the file changes."""
+"""Keep the inventory's `version` at the release that all members run. From 3.6 on, the file also loses `enable-v2`."""
 
 from __future__ import annotations
 
@@ -11,17 +11,19 @@ from ...errors import Failed, Problem, UsageError
 from ...plan.events import Reached
 from ..session import Session
 
+V2 = "enable-v2"
+
 
 def refuse_unfit_inventory(path: Path, stops: Sequence[Version]) -> None:
     """Refuse an inventory that is invalid for one of these versions, or whose `version` cannot be written."""
-    if mistakes := reader.mistakes_at(path, stops):
+    if mistakes := reader.mistakes_at(path, stops, without=V2):
         via = " → ".join(map(str, stops))
         raise UsageError(
             "\n".join(mistakes), f"fix those lines so that they are valid for etcd {via}; nothing was changed"
         )
     try:
         for version in stops:
-            editing.set_version(path, version, trial=True)
+            editing.set_version(path, version, without=_obsolete(version), trial=True)
     except Failed as problem:
         raise UsageError(
             f"{problem.message}; nothing was changed on any host",
@@ -35,7 +37,7 @@ def record_version(session: Session, version: Version) -> None:
     session.announce(Reached(str(version)))
     path = session.cluster.source
     try:
-        changed = editing.set_version(path, version)
+        changed = editing.set_version(path, version, without=_obsolete(version))
     except Problem as problem:
         raise Failed(
             f"the cluster runs etcd {version}, but {path} could not be updated: {problem.message}",
@@ -43,3 +45,14 @@ def record_version(session: Session, version: Version) -> None:
         ) from problem
     if changed:
         session.ui.tell(f"{path} now says {version}")
+
+
+def record_v2_off(session: Session) -> None:
+    """Keep other tasks from turning the v2 API on again, should the upgrade be interrupted."""
+    path = session.cluster.source
+    if editing.set_version(path, reader.load(path).version, without=V2):
+        session.ui.tell(f"{path} no longer has `{V2}`")
+
+
+def _obsolete(version: Version) -> str:
+    return V2 if version.minor >= 6 else ""

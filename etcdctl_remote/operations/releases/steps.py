@@ -52,6 +52,8 @@ class ReleaseChange:
     """The risks that the operator saw in the plan and accepted."""
     pause: bool = False
     """Whether the run ends after one restart."""
+    temporary: Mapping[str, str] = field(default_factory=dict)
+    """Settings that take the place of the inventory's."""
 
     @property
     def nodes(self) -> tuple[str, ...]:
@@ -61,7 +63,9 @@ class ReleaseChange:
     def desired(self, version: Version) -> DesiredState:
         """Return the desired state at a release."""
         there = {arch: archive for (arch, release), archive in self.archives.items() if release == version}
-        return DesiredState(settings.at_release(self.cluster, version), self.generation, there)
+        cluster = settings.at_release(self.cluster, version)
+        nodes = tuple(replace(node, settings={**node.settings, **self.temporary}) for node in cluster.nodes)
+        return DesiredState(replace(cluster, nodes=nodes), self.generation, there)
 
     def spec(self, version: Version, now: ClusterState, node: str) -> HostSpec:
         """Say what the host of a member holds at a release."""
@@ -160,7 +164,7 @@ def refuse_different_data(session: Session, now: ClusterState) -> None:
         refuse_different(session, now)
 
 
-def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Plan:
+def preparation(change: ReleaseChange, now: ClusterState, clock: datetime, *, has_v2: bool = False) -> Plan:
     """Plan all that comes before the first restart: install and try the releases, save a snapshot."""
     running = running_releases(change.cluster, now)
     trials = [
@@ -168,11 +172,10 @@ def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Pl
         for release in change.releases
         for step in trial_starts(change.desired(release), now, change.nodes)
     ]
+    checks = () if has_v2 else v2_checks(change, running)
     stages = [
         Stage("Install etcd on all hosts", tuple(_installs(change, now))),
-        Stage(
-            "Test the new binaries while the old ones keep running", (*trials, *_v2_checks(change, running))
-        ),
+        Stage("Test the new binaries while the old ones keep running", (*trials, *checks)),
     ]
     if earlier := _earlier_snapshot(change.cluster, running, clock):
         note = f"version change in progress: keeping the snapshot taken at its start ({earlier}); no new one is saved"
@@ -192,7 +195,7 @@ def _installs(change: ReleaseChange, now: ClusterState) -> Iterator[Step]:
             yield from release_steps(change.desired(version), host)
 
 
-def _v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator[Step]:
+def v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator[Step]:
     """Look for v2 data in members that are upgraded to 3.6."""
     if not any(release.line == "3.6" for release in change.releases):
         return
@@ -210,7 +213,7 @@ def snapshot(cluster: ClusterSpec, now: ClusterState, clock: datetime) -> SaveSn
     for node in sorted(now.hosts, key=lambda name: (name != now.leader, now.apart(name))):
         host = now.hosts[node]
         if host.installed and host.endpoint and host.health.serves_reads:
-            path = _snapshots(cluster) / f"{clock:{STAMP}}-etcd-{installed(cluster, now)[node]}.db"
+            path = snapshot_folder(cluster) / f"{clock:{STAMP}}-etcd-{installed(cluster, now)[node]}.db"
             return SaveSnapshot(node, host.installed.argv, path, size=host.endpoint.db_size)
     raise Refused(
         f"no member of {cluster.name} can provide a snapshot; nothing was changed",
@@ -221,7 +224,7 @@ def snapshot(cluster: ClusterSpec, now: ClusterState, clock: datetime) -> SaveSn
 def _earlier_snapshot(cluster: ClusterSpec, running: Mapping[str, Version], clock: datetime) -> Path | None:
     """Find the snapshot from the start of a half-done change: the newest, if it is recent and of a running version."""
     releases = set(map(str, running.values()))
-    newest = max(_snapshots(cluster).glob("[0-9]*Z-etcd-*.db"), default=None)
+    newest = max(snapshot_folder(cluster).glob("[0-9]*Z-etcd-*.db"), default=None)
     if len(releases) == 1 or newest is None:
         return None
     stamp, _, release = newest.stem.partition("-etcd-")
@@ -229,7 +232,8 @@ def _earlier_snapshot(cluster: ClusterSpec, running: Mapping[str, Version], cloc
     return newest if recent and release in releases else None
 
 
-def _snapshots(cluster: ClusterSpec) -> Path:
+def snapshot_folder(cluster: ClusterSpec) -> Path:
+    """Name the folder for what a change of version saves."""
     return cluster.source.absolute().parent / SNAPSHOTS / cluster.name
 
 

@@ -9,7 +9,7 @@ Dangers, and what is done about them:
   until all members run the new minor version.
 - Older patches stored the member list incompletely where 3.6 reads it: all members run 3.5.32 or newer first,
   and then write the list again (`RewriteMembers`).
-- 3.6 does not start on data of the v2 API: the preparation looks for it.
+- 3.6 does not start on data of the v2 API: its keys are saved and removed first (`leave_v2`).
 - 3.7.0 to 3.7.3 cannot read what 3.5 wrote into the log: the members write a snapshot first (`checkpoint`).
 - With etcd's auth on, some versions deny us the status of their members: refused (`auth_check`).
 - The run is killed: the next one sees what each member runs, and continues if all are healthy.
@@ -23,7 +23,7 @@ from datetime import UTC, datetime
 
 from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.inventory.model import Version
-from ...errors import Failed
+from ...errors import Failed, Refused
 from ...observed.state import ClusterState
 from ...plan import version_conditions
 from ...plan.permit import risks
@@ -38,9 +38,10 @@ from ..rollout.desired_state import as_deployed, stale
 from ..rollout.rolling import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
-from . import checkpoint, steps
+from . import checkpoint, leave_v2, steps, v2_usage
 from .auth_check import client_warnings, refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
+from .leave_v2 import V2Exit
 from .put_back import put_back_stranded, stranded
 from .restarts import await_cluster_version, observe_serving, progress_reported, restart_members, verify
 from .steps import ReleaseChange
@@ -79,8 +80,9 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     intermediates = upgrade_path.intermediates(running, releases)
     archives = all_archives(session, releases, now, consent.dry_run, intermediates)
     change = replace(change, releases=releases, archives=archives)
-    first = _preparation(change, now)
-    todo = plan(change, first, now)
+    leaving = _v2_exit(session, consent, change, now)
+    first = _preparation(change, now, leaving)
+    todo = plan(change, first, now, leaving)
     if todo:
         todo = todo.then(client_warnings(session, target))
     change, finished = replace(change, agreed=risks(todo)), True
@@ -90,7 +92,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
         with progress_reported(session, cluster, now):
             steps.refuse_different_data(session, now)  # as late as possible: it compares live data
             session.execute(first)
-            finished = _through_releases(session, change)
+            finished = _through_releases(session, change, leaving)
 
     if todo:
         carry_out(session, consent, todo, now, run)
@@ -99,10 +101,25 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     return todo if finished else _paused(todo)
 
 
-def _through_releases(session: Session, change: ReleaseChange) -> bool:
+def _v2_exit(session: Session, consent: Consent, change: ReleaseChange, now: ClusterState) -> V2Exit | None:
+    """Look for the v2 API, if this upgrade starts the first member with 3.6."""
+    running = set(steps.running_releases(change.cluster, now).values())
+    if max(running).minor >= 6 or not any(release.line == "3.6" for release in change.releases):
+        return None
+    usage = v2_usage.look(session, now)
+    if usage and len(running) > 1 and change.releases[0].line == "3.6":
+        raise Refused(
+            "to leave the v2 API, all members must run the same version; nothing was changed",
+            f"run `upgrade --to {max(running)}` first",
+        )
+    into = steps.snapshot_folder(change.cluster) / f"{datetime.now(UTC):{steps.STAMP}}-v2-keys.json"
+    return V2Exit(usage, into, bool(consent.confirm)) if usage else None
+
+
+def _through_releases(session: Session, change: ReleaseChange, leaving: V2Exit | None) -> bool:
     """Bring all members to each release in turn; False if the run paused."""
     for release in change.releases:
-        _enter_line(session, change, release)
+        _enter_line(session, change, release, leaving)
         if not restart_members(session, change, release):
             return False
         verify(session, change, release)
@@ -111,17 +128,20 @@ def _through_releases(session: Session, change: ReleaseChange) -> bool:
     return True
 
 
-def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
+def plan(change: ReleaseChange, first: Plan, now: ClusterState, leaving: V2Exit | None = None) -> Plan:
     """Plan the whole upgrade: the `first` stages, then each version as if the earlier ones were reached."""
     name, releases = change.cluster.name, change.releases
     if not releases:
         return replace(first, title=f"upgrade {name}")
     running = sorted(set(steps.running_releases(change.cluster, now).values()))
     stages, then, before = [*first.stages], steps.as_installed(now, releases), running
+    v2 = Plan("no v2 API")
     for release in releases:
         want = change.desired(release)
         if _enters_3_6(release, before):
-            stages += _rewrite_members(then).stages
+            if leaving:
+                v2 = leave_v2.plan(change, leaving, then, max(before))
+            stages += (*v2.stages, *_rewrite_members(then).stages)
         if checkpoint.needed(release, before):
             stages += checkpoint.plan(change, then, max(before)).stages
         restarts = rolling(want, then).stages
@@ -130,13 +150,16 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
     verb = "downgrade" if releases[-1] < running[-1] else "upgrade"
     via = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
     dangers = tuple(coded("known-bugs", filter(None, [advisories.cost(releases[-1])])))
-    return Plan(f"{verb} {name}: {via}", tuple(stages), (*_notes(change, now), *first.notes), dangers=dangers)
+    notes = (*_notes(change, now), *first.notes, *v2.notes)
+    return Plan(f"{verb} {name}: {via}", tuple(stages), notes, dangers=(*dangers, *v2.dangers))
 
 
-def _preparation(change: ReleaseChange, now: ClusterState) -> Plan:
+def _preparation(change: ReleaseChange, now: ClusterState, leaving: V2Exit | None) -> Plan:
     """Plan the stages before the first restart. A downgrade in progress is cancelled, even if no restart follows."""
     first = (
-        steps.preparation(change, now, datetime.now(UTC)) if change.releases else Plan("no member restarts")
+        steps.preparation(change, now, datetime.now(UTC), has_v2=bool(leaving))
+        if change.releases
+        else Plan("no member restarts")
     )
     if version_conditions.no_downgrade(now) is None:
         return first
@@ -167,7 +190,7 @@ def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
         yield f"these restarts also apply the inventory changes made since the last `deploy` ({', '.join(edited)})"
 
 
-def _enter_line(session: Session, change: ReleaseChange, release: Version) -> None:
+def _enter_line(session: Session, change: ReleaseChange, release: Version, leaving: V2Exit | None) -> None:
     """Do what the minor version of `release` needs before a member starts with it."""
     now = observe_serving(session, change, release)
     running = steps.running_releases(change.cluster, now).values()
@@ -175,6 +198,8 @@ def _enter_line(session: Session, change: ReleaseChange, release: Version) -> No
         # A killed run may not have waited for it. Until then etcd refuses the next minor version and any downgrade.
         await_cluster_version(session, change, max(running))
     if _enters_3_6(release, running):
+        if leaving:
+            leave_v2.execute(session, change, leaving, max(running))
         session.execute(_rewrite_members(now))
     if checkpoint.needed(release, running):
         now = observe_serving(session, change, release)

@@ -43,16 +43,11 @@ class CheckV2Store:
             host.run(Command(scripts.load("releases/check_v2"), words, about=str(self), timeout=600.0))
         except CommandFailed as error:
             if "unknown flag" in error.stderr or "unknown command" in error.stderr:
-                raise Refused(
-                    f"{self.host}: {self.etcdutl} cannot check for v2 data; nothing was stopped",
-                    "an adopted etcd may lack that program. Replace the file on each host by etcdutl from the "
-                    "newest release archive of etcd 3.5, then run the task again",
-                ) from error
+                return  # after `adopt`, etcdctl may stand in for etcdutl; `v2_store` has read the same files
             raise Refused(
-                f"{self.host}: etcd 3.6 would not start with the data in {self.data}: {said(error.stderr)}; "
-                "nothing was stopped",
-                "migrate or delete the v2 API data, and turn `enable-v2` off; the data stays in the log until "
-                "etcd has written a snapshot and deleted the older log files",
+                f"{self.host}: etcd 3.6 would not start with the data in {self.data}: {said(error.stderr)}",
+                "if the v2 API has users or roles of its own, set `enable-v2: true`, run `deploy`, and remove them with a "
+                "v2 client",
             ) from error
 
 
@@ -159,6 +154,23 @@ class RewriteMembers:
             urls = f"--peer-urls={','.join(member.peer_urls)}"
             words = (*self.etcdctl, "member", "update", f"{member.id:x}", urls)
             host.run(Command(scripts.load("etcdctl/change"), words, about=str(self), timeout=30))
+
+
+@dataclass(frozen=True)
+class AddEntries:
+    """Lengthen the log, so that members with a lower `snapshot-count` write a snapshot."""
+
+    host: str
+    count: int
+    etcdctl: tuple[str, ...]
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"add {self.count} entries that change nothing to etcd's log"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        values = (str(self.count), *self.etcdctl)
+        host.run(Command(scripts.load("releases/add_entries"), values, about=str(self), timeout=600))
 
 
 @dataclass(frozen=True)

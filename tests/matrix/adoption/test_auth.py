@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 from dataclasses import replace
 
 import pytest
@@ -74,3 +75,21 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
         assert declared_clients.ask(lab, node, "app", "put", "/app/a", "1") == "OK"
         assert "permission denied" in declared_clients.ask(lab, node, "app", "get", "precious")
         drive.assert_converged(lab)
+
+
+def test_without_roots_password_the_data_moves_by_the_printed_restore(lab_factory, tmp_path, monkeypatch):
+    lab = lab_factory(2, version=PIGSTY.version)
+    (old, new), inventory = lab.nodes, lab.inventory.read_text()
+    theirs = replace(lab, nodes=(old,))
+    with installed(theirs, PIGSTY, tmp_path):
+        for words in ("user add root:lost", "user grant-role root root", "auth enable"):
+            installers.etcdctl(old, PIGSTY, *words.split())
+        monkeypatch.setenv("ROOT_PASSWORD", "wrong")
+        assert "restore --from FILE --foreign" in adopting.look(theirs, *SOURCE).err
+        database = execute(old, "systemctl stop etcd; base64 /var/lib/etcd/member/snap/db")
+    (tmp_path / "db").write_bytes(base64.b64decode(database))
+    lab.inventory.write_text(inventory)
+    adopting.edit(lab, nodes={new.name: new.address})
+    drive.must(lab, "restore", "--from", str(tmp_path / "db"), "--foreign", "--confirm", lab.name)
+    execute(new, "echo new | etcdctl.sh user passwd root --interactive=false")
+    assert execute(new, "etcdctl.sh --user=root:new get precious").split() == ["precious", "kept"]

@@ -94,12 +94,7 @@ def every_task_works(lab, installer):
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     drive.must(lab, "rotate-certs", "--ca", "--confirm", lab.name)
     adopting.edit(lab, release={"archive": releases.pattern()})
-    upgrade = ("upgrade", "--to", NEXT[installer.version], "--confirm", lab.name)
-    if "etcdutl" not in installer.tools:
-        assert "cannot check for v2 data" in drive.run(lab, *upgrade).err
-        for node in lab.nodes:
-            execute(node, 'cp "/var/cache/lab-releases/v$1/etcdutl" "/opt/etcd/v$1/"', installer.version)
-    drive.must(lab, *upgrade)
+    drive.must(lab, "upgrade", "--to", NEXT[installer.version], "--confirm", lab.name)
     assert set(invariants.running_releases(lab).values()) == {NEXT[installer.version]}
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
     drive.assert_converged(lab)

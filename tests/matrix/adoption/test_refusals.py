@@ -1,4 +1,4 @@
-"""What cannot be adopted is refused in one sentence, before any change."""
+"""What cannot be adopted is refused with all its obstacles, before any change."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def succeeds(lab, *words):
 def test_hosts_with_different_layouts_are_refused(lab):
     move = "mv /var/lib/etcd /srv/etcd; sed -i s,/var/lib/etcd,/srv/etcd, /etc/etcd.env"
     execute(lab.nodes[2], f"systemctl stop etcd; {move}; systemctl start etcd")
-    refused(lab, "differ in `paths`", "/srv/etcd")
+    refused(lab, "differ in `paths.data`", "/srv/etcd")
 
 
 def test_two_clusters_are_refused(lab):
@@ -105,17 +105,56 @@ def test_other_tasks_name_adopt_and_an_inventory_is_never_overwritten_or_applied
     assert (done.code, "auto-compaction-retention is 8, but would be 1h" in done.err) == (4, True), done
 
 
-@pytest.mark.parametrize(
-    ("made", "said"),
-    [
-        ("/var/lib/etcd/postgres", "also holds postgres"),
-        ("/opt/etcd/v3.5.37", "`adopt --undo` would remove it"),
-    ],
-)
-def test_a_directory_that_others_use_is_not_taken(lab, made, said):
-    """We would change its owner now, and move or remove it later."""
-    execute(lab.nodes[1], 'mkdir -p "$1"', made)
+def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
+    first, second, third = lab.nodes
+    ssl = INSTALLER.leaves
+    extra = f"""ETCD_LISTEN_CLIENT_HTTP_URLS=https://127.0.0.1:2382
+    ETCD_CLIENT_CERT_FILE={ssl}/peer.pem
+    ETCD_CLIENT_KEY_FILE={ssl}/peer-key.pem
+    ETCD_PEER_CLIENT_CERT_FILE={ssl}/server.pem
+    ETCD_PEER_CLIENT_KEY_FILE={ssl}/server-key.pem
+    ETCD_CLIENT_CRL_FILE={ssl}/crl
+    ETCD_PEER_CRL_FILE={ssl}/crl
+    ETCD_ADVERTISE_CLIENT_URLS=https://{first.address}:2379,https://127.0.0.1:2379"""
+    revocations = f"""cd {ssl}; : >index; printf '[ca]\\ndefault_ca=ca\\ndatabase=index\\n' >conf
+    openssl ca -config conf -gencrl -md sha256 -crldays 9 -cert ca.pem -keyfile ca-key.pem | openssl crl -outform DER >crl"""
+    execute(first, revocations)
+    execute(first, 'cp /etc/etcd.env /root; echo "$1" >>/etc/etcd.env; systemctl restart etcd', extra)
+    member = re.search(r"(\w+), started, n2", etcdctl(lab, "member", "list"))[1]
+    etcdctl(
+        lab,
+        "member",
+        "update",
+        member,
+        f"--peer-urls=https://{second.address}:2380,https://{second.address}:2390",
+    )
+    execute(
+        second,
+        "mkdir -p /opt/etcd/v3.5.37; chmod 700 /opt/etcd; echo ETCD_FORCE_NEW_CLUSTER=true >>/etc/etcd.env",
+    )
+    execute(third, "mv /usr/local/bin/etcdctl /root; mkdir -p /opt/etcd/v3.6.18; chown ops /opt/etcd")
+    done = refused(
+        lab,
+        *("`listen-client-http-urls`", "`client-cert-file`", "`peer-client-cert-file`", "`client-crl-file`"),
+        *(
+            "`peer-crl-file`",
+            "several URLs to clients",
+            "several URLs to peers",
+            "`adopt --undo` would remove it",
+        ),
+        *("closed to other users", "sets force-new-cluster", "no etcdctl 3.5", "others can have written"),
+    )
+    execute(first, "mv /root/etcd.env /etc; systemctl restart etcd")
+    for command in re.findall("`(sudo [^`]+)`", done.err):
+        execute(second, command)
+    execute(second, "mv /opt/etcd/v3.5.37 /opt/etcd/old; sed -i /FORCE/d /etc/etcd.env")
+    execute(third, "mv /root/etcdctl /usr/local/bin; mv /opt/etcd/v3.6.18 /opt/etcd/old")
+    execute(
+        third,
+        "sed -i '1i # This file is managed by Puppet' /etc/systemd/system/etcd.service; systemctl daemon-reload",
+    )
     adopting.written(lab)
-    with drive.untouched(lab, "/var/lib/etcd/member"):
-        done = drive.run(lab, "adopt", "-y")
-    assert (done.code, said in done.err) == (4, True), done
+    assert "a configuration manager may maintain" in drive.run(lab, "adopt", "-y").err
+    assert adopting.managers(lab, INSTALLER) == ["theirs"] * 3
+    drive.must(lab, "adopt", "--confirm", lab.name)
+    assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}

@@ -33,6 +33,7 @@ systemctl daemon-reload
 def test_fatal_settings_are_refused_before_any_member_starts_or_stops(lab3: Lab) -> None:
     each(lab3.nodes, lambda node: execute(node, "useradd -r -g nogroup -s /usr/sbin/nologin etcd"))
     each(lab3.nodes, lambda node: execute(node, KILLED))
+    drive.edit(lab3, pki="{key: ecdsa-p256}")  # the default would fit the suites
     drive.edit(lab3, settings="{cipher-suites: [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]}")
     refused(lab3, "would not start", "missing an HTTP/2-required AES_128_GCM_SHA256", "nothing was started")
     drive.edit(lab3, settings=f"{{cipher-suites: [{RSA}], tls-max-version: TLS1.2}}")

@@ -67,8 +67,8 @@ def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs
 def test_a_process_without_a_database_is_not_found(host, tmp_path):
     host.add("systemctl", "echo backup-etcd.timer enabled")
     host.add("find")
-    code, out, _ = host.run("adoption/find", tmp_path)
-    (timers,) = sections(out).pop("host")
+    code, out, _ = host.run("adoption/find", tmp_path, tmp_path)
+    timers, _ = sections(out).pop("host")
     assert (code, "@@process" in out) == (0, False)
     assert base64.b64decode(timers.removeprefix("timers=")).startswith(b"backup-etcd.timer\n")
 
@@ -81,11 +81,17 @@ def test_files_are_read_and_etcdctl_runs_as_the_user_of_the_process(host, tmp_pa
     db.write_text("db")
     assert host.run("adoption/read", os.getpid(), db, tmp_path / "absent", tmp_path) == (0, "ZGI=\n\n\n", "")
     etcdctl = host.add("etcdctl", "echo @@members; echo answer; exit 3")
-    with db.open():
+    with db.open(), (tmp_path / "0.wal").open("w"):
         said = sections(
-            host.run("adoption/ask", os.getpid(), tmp_path, db, tmp_path / "absent", "--", etcdctl)[1]
+            host.run("adoption/ask", os.getpid(), tmp_path, tmp_path, db, tmp_path / "absent", "--", etcdctl)[
+                1
+            ]
         )
-    assert (said["data"], said["exist"], said["members"]) == (["open"], [str(db)], ["3", "answer"])
+    assert (sorted(said["open"]), said["exist"], said["members"]) == (
+        ["database", "log"],
+        [str(db)],
+        ["3", "answer"],
+    )
     assert [call.split()[1] for call in host.calls if call.startswith("setpriv")] == [
         f"--reuid={os.getuid()}"
     ] * 5
@@ -210,3 +216,31 @@ def test_force_new_cluster_is_found_in_every_spelling_unless_it_is_off(host, tmp
         0,
         [f"{tmp_path}/linked", *(f"{old}/{number}" for number in range(len(on)))],
     )
+
+
+@runs("adoption/agents")
+def test_an_agent_and_its_files_are_found(host, tmp_path):
+    host.add("systemctl", "echo puppet.service loaded active running")
+    for name, text in {"unit": "# MANAGED BY PUPPET", "env": "# Ansible managed\nETCD_NAME=salt"}.items():
+        (tmp_path / name).write_text(text)
+    said = host.run("adoption/agents", tmp_path / "unit", tmp_path / "env")[1]
+    assert said.split() == ["puppet.service", f"{tmp_path}/unit"]
+
+
+@runs("adoption/secure", "adoption/link_log", "adoption/end_record")
+def test_the_directories_are_as_before_once_the_record_ends(host, tmp_path):
+    host.add("chown")
+    record, releases, wal = (tmp_path / name for name in ("record", "opt", "wal"))
+    for folder in (record, releases / "v3.6.18", wal):
+        folder.mkdir(parents=True)
+    releases.chmod(0o775)
+    (wal / "0.wal").write_text("log")
+    assert (host.run("adoption/secure", record, releases)[0], releases.stat().st_mode & 0o777) == (1, 0o775)
+    (releases / "v3.6.18").rmdir()
+    for _ in range(2):
+        assert (
+            host.run("adoption/secure", record, releases) == host.run("adoption/link_log", wal) == (0, "", "")
+        )
+    assert (releases.stat().st_mode & 0o777, (wal / "wal/0.wal").read_text()) == (0o755, "log")
+    assert host.run("adoption/end_record", record, releases, wal) == (0, "", "")
+    assert (releases.stat().st_mode & 0o777, tree(wal), record.exists()) == (0o775, {"0.wal": "log"}, False)

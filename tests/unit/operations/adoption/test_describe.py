@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -12,7 +11,7 @@ from etcdctl_remote.desired.host.hostspec import Membership, flags
 from etcdctl_remote.desired.inventory.init import SshFlags
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.adoption.describe import describe, merged
-from etcdctl_remote.operations.adoption.look import inventory_text, parsed
+from etcdctl_remote.operations.adoption.inventory import inventory_text, parsed
 from tests.unit import untrusted_input
 
 from .installations import installation
@@ -83,8 +82,6 @@ def test_the_advertised_name_stays(advertised, listens, node):
 @pytest.mark.parametrize(
     ("given", "said"),
     [
-        ({"wal_dir": "/wal"}, "`wal-dir`"),
-        ({"force_new_cluster": "true"}, "`force-new-cluster`"),
         ({"name": "other"}, "another member answers"),
         ({"listen_client_urls": "http://127.0.0.1:2379"}, "does not listen on 10.0.0.1"),
         ({"listen_client_urls": "unix://socket:0"}, "not an http or https URL"),
@@ -96,9 +93,26 @@ def test_a_layout_that_an_inventory_cannot_express_is_refused(given, said):
         describe(installation(**given))
 
 
-def test_hosts_with_different_users_are_refused():
-    with pytest.raises(ValueError, match="differ in `user`"):
-        cluster_of(installation(1), replace(installation(2), user="root"))
+@pytest.mark.parametrize("wal", ["/wal", "/var/lib/etcd/wal", "/var/lib/etcd-log", "/home/etcd/log"])
+def test_a_wal_dir_is_kept_wherever_it_points(wal):
+    assert cluster_of(installation(wal_dir=wal)).paths.wal == wal
+
+
+def test_a_wal_dir_that_is_etcds_default_is_left_out():
+    assert cluster_of(installation(wal_dir="/var/lib/etcd/member/wal")).paths.wal is None
+
+
+@pytest.mark.parametrize(
+    ("suites", "key"), [("RSA", "rsa-2048"), ("ECDSA", "ecdsa-p256"), ("RSA ECDSA", "ecdsa-p256")]
+)
+def test_the_key_fits_the_cipher_suites_unless_the_inventory_names_one(suites, key):
+    names = ",".join(f"TLS_ECDHE_{kind}_WITH_AES_128_GCM_SHA256" for kind in suites.split())
+    text = (
+        f"cluster: prod\nversion: 3.6.18\nnodes: {{n1: 10.0.0.1}}\nsettings: {{cipher-suites: '{names}'}}\n"
+    )
+    assert cluster_of(installation(cipher_suites=names)).pki.key == parsed(text, Path("i")).pki.key == key
+    named = parsed(text + "pki: {key: ecdsa-p384}", Path("i"))
+    assert any("TLS 1.2 cannot connect" in line for line in named.warnings) is (suites == "RSA")
 
 
 def test_a_system_directory_as_data_directory_is_refused():

@@ -45,12 +45,6 @@ def test_etcd_behind_a_shell_with_a_replaced_program_is_found():
             "service of its own",
         ),
         (output(unit="ssh.service", show=SHOW.replace("=7", "=3")), "service of its own"),
-        (
-            output(unit="etcd3.service", show=SHOW + "RequiredBy=patroni.service\n"),
-            "patroni.service requires",
-        ),
-        (output(tools="/usr/bin/etcdctl etcdctl version: 3.4.23\n"), "no etcdctl 3.5"),
-        (output(version="3.6.18", tools="/usr/bin/etcdctl etcdctl version: 3.6.1\n"), "no etcdutl 3.6"),
         (output(words="etcd\0--frob\0"), "--frob is unknown"),
     ],
     ids=lambda value: value if "@@" not in value else "",

@@ -277,7 +277,7 @@ def test_unsupported_settings_are_refused_before_any_change(deploy_release: Depl
     deployment = deploy_release("3.4.23", settings="enable-v2: false, debug: true")
     with pytest.raises(UsageError) as error:
         upgrade(deployment)
-    assert {"`enable-v2`", "`debug`"} <= set(str(error.value).replace(":", " ").split())
+    assert {"`enable-v2`", "`debug`"} & set(str(error.value).replace(":", " ").split()) == {"`debug`"}
     assert deployment.world.done == []
 
 

@@ -216,8 +216,7 @@ def test_v2_data_is_refused() -> None:
 def test_a_program_without_the_v2_check_is_not_taken_for_v2_data():
     step = CheckV2Store("n1", "etcd", "/opt/etcd/v3.5.33/etcdutl", "/var/lib/etcd")
     host = CannedHost("n1", {"check for v2": command_result("", "Error: unknown flag: --data-dir\n", 1)})
-    with pytest.raises(Refused, match="etcdutl cannot check for v2 data"):
-        step.run(host, no_progress)
+    step.run(host, no_progress)
 
 
 def fake(folder: Path, status: str) -> tuple[str, ...]:

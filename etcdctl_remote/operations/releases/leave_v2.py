@@ -1,0 +1,123 @@
+"""Clear the members of the v2 API while all run etcd 3.5.
+
+etcd 3.6 exits if its last raft snapshot has a v2 key, or if any later entry of the log is a v2 request, even a read. So
+the keys are removed, the API is turned off on all members, and only then each writes a snapshot. 3.5 cannot be asked for
+one, so the members run with a low `snapshot-count` until they restart with 3.6. The saved keys come from such a snapshot
+too, because the API does not list all of them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from ...desired.inventory.model import Version
+from ...errors import Refused
+from ...observed.state import ClusterState
+from ...observed.v2_store import V2Key, read_files
+from ...plan.step import Plan, Stage
+from ...plan.steps.release import AddEntries, AwaitSnapshot
+from ...plan.steps.v2_keys import RemoveV2Keys, refuse_written
+from ...values.codes import Coded
+from ..rollout import membership
+from ..rollout.desired_state import as_deployed
+from ..rollout.rolling import rolling
+from ..session import Session
+from .inventory_version import record_v2_off
+from .restarts import observe_serving, restart_members
+from .steps import ReleaseChange, v2_checks
+from .v2_usage import V2Usage, named
+
+SNAPSHOT_COUNT = 100
+
+
+@dataclass(frozen=True)
+class V2Exit:
+    """What there is, and where the keys are saved."""
+
+    usage: V2Usage
+    into: Path
+    confirmed: bool
+    """Whether the cluster's name was given beforehand."""
+
+    @property
+    def removes(self) -> bool:
+        """Whether the plan removes keys. With the API off, keys that only the log has are not known yet."""
+        return bool(self.usage.keys) or (self.confirmed and not self.usage.enabled)
+
+
+def plan(change: ReleaseChange, leaving: V2Exit, now: ClusterState, runs: Version) -> Plan:
+    """Plan the longest way. The run leaves out the removal, and its restarts, if the snapshot shows no key."""
+
+    def restarts(*, enabled: bool) -> Iterator[Stage]:
+        nonlocal now
+        want = _with_v2(change, enabled=enabled).desired(runs)
+        for stage in rolling(want, now).stages:
+            yield replace(stage, title=f"v2 API {'on' if enabled else 'off'}: {stage.title}")
+        now = as_deployed(want, now)
+
+    stages: list[Stage] = []
+    notes = [
+        *leaving.usage.notes,
+        f"members run with `snapshot-count: {SNAPSHOT_COUNT}` until they have 3.6, and the inventory loses `enable-v2`",
+    ]
+    dangers: tuple[Coded, ...] = ()
+    if leaving.removes:
+        stages += (*restarts(enabled=leaving.usage.enabled), *_snapshots(change, now))
+        stages += (*restarts(enabled=True), _removal(leaving, ()))
+        dangers = (
+            Coded("v2-keys", f"all keys of the v2 API are removed; only {leaving.into} will have them"),
+        )
+        if not leaving.usage.enabled:
+            notes.append("the v2 API is turned on for their removal only if keys are left")
+    stages += (*restarts(enabled=False), *_snapshots(change, now), _check(change, runs))
+    return Plan("leave the v2 API", tuple(stages), (*notes, *dangers), dangers=dangers)
+
+
+def execute(session: Session, change: ReleaseChange, leaving: V2Exit, runs: Version) -> None:
+    """Do what `plan` has announced."""
+    usage = leaving.usage
+
+    def stored_keys(*, enabled: bool) -> tuple[V2Key, ...]:
+        restart_members(session, _with_v2(change, enabled=enabled), runs)
+        session.execute(Plan("write snapshots", _snapshots(change, observe_serving(session, change, runs))))
+        return read_files(session.fleet.hosts[usage.api.node], change.cluster.paths).keys
+
+    if leaving.removes and (keys := stored_keys(enabled=usage.enabled)):
+        restart_members(session, _with_v2(change, enabled=True), runs)
+        if usage.enabled:
+            refuse_written(usage.keys, usage.api.listed())
+        session.execute(Plan("remove the v2 keys", (_removal(leaving, keys),)))
+    record_v2_off(session)
+    if left := stored_keys(enabled=False):
+        raise Refused(
+            Coded("v2-keys", f"the v2 API is off now, but still has keys: {named(left)}"),
+            f"to save and remove them, run `upgrade --to {change.releases[-1]} --confirm {change.cluster.name}`",
+            rerun=True,
+        )
+    session.execute(Plan("check for v2 data", (_check(change, runs),)))
+
+
+def _with_v2(change: ReleaseChange, *, enabled: bool) -> ReleaseChange:
+    """These restarts never pause: the low `snapshot-count` is not meant to stay."""
+    temporary = {"enable-v2": "true" if enabled else "false", "snapshot-count": str(SNAPSHOT_COUNT)}
+    return replace(change, temporary=temporary, pause=False)
+
+
+def _snapshots(change: ReleaseChange, now: ClusterState) -> tuple[Stage, ...]:
+    node, etcdctl = membership.voter_to_ask(now)
+    wait = tuple(AwaitSnapshot(name, change.cluster.paths.data, now.furthest) for name in change.nodes)
+    return (
+        Stage("Make the members write a snapshot", (AddEntries(node, SNAPSHOT_COUNT + 1, etcdctl),)),
+        Stage("Wait for the snapshots", wait),
+    )
+
+
+def _removal(leaving: V2Exit, keys: tuple[V2Key, ...]) -> Stage:
+    api = leaving.usage.api
+    return Stage("Remove the v2 keys", (RemoveV2Keys(api.node, leaving.into, api, keys),))
+
+
+def _check(change: ReleaseChange, runs: Version) -> Stage:
+    return Stage("Check that no v2 data is left", tuple(v2_checks(change, dict.fromkeys(change.nodes, runs))))

@@ -1,0 +1,103 @@
+"""Find out what a cluster has of the v2 API, and refuse while clients still write through it."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass
+from functools import partial
+
+from ...errors import Refused
+from ...observed.state import ClusterState
+from ...observed.v2_store import V2Api, V2Key, read_files
+from ...plan.steps.v2_keys import written
+from ...values import untrusted
+from ...values.codes import Coded
+from ..auth import admin
+from ..session import Session
+
+WATCH = 11
+"""Seconds to watch for writes. Patroni writes every 10 s by default."""
+SHOWN = 20
+PATRONI = (
+    "move Patroni to the v3 API; PostgreSQL keeps running. 1. Run `patronictl pause --wait`. 2. On each of its hosts, "
+    "rename the section `etcd:` of Patroni's configuration to `etcd3:`. 3. Run `sudo systemctl restart patroni` on the "
+    "primary, and once `patronictl list` shows it as the leader, on the others. 4. When that lists all, run "
+    "`patronictl resume`. 5. Wait for Patroni's `ttl` (30 s by default), and run the task again"
+)
+
+
+@dataclass(frozen=True)
+class V2Usage:
+    """What was seen before the plan."""
+
+    api: V2Api
+    enabled: bool
+    keys: tuple[V2Key, ...]
+    """The present keys if the API is enabled; otherwise those of the last raft snapshots."""
+
+    @property
+    def notes(self) -> Iterator[str]:
+        """Say what was seen."""
+        if self.enabled:
+            yield f"the v2 API is on, and no client wrote through it in {WATCH} s. Clients that only read are not seen"
+        else:
+            yield "the v2 API is off, so no client writes through it, but the members' files still have its data"
+        if self.keys:
+            yield f"keys of the v2 API{'' if self.enabled else ', as of the last raft snapshot'}: {named(self.keys)}"
+
+
+def look(session: Session, now: ClusterState) -> V2Usage | None:
+    """Return None if nothing of the v2 API is on or left."""
+    serving = [name for name, host in now.hosts.items() if "--enable-v2=true" in (host.unit.flags or ())]
+    node = min(serving or now.hosts)
+    api = V2Api(node, partial(admin.http_as_node, session, node))
+    if serving:
+        session.ui.tell(f"watching the v2 API for {WATCH} s")
+        return V2Usage(api, True, _unused_keys(api))
+    files = session.fleet.each(
+        lambda host: read_files(host, session.cluster.paths), doing="look for v2 data"
+    ).values()
+    keys = {key.key: key for each in files for key in each.keys}
+    wanted = any(each.settings.get("enable-v2") == "true" for each in session.cluster.nodes)
+    return (
+        V2Usage(api, False, tuple(keys.values()))
+        if keys or wanted or any(each.logged for each in files)
+        else None
+    )
+
+
+def _unused_keys(api: V2Api) -> tuple[V2Key, ...]:
+    """Refuse whatever was confirmed: without its keys, Patroni demotes its primary."""
+    before, writes = api.listed(), api.writes()
+    time.sleep(WATCH)
+    keys, writes = api.listed(), api.writes() - writes
+    patroni = _patroni_members(keys)
+    if writes or patroni:
+        said = (
+            f"etcd 3.6 has no v2 API, and clients still write through it ({writes} times in {WATCH} s); "
+            "nothing was changed\n"
+            f"  in use: {named({*written(before, keys), *patroni}) or 'keys that are hidden, or deleted again'}\n"
+            f"  all keys: {named(keys) or 'none'}"
+        )
+        hint = (
+            PATRONI if patroni else "move those clients to the v3 API, or stop them. Then run the task again"
+        )
+        raise Refused(Coded("v2-clients", said), hint)
+    return keys
+
+
+def _patroni_members(keys: Iterable[V2Key]) -> list[V2Key]:
+    """A Patroni that runs keeps such a key from expiring."""
+    members = (each for each in keys if each.expires and re.search("/members/[^/]+$", each.key))
+    return [each for each in members if "api_url" in str(each.value)]
+
+
+def named(keys: Collection[V2Key]) -> str:
+    """Name the first keys, and the empty directories."""
+    parents = {each.key.rpartition("/")[0] for each in keys}
+    names = sorted(
+        untrusted.line(each.key, 100).replace("`", "'") for each in keys if each.key not in parents
+    )
+    return ", ".join(names[:SHOWN]) + (f" and {len(names) - SHOWN} more" if len(names) > SHOWN else "")

@@ -1,0 +1,67 @@
+"""The step that saves and removes the keys of etcd's v2 API."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+from urllib.parse import quote
+
+from ...errors import Failed, Refused
+from ...local import durable, gitignore
+from ...observed.v2_store import V2Api, V2Key
+from ...remote.host import Host
+from ...values import untrusted
+from ..step import Progress
+
+NOT_FOUND = 100
+"""The API's code for a key that is gone, as after its expiry."""
+
+
+@dataclass(frozen=True)
+class RemoveV2Keys:
+    """Save the keys on this computer, and then remove them from etcd."""
+
+    host: str
+    into: Path
+    api: V2Api
+    keys: tuple[V2Key, ...] = field(default=(), repr=False)
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"save the keys of the v2 API to {self.into}, and remove them"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        self._save()
+        refuse_written(self.keys, self.api.listed())
+        for key in (each.key for each in self.keys if each.key.count("/") == 1):
+            path = f"/v2/keys{quote(key)}?recursive=true"
+            self.api.ask("DELETE", path, lambda said: said.get("errorCode") == NOT_FOUND or said["action"])
+
+    def _save(self) -> None:
+        try:
+            self.into.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            gitignore.ignore(self.into.parent)
+            with durable.atomic(self.into) as file:
+                file.write(json.dumps([asdict(each) for each in self.keys], indent=1).encode())
+        except OSError as error:
+            raise Failed(
+                f"{self.into}: {error.strerror or error}; no key was removed",
+                "free some space there, or make the folder writable for your user",
+            ) from error
+
+
+def written(before: Iterable[V2Key], after: Iterable[V2Key]) -> list[V2Key]:
+    """List the keys that are new or have changed."""
+    known = {(each.key, each.modified) for each in before}
+    return [each for each in after if (each.key, each.modified) not in known]
+
+
+def refuse_written(before: Iterable[V2Key], after: Iterable[V2Key]) -> None:
+    """Refuse to remove keys of which a client has written one meanwhile."""
+    if new := written(before, after):
+        raise Refused(
+            f"a client has just written {untrusted.line(new[-1].key)} through the v2 API; no key was removed",
+            "move that client to the v3 API, or stop it",
+        )

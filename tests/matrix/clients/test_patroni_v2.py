@@ -1,0 +1,56 @@
+"""From Debian 12's etcd with a Patroni on the v2 API to etcd 3.6, by the printed steps."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab import releases
+from tests.cluster import adopting, drive, installers, invariants, patroni_pair
+
+pytestmark = [pytest.mark.cluster, pytest.mark.alone, pytest.mark.timeout(900)]
+
+DEBIAN = replace(
+    installers.INSTALLERS["debian"], ca="", clients="http://{address}:2379", settings={"enable-v2": "true"}
+)
+
+
+def test_the_primary_is_kept(lab_factory, programs, tmp_path):
+    lab = lab_factory(version=DEBIAN.version)
+    hosts = ",".join(f"{node.address}:2379" for node in lab.nodes)
+    section, upgrade = f"etcd:\n  hosts: {hosts}\n", ("upgrade", "--to", "3.6.18")
+    with (
+        installers.installed(lab, DEBIAN, tmp_path),
+        patroni_pair.deployed(lab, programs, declared=False, section=section) as pair,
+        pair.keeping("pg1"),
+    ):
+        config = pair.config
+        adopting.written(lab)
+        drive.must(lab, "adopt", "-y")
+        adopting.edit(lab, release={"archive": releases.pattern()})
+        done = drive.run(lab, *upgrade, "--confirm", lab.name)
+        assert done.code == 4, done
+        assert [
+            words for words in ("still write", "/members/pg1", "`etcd3:`") if words not in done.err
+        ] == [], done
+
+        pair.patronictl("pause --wait")
+        (pair.base / "given/patroni.yml").write_text(section.replace("etcd:", "etcd3:"))
+        for name, role in (("pg1", "Leader"), ("pg2", "Replica")):
+            pair.stop(name)
+            pair.start(name)
+            pair.until(lambda role=role: role in pair.patronictl("list"))
+        pair.patronictl("resume")
+        pair.until(lambda: "still write" not in drive.run(lab, *upgrade, "-n").err)
+
+        assert "--confirm" in drive.run(lab, *upgrade, "-y").err
+        drive.must(lab, *upgrade, "--confirm", lab.name)
+        assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
+        (saved,) = lab.state.glob("snapshots/*/*-v2-keys.json")
+        assert {"config", "initialize"} <= {
+            each["key"].rpartition("/")[2] for each in json.loads(saved.read_text())
+        }
+        assert pair.config == config
+        drive.assert_converged(lab)

@@ -1,0 +1,43 @@
+"""An upgrade to 3.6 clears what the v2 API has left, also after that API was turned off."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import drive, invariants
+
+pytestmark = pytest.mark.cluster
+
+UPGRADE = ("upgrade", "--to", "3.6.18")
+V2 = """cd /etc/etcd/pki/current; ETCDCTL_API=2 /usr/local/bin/etcdctl --endpoints=https://127.0.0.1:2379 \
+--ca-file=ca.crt --cert-file=etcdctl.crt --key-file=etcdctl.key "$@" """
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("deleted", [True, False], ids=["deleted", "left"])
+def test_the_upgrade_goes_on(lab_factory, deleted):
+    lab = lab_factory(version="3.5.37")
+    keys = {"/app/a b?": "1", "/app/_hidden": "2"}
+    drive.edit(lab, settings="{enable-v2: true}")
+    drive.deploy(lab)
+    for key, value in keys.items():
+        execute(lab.nodes[0], V2, "set", key, value)
+    if deleted:
+        execute(lab.nodes[0], V2, "rm", "-r", "/app")
+    drive.edit(lab, settings="{enable-v2: false}")
+    drive.deploy(lab)
+    done = drive.run(lab, *UPGRADE, "-y")
+    assert (done.code == 0) is deleted, done
+    if not deleted:
+        assert "still has keys: /app/_hidden, /app/a b?" in done.err, done
+        drive.must(lab, *UPGRADE, "--confirm", lab.name)
+        (saved,) = lab.state.glob("snapshots/*/*-v2-keys.json")
+        assert {each["key"]: each["value"] for each in json.loads(saved.read_text())} == {
+            "/app": None,
+            **keys,
+        }
+    assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
+    drive.assert_converged(lab)
