@@ -68,10 +68,12 @@ class HashingHost(NamedHost):
         return 1
 
     def run(self, command: Command) -> Result:
-        """Answer `endpoint hashkv` and `user list`, which is all that is asked of a host but by the world's means."""
+        """Answer the few commands that are no steps of a plan."""
         if command.args[-2:] == ("user", "list"):
             if self.name in self.rootless:
                 raise CommandFailed(self.name, command.about, 1, "Error: etcdserver: user name not found")
+            return command_result("")
+        if command.script == scripts.load("releases/read_v2"):
             return command_result("")
         assert command.script == scripts.load("etcdctl/hash")
         reply = {"header": {"revision": 1}, "hash": zlib.crc32(self.diverged.get(self.name, "").encode())}

@@ -266,6 +266,7 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ("limits", lambda f: replace(f, files=128), Grade.FAIL, "128"),
     ("limits", lambda f: replace(f, files=1 << 20), Grade.PASS, "65536"),
     ("proxy", lambda f: replace(f, proxies=("HTTPS_PROXY",)), Grade.PASS, "HTTPS_PROXY"),
+    ("fapolicyd", lambda f: replace(f, fapolicyd=True), Grade.WARN, "dir=/opt/etcd/"),
     ("selinux", lambda f: replace(f, enforcing=True), Grade.PASS, "ausearch"),
     ("firewall", lambda f: replace(f, firewalls=frozenset({"ufw"})), Grade.PASS, "ufw is active"),
 ]

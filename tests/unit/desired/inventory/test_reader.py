@@ -256,8 +256,8 @@ def test_empty_sections_are_accepted() -> None:
             "1:15: 'var/lib/etcd' is not a valid path; expected an absolute path",
         ),
         (
-            "paths: {wal: /var/lib/etcd/wal}\n",
-            "1:14: /var/lib/etcd/wal is inside `data`; expected a separate directory",
+            "paths: {wal: /var/lib/etcd/member/log}\n",
+            "1:14: /var/lib/etcd/member/log is inside `data`; expected a separate directory",
         ),
         (
             "paths: {data: /home/etcd/x}\n",

@@ -217,6 +217,7 @@ def test_a_program_without_the_v2_check_is_not_taken_for_v2_data():
     step = CheckV2Store("n1", "etcd", "/opt/etcd/v3.5.33/etcdutl", "/var/lib/etcd")
     host = CannedHost("n1", {"check for v2": command_result("", "Error: unknown flag: --data-dir\n", 1)})
     step.run(host, no_progress)
+    assert [command.args[2:4] for command in host.asked] == [("check", "v2store")]
 
 
 def fake(folder: Path, status: str) -> tuple[str, ...]:
