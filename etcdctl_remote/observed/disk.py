@@ -46,8 +46,13 @@ def mounts(lines: Sequence[str]) -> tuple[Mount, ...]:
     )
 
 
-def unmounted(host: HostState) -> str:
-    """Give the advice for a member whose data disk is not mounted; empty if it is mounted."""
+def hidden_data(host: HostState) -> str:
+    """Give the advice for a member whose disk is not mounted, or whose adopted log has lost its link; else nothing."""
+    if host.unlinked_log and host.installed:
+        return (
+            f"the link to its log in {host.installed.wal} is gone. Run `sudo ln -sT . {host.installed.paths.log}` on "
+            f"{host.node}, then `start`"
+        )
     units = " ".join(shlex.quote(mount.unit) for mount in host.unmounted)
     places = " and ".join(mount.path for mount in host.unmounted)
     return units and (

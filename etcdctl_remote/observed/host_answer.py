@@ -71,6 +71,7 @@ def _with_surroundings(state: HostState, said: Mapping[str, list[str]]) -> HostS
         paths=_paths(said),
         disk=disk(said.get("disk", [])),
         inodes=inodes(said.get("inodes", [])),
+        unlinked_log="unlinked" in said.get("unmounted", []),
         unmounted=mounts(said.get("unmounted", [])),
         received=max(map(_size, said.get("takes", [])), default=0),
         next_start=read_next_start(said.get("start", [])),

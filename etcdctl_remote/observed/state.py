@@ -101,6 +101,8 @@ class HostState:
     """What the journal says about an unhealthy etcd. Only `examine` reads it."""
     own_members: tuple[Member, ...] = ()
     """The member list as this member has it, which may be out of date. `examine` asks for it if there is no quorum."""
+    unlinked_log: bool = False
+    """Whether `paths.wal` has the files of an adopted log, but not the link through which etcd reads them."""
     unmounted: tuple[Mount, ...] = ()
     """Unmounted file systems that should hold the member's data. Only looked for if the data is missing."""
     received: int = 0

@@ -39,6 +39,8 @@ class V2Files:
     """As of its newest raft snapshot. They include those that the API hides, whose name begins with `_`."""
     logged: bool
     """Whether its log has requests of that API, before or after the snapshot."""
+    accounts: bool = False
+    """Whether the snapshot has users or roles of that API."""
 
 
 def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
@@ -50,7 +52,9 @@ def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
     said = sections(host.run(command).text)
     encoded = "".join(said.get("snapshot", []))
     try:
-        keys = _in_snapshot(untrusted.decoded(encoded) or b"") if "snapshot" in said else ()
+        top = _in_snapshot(untrusted.decoded(encoded) or b"") if "snapshot" in said else {}
+        keys = tuple(_stored(top.get("1", {})))
+        accounts = any(each.key.count("/") > 2 for each in _stored(top.get("2", {})))
     except _MALFORMED:
         if tries > 1:
             return read_files(host, paths, tries - 1)
@@ -58,15 +62,15 @@ def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
             f"{host.name}: the newest file {paths.data}/member/snap/*.snap cannot be read",
             f"if that lasts, the file is damaged: run `replace-node --name {host.name}`",
         ) from None
-    return V2Files(keys, "requests" in said.get("log", []))
+    return V2Files(keys, "requests" in said.get("log", []), accounts)
 
 
-def _in_snapshot(file: bytes) -> tuple[V2Key, ...]:
-    """The file's field 2 is raft's snapshot, whose field 1 is the store in JSON. The clients' keys are below /1."""
+def _in_snapshot(file: bytes) -> Any:
+    """The file's field 2 is raft's snapshot, whose field 1 is the store in JSON. It has keys in /1, and accounts in /2."""
     content: Any = file
     for number in (2, 1):
         content = dict(protobuf.fields(content))[number]
-    return tuple(_stored(json.loads(content)["Root"]["Children"].get("1", {})))
+    return json.loads(content)["Root"]["Children"]
 
 
 def _stored(directory: Any) -> Iterator[V2Key]:

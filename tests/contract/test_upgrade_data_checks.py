@@ -130,3 +130,7 @@ def test_v2_keys_are_removed_only_once_all_are_saved(begin, tmp_path):
     saved = json.loads((tmp_path / "saved/keys.json").read_text())
     assert {each["key"]: each["value"] for each in saved} == {"/a b": None, "/a b/_hidden": "1", "/late": "2"}
     assert (api.listed(), files().logged) == ((), True)
+    assert not files().accounts
+    role = [member.programs / "etcdctl", f"--endpoints={member.url}", "role", "add", "app"]
+    subprocess.run(role, env={"ETCDCTL_API": "2"}, check=True)
+    until(lambda: files().accounts, "a snapshot with the role")

@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...local.installed import page
-from ..disk import unmounted
+from ..disk import hidden_data
 from ..health import StatusRow
 from ..state import ClusterState, Data, HostState, quorum
 from . import attached
@@ -187,7 +187,7 @@ def majority_readdressed(cluster: ClusterSpec, now: ClusterState) -> bool:
 
 def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
     """Advise which task brings back the members that are down."""
-    if waiting := [fix for host in now.hosts.values() if (fix := unmounted(host))]:
+    if waiting := [fix for host in now.hosts.values() if (fix := hidden_data(host))]:
         return waiting[0]
     lacking = [path for host in now.hosts.values() if not host.health.serves_reads for path in host.missing]
     if lacking and not now.unreachable and (fix := _put_back(cluster, now, lacking)):

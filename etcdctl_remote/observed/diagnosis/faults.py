@@ -10,7 +10,7 @@ from ...desired.host.identity import member_id
 from ...desired.inventory.model import ClusterSpec
 from ...values.codes import Coded
 from .. import matching
-from ..disk import few_inodes, unmounted
+from ..disk import few_inodes, hidden_data
 from ..health import StatusRow
 from ..member_state import Member
 from ..rows import rows
@@ -101,7 +101,7 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
             fix = data_loss.runs_without_data_advice(host.node, what)
             yield row, Coded("data-lost", f"{host.node} {fix}")
     for row, host, what in found:
-        if fix := unmounted(host):
+        if fix := hidden_data(host):
             yield row, Coded("disk-unmounted", f"{host.node} is down: {fix}")
         elif not host.unit.running:
             fix = data_loss.advise_replacement(cluster, now, host.node)

@@ -63,9 +63,10 @@ def refuse(
     common = [*more, *between_members(seen.found)]
     if common or hosts:
         said = "\n  ".join((f"{cluster.name} cannot be adopted as it is; nothing was changed", *common))
-        refusal = Refused(
-            Coded("not-adoptable", said), "fix that, on one member at a time, then run the task again", hosts
-        )
+        hint = "fix that, on one member at a time, then run the task again"
+        if any(each.wal for each in seen.found.values()):
+            hint += ". Never remove `wal-dir`. To change it, stop the member and move the log's files first"
+        refusal = Refused(Coded("not-adoptable", said), hint, hosts)
         refusal.code = next(filter(None, map(code_of, common)), refusal.code)
         raise refusal
 
@@ -167,14 +168,17 @@ def _of_host(cluster: ClusterSpec, host: Host, found: Installation) -> Iterator[
     paths = Layout(data=found.flags["data-dir"], wal=found.wal)
     cluster = replace(cluster, paths=paths, user=found.user)
     inside = (f"{path}/." for path in paths.directories)
+    reserved = [f"{path}/{name}" for path in paths.directories for name in ("restored", "restored.new")]
     asked = (
-        Layout.RELEASES,
-        Layout.OLD_UNIT_NAME,
-        *paths.directories,
-        *inside,
-        *logs.directories(found.flags),
+        *(Layout.RELEASES, Layout.OLD_UNIT_NAME, *logs.directories(found.flags)),
+        *(*paths.directories, *inside, *reserved, paths.log),
     )
     seen = observe(cluster, Question(cluster.node(host.name), asked, etcdctl=False), host)
+    if paths.wal and not state.log_linked(seen, paths):
+        reserved.append(paths.log)
+    yield from (
+        f"our tasks need the name {path}: rename what is there" for path in reserved if path in seen.paths
+    )
     yield from host_setup.data_directory_faults(cluster, seen)
     yield from host_setup.log_directory_faults(found.user, found.flags, seen)
     yield from _of_releases(found, seen)

@@ -68,6 +68,11 @@ def digest(host: HostState, path: str) -> str:
     return found[1] if found else ""
 
 
+def log_linked(host: HostState, paths: Layout) -> bool:
+    """Whether our unit reaches the log in the old `wal-dir`."""
+    return paths.log in host.paths and host.paths[paths.log].target == "."
+
+
 def taken_over(host: HostState) -> bool:
     """Whether our unit is in place, so that the old one no longer manages the member."""
     return host.installed is not None and not host.old_unit

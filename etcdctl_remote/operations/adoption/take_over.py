@@ -198,7 +198,7 @@ def _preparing(want: DesiredState, host: HostState, found: Installation | None) 
             name, found.unit, _obsolete(found, state.programs(cluster)), state.programs(cluster)
         )
         yield from _copying(want, host, found)
-    if cluster.paths.wal and cluster.paths.log not in host.paths:
+    if cluster.paths.wal and not state.log_linked(host, cluster.paths):
         yield LinkLog(name, cluster.paths.wal)
     if not host.user_exists:
         yield CreateUser(name, cluster.user, cluster.paths.data)

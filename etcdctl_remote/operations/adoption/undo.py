@@ -13,7 +13,6 @@ from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...errors import Refused
-from ...observed.data_location import is_link
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import EndRecord, RestorePrograms
@@ -89,7 +88,7 @@ def _changed(cluster: ClusterSpec, host: HostState, files: state.OldFiles) -> st
     adopted = state.digest(host, Layout.ADOPTED_UNIT)
     if {state.digest(host, Layout.UNIT), host.unit.digest or ""} - {"", adopted}:
         return "its version, settings, user or CAs have changed since the adoption"
-    if host.installed and host.installed.wal and not is_link(host, host.installed.paths.log):
+    if host.installed and host.installed.wal and not state.log_linked(host, host.installed.paths):
         return f"the old unit would not find the log, which is in {host.installed.paths.log} since a restore or replacement"
     if files.missing:
         return f"the old unit would not start, because {files.missing[0]} is gone"

@@ -9,7 +9,7 @@ from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.member import describe_cause, find_cause, unhealthy_notes
 from ...observed.diagnosis.obstacles import MASKED, damaged_database, missing_files, obstacles_to_stop
 from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
-from ...observed.disk import unmounted
+from ...observed.disk import hidden_data
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
@@ -156,7 +156,7 @@ def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str
         return MASKED
     if host.overrides and not host.unit.running:
         return str(host.overrides[0])
-    if fix := unmounted(host):
+    if fix := hidden_data(host):
         return fix
     if what := data_loss.describe_missing(cluster, host):
         if host.marker is None and listed:

@@ -9,15 +9,14 @@ too, because the API does not list all of them.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
-from pathlib import Path
+from dataclasses import replace
 
 from ...desired.inventory.model import Version
-from ...errors import Refused
+from ...errors import Failed, Locked, Refused
 from ...observed.state import ClusterState
 from ...observed.v2_store import V2Key, read_files
 from ...plan.step import Plan, Stage
-from ...plan.steps.release import AddEntries, AwaitSnapshot
+from ...plan.steps.release import REMOVE_V2_ACCOUNTS, AddEntries, AwaitSnapshot
 from ...plan.steps.v2_keys import RemoveV2Keys, refuse_written
 from ...values.codes import Coded
 from ..rollout import membership
@@ -26,28 +25,13 @@ from ..rollout.rolling import rolling
 from ..session import Session
 from .inventory_version import record_v2_off
 from .restarts import observe_serving, restart_members
-from .steps import ReleaseChange, v2_checks
+from .steps import RERUN, ReleaseChange, v2_checks
 from .v2_usage import V2Usage, named
 
 SNAPSHOT_COUNT = 100
 
 
-@dataclass(frozen=True)
-class V2Exit:
-    """What there is, and where the keys are saved."""
-
-    usage: V2Usage
-    into: Path
-    confirmed: bool
-    """Whether the cluster's name was given beforehand."""
-
-    @property
-    def removes(self) -> bool:
-        """Whether the plan removes keys. With the API off, keys that only the log has are not known yet."""
-        return bool(self.usage.keys) or (self.confirmed and not self.usage.enabled)
-
-
-def plan(change: ReleaseChange, leaving: V2Exit, now: ClusterState, runs: Version) -> Plan:
+def plan(change: ReleaseChange, usage: V2Usage, now: ClusterState, runs: Version) -> Plan:
     """Plan the longest way. The run leaves out the removal, and its restarts, if the snapshot shows no key."""
 
     def restarts(*, enabled: bool) -> Iterator[Stage]:
@@ -57,44 +41,55 @@ def plan(change: ReleaseChange, leaving: V2Exit, now: ClusterState, runs: Versio
             yield replace(stage, title=f"v2 API {'on' if enabled else 'off'}: {stage.title}")
         now = as_deployed(want, now)
 
-    stages: list[Stage] = []
+    stages = [*restarts(enabled=usage.enabled), *_snapshots(change, now)]
+    stages += (*restarts(enabled=True), _removal(usage, ()))
+    stages += (*restarts(enabled=False), *_snapshots(change, now), _check(change, runs))
+    danger = Coded("v2-keys", f"all keys of the v2 API are removed; only {usage.into} will have them")
     notes = [
-        *leaving.usage.notes,
+        *usage.notes,
         f"members run with `snapshot-count: {SNAPSHOT_COUNT}` until they have 3.6, and the inventory loses `enable-v2`",
     ]
-    dangers: tuple[Coded, ...] = ()
-    if leaving.removes:
-        stages += (*restarts(enabled=leaving.usage.enabled), *_snapshots(change, now))
-        stages += (*restarts(enabled=True), _removal(leaving, ()))
-        dangers = (
-            Coded("v2-keys", f"all keys of the v2 API are removed; only {leaving.into} will have them"),
-        )
-        if not leaving.usage.enabled:
-            notes.append("the v2 API is turned on for their removal only if keys are left")
-    stages += (*restarts(enabled=False), *_snapshots(change, now), _check(change, runs))
-    return Plan("leave the v2 API", tuple(stages), (*notes, *dangers), dangers=dangers)
+    if not usage.enabled:
+        notes.append("the v2 API is turned on, and off again, only if the first snapshot still has keys")
+    return Plan("leave the v2 API", tuple(stages), (*notes, danger), dangers=(danger,))
 
 
-def execute(session: Session, change: ReleaseChange, leaving: V2Exit, runs: Version) -> None:
-    """Do what `plan` has announced."""
-    usage = leaving.usage
+def execute(session: Session, change: ReleaseChange, usage: V2Usage, runs: Version) -> None:
+    """Do what `plan` has announced. An error says which settings it leaves behind."""
+    try:
+        _clear(session, change, usage, runs)
+    except (Failed, Refused) as problem:
+        if isinstance(problem, Locked):
+            raise
+        raise Failed(
+            f"{problem.what}. Members may still run with `snapshot-count: {SNAPSHOT_COUNT}`, and with the v2 API on",
+            f"{problem.with_rerun(RERUN)}. Or run `deploy` to give them the inventory's settings",
+            problem.hosts,
+            rerun=True,
+        ) from problem
 
+
+def _clear(session: Session, change: ReleaseChange, usage: V2Usage, runs: Version) -> None:
     def stored_keys(*, enabled: bool) -> tuple[V2Key, ...]:
         restart_members(session, _with_v2(change, enabled=enabled), runs)
         session.execute(Plan("write snapshots", _snapshots(change, observe_serving(session, change, runs))))
-        return read_files(session.fleet.hosts[usage.api.node], change.cluster.paths).keys
+        files = read_files(session.fleet.hosts[usage.api.node], change.cluster.paths)
+        if files.accounts:
+            raise Refused(
+                "etcd 3.6 does not start with the users and roles of the v2 API", REMOVE_V2_ACCOUNTS
+            )
+        return files.keys
 
-    if leaving.removes and (keys := stored_keys(enabled=usage.enabled)):
+    if keys := stored_keys(enabled=usage.enabled):
         restart_members(session, _with_v2(change, enabled=True), runs)
         if usage.enabled:
             refuse_written(usage.keys, usage.api.listed())
-        session.execute(Plan("remove the v2 keys", (_removal(leaving, keys),)))
+        session.execute(Plan("remove the v2 keys", (_removal(usage, keys),)))
     record_v2_off(session)
     if left := stored_keys(enabled=False):
         raise Refused(
-            Coded("v2-keys", f"the v2 API is off now, but still has keys: {named(left)}"),
-            f"to save and remove them, run `upgrade --to {change.releases[-1]} --confirm {change.cluster.name}`",
-            rerun=True,
+            f"a client has written {named(left)} just before the v2 API was turned off",
+            "move it to the v3 API. If it needs the v2 API until then, set `enable-v2: true` and run `deploy`",
         )
     session.execute(Plan("check for v2 data", (_check(change, runs),)))
 
@@ -114,9 +109,8 @@ def _snapshots(change: ReleaseChange, now: ClusterState) -> tuple[Stage, ...]:
     )
 
 
-def _removal(leaving: V2Exit, keys: tuple[V2Key, ...]) -> Stage:
-    api = leaving.usage.api
-    return Stage("Remove the v2 keys", (RemoveV2Keys(api.node, leaving.into, api, keys),))
+def _removal(usage: V2Usage, keys: tuple[V2Key, ...]) -> Stage:
+    return Stage("Remove the v2 keys", (RemoveV2Keys(usage.api.node, usage.into, usage.api, keys),))
 
 
 def _check(change: ReleaseChange, runs: Version) -> Stage:

@@ -41,10 +41,10 @@ from ..session import Session, resolved
 from . import checkpoint, leave_v2, steps, v2_usage
 from .auth_check import client_warnings, refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
-from .leave_v2 import V2Exit
 from .put_back import put_back_stranded, stranded
 from .restarts import await_cluster_version, observe_serving, progress_reported, restart_members, verify
 from .steps import ReleaseChange
+from .v2_usage import V2Usage
 
 
 @dataclass(frozen=True)
@@ -80,9 +80,9 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     intermediates = upgrade_path.intermediates(running, releases)
     archives = all_archives(session, releases, now, consent.dry_run, intermediates)
     change = replace(change, releases=releases, archives=archives)
-    leaving = _v2_exit(session, consent, change, now)
-    first = _preparation(change, now, leaving)
-    todo = plan(change, first, now, leaving)
+    usage = _v2_usage(session, change, now)
+    first = _preparation(change, now, usage)
+    todo = plan(change, first, now, usage)
     if todo:
         todo = todo.then(client_warnings(session, target))
     change, finished = replace(change, agreed=risks(todo)), True
@@ -92,7 +92,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
         with progress_reported(session, cluster, now):
             steps.refuse_different_data(session, now)  # as late as possible: it compares live data
             session.execute(first)
-            finished = _through_releases(session, change, leaving)
+            finished = _through_releases(session, change, usage)
 
     if todo:
         carry_out(session, consent, todo, now, run)
@@ -101,25 +101,25 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     return todo if finished else _paused(todo)
 
 
-def _v2_exit(session: Session, consent: Consent, change: ReleaseChange, now: ClusterState) -> V2Exit | None:
+def _v2_usage(session: Session, change: ReleaseChange, now: ClusterState) -> V2Usage | None:
     """Look for the v2 API, if this upgrade starts the first member with 3.6."""
     running = set(steps.running_releases(change.cluster, now).values())
     if max(running).minor >= 6 or not any(release.line == "3.6" for release in change.releases):
         return None
-    usage = v2_usage.look(session, now)
+    into = steps.snapshot_folder(change.cluster) / f"{datetime.now(UTC):{steps.STAMP}}-v2-keys.json"
+    usage = v2_usage.look(session, now, into)
     if usage and len(running) > 1 and change.releases[0].line == "3.6":
         raise Refused(
             "to leave the v2 API, all members must run the same version; nothing was changed",
             f"run `upgrade --to {max(running)}` first",
         )
-    into = steps.snapshot_folder(change.cluster) / f"{datetime.now(UTC):{steps.STAMP}}-v2-keys.json"
-    return V2Exit(usage, into, bool(consent.confirm)) if usage else None
+    return usage
 
 
-def _through_releases(session: Session, change: ReleaseChange, leaving: V2Exit | None) -> bool:
+def _through_releases(session: Session, change: ReleaseChange, usage: V2Usage | None) -> bool:
     """Bring all members to each release in turn; False if the run paused."""
     for release in change.releases:
-        _enter_line(session, change, release, leaving)
+        _enter_line(session, change, release, usage)
         if not restart_members(session, change, release):
             return False
         verify(session, change, release)
@@ -128,7 +128,7 @@ def _through_releases(session: Session, change: ReleaseChange, leaving: V2Exit |
     return True
 
 
-def plan(change: ReleaseChange, first: Plan, now: ClusterState, leaving: V2Exit | None = None) -> Plan:
+def plan(change: ReleaseChange, first: Plan, now: ClusterState, usage: V2Usage | None = None) -> Plan:
     """Plan the whole upgrade: the `first` stages, then each version as if the earlier ones were reached."""
     name, releases = change.cluster.name, change.releases
     if not releases:
@@ -139,8 +139,8 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState, leaving: V2Exit 
     for release in releases:
         want = change.desired(release)
         if _enters_3_6(release, before):
-            if leaving:
-                v2 = leave_v2.plan(change, leaving, then, max(before))
+            if usage:
+                v2 = leave_v2.plan(change, usage, then, max(before))
             stages += (*v2.stages, *_rewrite_members(then).stages)
         if checkpoint.needed(release, before):
             stages += checkpoint.plan(change, then, max(before)).stages
@@ -154,10 +154,10 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState, leaving: V2Exit 
     return Plan(f"{verb} {name}: {via}", tuple(stages), notes, dangers=(*dangers, *v2.dangers))
 
 
-def _preparation(change: ReleaseChange, now: ClusterState, leaving: V2Exit | None) -> Plan:
+def _preparation(change: ReleaseChange, now: ClusterState, usage: V2Usage | None) -> Plan:
     """Plan the stages before the first restart. A downgrade in progress is cancelled, even if no restart follows."""
     first = (
-        steps.preparation(change, now, datetime.now(UTC), has_v2=bool(leaving))
+        steps.preparation(change, now, datetime.now(UTC), has_v2=bool(usage))
         if change.releases
         else Plan("no member restarts")
     )
@@ -190,7 +190,7 @@ def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
         yield f"these restarts also apply the inventory changes made since the last `deploy` ({', '.join(edited)})"
 
 
-def _enter_line(session: Session, change: ReleaseChange, release: Version, leaving: V2Exit | None) -> None:
+def _enter_line(session: Session, change: ReleaseChange, release: Version, usage: V2Usage | None) -> None:
     """Do what the minor version of `release` needs before a member starts with it."""
     now = observe_serving(session, change, release)
     running = steps.running_releases(change.cluster, now).values()
@@ -198,8 +198,8 @@ def _enter_line(session: Session, change: ReleaseChange, release: Version, leavi
         # A killed run may not have waited for it. Until then etcd refuses the next minor version and any downgrade.
         await_cluster_version(session, change, max(running))
     if _enters_3_6(release, running):
-        if leaving:
-            leave_v2.execute(session, change, leaving, max(running))
+        if usage:
+            leave_v2.execute(session, change, usage, max(running))
         session.execute(_rewrite_members(now))
     if checkpoint.needed(release, running):
         now = observe_serving(session, change, release)

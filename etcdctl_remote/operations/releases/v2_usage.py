@@ -7,6 +7,7 @@ import time
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
 
 from ...errors import Refused
 from ...observed.state import ClusterState
@@ -24,7 +25,8 @@ PATRONI = (
     "move Patroni to the v3 API; PostgreSQL keeps running. 1. Run `patronictl pause --wait`. 2. On each of its hosts, "
     "rename the section `etcd:` of Patroni's configuration to `etcd3:`. 3. Run `sudo systemctl restart patroni` on the "
     "primary, and once `patronictl list` shows it as the leader, on the others. 4. When that lists all, run "
-    "`patronictl resume`. 5. Wait for Patroni's `ttl` (30 s by default), and run the task again"
+    "`patronictl resume`. 5. Wait for Patroni's `ttl` (30 s by default), and run the task again. Whatever reads "
+    "Patroni's keys, such as vip-manager or confd, must move to the v3 API in step 3"
 )
 
 
@@ -33,6 +35,8 @@ class V2Usage:
     """What was seen before the plan."""
 
     api: V2Api
+    into: Path
+    """The file for the keys."""
     enabled: bool
     keys: tuple[V2Key, ...]
     """The present keys if the API is enabled; otherwise those of the last raft snapshots."""
@@ -46,24 +50,26 @@ class V2Usage:
             yield "the v2 API is off, so no client writes through it, but the members' files still have its data"
         if self.keys:
             yield f"keys of the v2 API{'' if self.enabled else ', as of the last raft snapshot'}: {named(self.keys)}"
+        if expiring := [each for each in self.keys if each.expires and self.enabled]:
+            yield f"these keys have a time to live, so a client may still renew them: {named(expiring)}"
 
 
-def look(session: Session, now: ClusterState) -> V2Usage | None:
+def look(session: Session, now: ClusterState, into: Path) -> V2Usage | None:
     """Return None if nothing of the v2 API is on or left."""
     serving = [name for name, host in now.hosts.items() if "--enable-v2=true" in (host.unit.flags or ())]
     node = min(serving or now.hosts)
     api = V2Api(node, partial(admin.http_as_node, session, node))
     if serving:
         session.ui.tell(f"watching the v2 API for {WATCH} s")
-        return V2Usage(api, True, _unused_keys(api))
+        return V2Usage(api, into, True, _unused_keys(api))
     files = session.fleet.each(
         lambda host: read_files(host, session.cluster.paths), doing="look for v2 data"
     ).values()
     keys = {key.key: key for each in files for key in each.keys}
     wanted = any(each.settings.get("enable-v2") == "true" for each in session.cluster.nodes)
     return (
-        V2Usage(api, False, tuple(keys.values()))
-        if keys or wanted or any(each.logged for each in files)
+        V2Usage(api, into, False, tuple(keys.values()))
+        if keys or wanted or any(each.logged or each.accounts for each in files)
         else None
     )
 

@@ -14,6 +14,7 @@ from ..step import Progress
 from .membership import listed
 from .snapshot import received, said
 
+REMOVE_V2_ACCOUNTS = "if the v2 API has users or roles, set `enable-v2: true`, run `deploy`, and remove them with ETCDCTL_API=2 and etcdctl"
 ROOM = 5
 """A fifth of the database's size must stay free on the disk that briefly holds its snapshot."""
 
@@ -46,8 +47,7 @@ class CheckV2Store:
                 return  # after `adopt`, etcdctl may stand in for etcdutl; `v2_store` has read the same files
             raise Refused(
                 f"{self.host}: etcd 3.6 would not start with the data in {self.data}: {said(error.stderr)}",
-                "if the v2 API has users or roles of its own, set `enable-v2: true`, run `deploy`, and remove them with a "
-                "v2 client",
+                REMOVE_V2_ACCOUNTS,
             ) from error
 
 

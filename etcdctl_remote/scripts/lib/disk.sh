@@ -17,10 +17,13 @@ EOF
   printf %s "$inodes"
 }
 
-# Mounts that systemd knows but has not mounted, at and above the directories of a member whose log is missing.
+# Mounts that systemd knows but has not mounted, at and above the directories of a member whose log is missing; and
+# `unlinked` if only the link to an adopted log is.
 unmounted() {
   set -- "${wal:-$data/member}"/wal/*.wal
   [ ! -e "$1" ] || return 0
+  set -- "$wal"/*.wal
+  [ -z "$wal" ] || [ ! -e "$1" ] || [ -e "$wal/wal" ] || echo unlinked
   # shellcheck disable=SC2086 # a path without blanks, or nothing
   for place in $(readlink -m -- "$data" $wal); do
     while [ -n "$place" ]; do

@@ -24,19 +24,14 @@ has_other_files() {
   return 1
 }
 
-# $1 and $2 directories. Moves the files of an adopted log from one to the other, the oldest first.
-move_log_files() {
-  for entry in "$1"/*.wal "$1"/*.wal.broken "$1"/[01].tmp; do
-    [ ! -e "$entry" ] || mv -T -- "$entry" "$2/${entry##*/}" || return
-  done
-}
-
 # $1 and $2 directories, $3 a name. Moves that entry from one to the other, if it exists.
 move_entry() {
   [ -e "$1/$3" ] || return 0
   mkdir -p -- "$2" || return
   if [ "$1/$3" -ef "$1" ]; then
-    move_log_files "$1" "$2" || return
+    for entry in "$1"/*.wal "$1"/*.wal.broken "$1"/[01].tmp; do
+      [ ! -e "$entry" ] || mv -T -- "$entry" "$2/${entry##*/}" || return
+    done
   fi
   mv -T -- "$1/$3" "$2/$3"
 }

@@ -5,10 +5,19 @@
 
 . lib/restore_places.sh
 
+# A killed swap may have moved files of an adopted log, and not its link. The newest come back first, so that etcd never
+# finds a log without its end.
+put_back_log_files() {
+  set --
+  for file in "$wal/$kept"/*.wal; do
+    [ ! -e "$file" ] || set -- "$file" "$@"
+  done
+  [ $# = 0 ] || mv -t "$wal" -- "$@"
+}
+
 rm -f -- "$data/$kept/whole"
 move_entry "$data/$kept" "$data" member || exit 1
-# A killed swap may have moved only some files of an adopted log, and not its link.
-[ -z "$wal" ] || { move_log_files "$wal/$kept" "$wal" && move_entry "$wal/$kept" "$wal" wal; } || exit 1
+[ -z "$wal" ] || { put_back_log_files && move_entry "$wal/$kept" "$wal" wal; } || exit 1
 rm -rf -- "$data/$kept/etcdctl-remote.identity"
 rmdir -- "$data/$kept" ${wal:+"$wal/$kept"} 2>/dev/null
 to_disk

@@ -111,3 +111,20 @@ def test_clients_with_tls_1_2_connect_after_tls_is_turned_on_under_rsa_suites(la
         assert "Cipher is ECDHE-RSA" in execute(
             lab.nodes[0], f"cd /etc/etcdctl-remote/pki/current; {connect}"
         )
+
+
+def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_factory, tmp_path):
+    installer, link = CONFIGURATIONS["binary-kubernetes"], "/var/lib/etcd/wal/wal"
+    lab = lab_factory(1, version=installer.version)
+    (node,) = lab.nodes
+    with installed(lab, installer, tmp_path):
+        execute(node, f"mkdir {link} /var/lib/etcd/restored")
+        assert adopting.look(lab).err.count("our tasks need the name") == 2
+        execute(node, f"rmdir {link} /var/lib/etcd/restored")
+        adopting.written(lab)
+        drive.must(lab, "adopt", "--confirm", lab.name)
+        execute(node, f"systemctl stop etcd; rm {link}")
+        done = drive.run(lab, "status")
+        execute(node, re.search("`(sudo ln [^`]+)`", done.out + done.err)[1])
+        drive.must(lab, "start", "-y")
+        assert drive.get(node, "precious") == "kept"

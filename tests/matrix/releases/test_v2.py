@@ -29,11 +29,10 @@ def test_the_upgrade_goes_on(lab_factory, deleted):
         execute(lab.nodes[0], V2, "rm", "-r", "/app")
     drive.edit(lab, settings="{enable-v2: false}")
     drive.deploy(lab)
-    done = drive.run(lab, *UPGRADE, "-y")
-    assert (done.code == 0) is deleted, done
-    if not deleted:
-        assert "still has keys: /app/_hidden, /app/a b?" in done.err, done
-        drive.must(lab, *UPGRADE, "--confirm", lab.name)
+    assert "still have its data" in drive.must(lab, *UPGRADE, "--confirm", lab.name).err
+    if deleted:
+        assert list(lab.state.glob("snapshots/*/*.json")) == []
+    else:
         (saved,) = lab.state.glob("snapshots/*/*-v2-keys.json")
         assert {each["key"]: each["value"] for each in json.loads(saved.read_text())} == {
             "/app": None,

@@ -12,7 +12,7 @@ from ....desired.inventory.model import ClusterSpec
 from ....errors import Refused, unchanged
 from ....observed.diagnosis import data_loss
 from ....observed.diagnosis.other_clusters import advise_other_clusters, describe_other_data
-from ....observed.disk import unmounted
+from ....observed.disk import hidden_data
 from ....observed.matching import at, member_of
 from ....observed.state import ClusterState, Data, HostState
 from ....values.codes import Coded, reports
@@ -152,7 +152,7 @@ def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
             seen[name] = data_loss.runs_without_data_advice(
                 name, data_loss.describe_missing(want.cluster, host)
             )
-        elif lost and (fix := unmounted(host)):
+        elif lost and (fix := hidden_data(host)):
             seen[name] = f"was a member, but {fix}"
         elif lost and id is not None:
             what = " and ".join(f"{path} {data_loss.HOLDS[data]}" for path, data in lost)

@@ -380,7 +380,7 @@ def test_no_rollback_once_the_cluster_version_has_risen(deploy_release: Deployme
 @pytest.mark.parametrize("more", ["", ", max-wals: 7"])
 def test_the_inventory_loses_enable_v2_with_3_6(deploy_release, more):
     deployment = deploy_release("3.5.37", settings=f"enable-v2: false{more}")
-    upgrade(deployment, NEW)
-    assert_runs_release(deployment, NEW)
+    upgrade(deployment, Version(3, 6, 18))
+    assert_runs_release(deployment, Version(3, 6, 18))
     text = deployment.cluster.source.read_text()
     assert ("enable-v2" in text, "max-wals: 7" in text) == (False, bool(more))
