@@ -79,6 +79,8 @@ class BadInventory(UsageError):
     """The inventory has mistakes. The message quotes its keys."""
 
     code = "inventory"
+    mistakes: tuple[str, ...] = ()
+    """Without their places, for an inventory that is not in a file."""
 
 
 class NoTerminal(UsageError):

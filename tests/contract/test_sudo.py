@@ -33,7 +33,7 @@ ask= prompt=Password:
 while :; do
   case $1 in
     -n) shift ;;
-    -S) ask=yes; shift ;;
+    --stdin) ask=yes; shift ;;
     -p) prompt=$2; shift 2 ;;
     --) shift; break ;;
   esac

@@ -120,7 +120,8 @@ def test_v2_keys_are_removed_only_once_all_are_saved(begin, tmp_path):
     assert not files().logged
     writes = api.writes()
     api.ask("PUT", "/v2/keys/a%20b/_hidden?value=1", dict)
-    early = until(lambda: files().keys, "a snapshot")
+    until(lambda: files().keys, "a snapshot")
+    early = files().keys
     api.ask("PUT", "/v2/keys/late?value=2", dict)
     with pytest.raises(Refused, match="has just written /late"):
         remove(early)

@@ -104,9 +104,10 @@ def read_tree(text: str) -> Tree:
     return tree
 
 
-def _usage(path: Path, mistakes: Iterable[Mistake]) -> errors.UsageError:
-    lines = list(_lines(path, mistakes))
-    return errors.BadInventory("\n".join(lines), HINT)
+def _usage(path: Path, mistakes: Sequence[Mistake]) -> errors.UsageError:
+    error = errors.BadInventory("\n".join(_lines(path, mistakes)), HINT)
+    error.mistakes = tuple(_printable(redacted_quotes(each.text)) for each in mistakes)
+    return error
 
 
 def _lines(path: Path, mistakes: Iterable[Mistake]) -> Iterable[str]:

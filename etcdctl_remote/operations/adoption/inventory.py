@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from pathlib import Path
 
 import yaml
@@ -38,15 +37,8 @@ def parsed(text: str, path: Path) -> ClusterSpec:
     try:
         return reader.parse(text, path)
     except BadInventory as error:
-        said = "\n".join(
-            ("an inventory cannot describe this cluster; nothing was changed:", *mistakes(error))
-        )
+        said = "\n".join(("an inventory cannot describe this cluster; nothing was changed:", *error.mistakes))
         raise Refused(
             Coded("not-adoptable", said),
             "change that with the tool that installed the cluster, then run the task again",
         ) from None
-
-
-def mistakes(error: BadInventory) -> list[str]:
-    """List the mistakes without their places: the file was never written."""
-    return [re.sub(r"^.*?:\d+:\d+: ", "", line) for line in error.what.splitlines()]

@@ -29,7 +29,7 @@ from .certificate_files import PORTS
 from .describe import LOCAL, describe, differences, own_entry
 from .forced_start import forced_start
 from .installation import Installation
-from .inventory import inventory_text, mistakes
+from .inventory import inventory_text
 from .survey import Found, HostSurvey
 
 _REMOVE = "remove that setting, and restart the member"
@@ -118,7 +118,7 @@ def of_member(cluster: ClusterSpec, found: Installation) -> Iterator[str]:
     except ValueError as error:
         yield str(error)
     except BadInventory as error:
-        yield from (f"an inventory cannot describe it: {line}" for line in mistakes(error))
+        yield from (f"an inventory cannot describe it: {line}" for line in error.mistakes)
     else:
         yield from dict.fromkeys(lacking_addresses(alone, alone.nodes[0].name, found))
 

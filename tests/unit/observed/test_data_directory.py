@@ -64,7 +64,7 @@ def lay(folder: Path, files: dict[str, bytes | None]) -> Path:
         ({"member/snap/db": database()}, Data.NO_LOG),
         ({"member/snap/db": database(), "member/wal.tmp/0.wal": HEAD}, Data.NO_LOG),
         ({"member/snap/db": database(), "member/wal": None}, Data.NO_LOG),
-        ({"member/snap/db": database(), "notes": b"mine"}, Data.OTHER),
+        ({"member/snap/db": database(), "notes": b"mine"}, Data.NO_LOG),
         ({f"member/wal/{FIRST}": HEAD}, Data.NO_LOG),
         ({f"member/wal/{FIRST}": b""}, Data.NO_LOG),
         ({"member/snap/db": database(), f"member/wal/{FIRST}": HEAD}, Data.NO_LOG),
@@ -74,7 +74,7 @@ def lay(folder: Path, files: dict[str, bytes | None]) -> Path:
         ({f"member/wal/{FIRST}": HEAD, f"member/wal/{SECOND}": HEAD}, Data.MEMBER),
         ({f"member/wal/{FIRST}": log(4, 1, 5, *[2] * 40)}, Data.MEMBER),
         ({f"member/wal/{FIRST}": None}, Data.MEMBER),
-        ({f"member/wal/{FIRST}": HEAD, "notes": b"mine"}, Data.OTHER),
+        ({f"member/wal/{FIRST}": HEAD, "notes": b"mine"}, Data.NO_LOG),
     ],
 )
 def test_first_start_leftovers_are_distinguished_from_member_data(
@@ -91,7 +91,7 @@ def test_first_start_leftovers_are_distinguished_from_member_data(
         ({}, {f"wal/{FIRST}": HEAD}, (Data.NO_LOG, Data.NO_LOG)),
         ({}, {f"wal/{FIRST}": log(4, 1, 5, 2)}, (Data.EMPTY, Data.MEMBER)),
         ({"member/snap/db": database()}, {f"wal/{FIRST}": log(4, 1, 5, 2)}, (Data.MEMBER, Data.MEMBER)),
-        ({"member/snap/db": database()}, {"notes": b"mine"}, (Data.OTHER, Data.OTHER)),
+        ({"member/snap/db": database()}, {"notes": b"mine"}, (Data.NO_LOG, Data.OTHER)),
     ],
 )
 def test_separate_wal_directory_is_classified_with_the_database(

@@ -29,7 +29,7 @@ def test_line_holds_nothing_that_shells_read_differently(mode: Mode) -> None:
 def test_line_has_the_sudo_flags_of_each_mode() -> None:
     assert "sudo" not in line("plain", "x", 1, 60)
     assert " sudo -n -- /usr/bin/env -i PATH=" in line("free", "x", 1, 60)
-    assert " sudo -S -p PASSWORD-x: -- /usr/bin/env -i PATH=" in line("password", "x", 1, 60)
+    assert " sudo --stdin -p PASSWORD-x: -- /usr/bin/env -i PATH=" in line("password", "x", 1, 60)
 
 
 def test_limit_is_rounded_up_and_may_be_absent() -> None:

@@ -33,13 +33,15 @@ def _changed(want: DesiredState, name: str, now: ClusterState, later: ClusterSta
     if after.health.serves_reads and not before.health.serves_reads and (place := other_data_dir(after)):
         return f"{name}: its unit pointed etcd to {place}, and etcd is now running with the data there"
     own_start = after.token == want.generation.token and (after.unit.running or not before.unit.stopped)
+    log_inside = bool(after.installed and after.installed.wal.startswith(f"{after.installed.data}/"))
     for was, is_ in ((before.data, after.data), (before.wal, after.wal)):
         if is_ is Data.NO_LOG and not after.unit.running:
             return (
                 f"{name}: its first start was interrupted again; the next run moves the leftover files aside"
             )
         grown = is_.blank or is_ is Data.NO_LOG or (is_ is Data.MEMBER and own_start)
-        fresh = (was.blank or was is Data.NO_LOG) and grown
+        new_others = is_ is Data.OTHER and was in (Data.ABSENT, Data.EMPTY) and not log_inside
+        fresh = (was.blank or was is Data.NO_LOG) and grown and not new_others
         if not (was is is_ or fresh):
             return f'{name}: the state of its data directory changed from "{was}" to "{is_}"'
     return None

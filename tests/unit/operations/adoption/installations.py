@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import base64
 from dataclasses import replace
+from pathlib import Path
 
+from etcdctl_remote.desired.inventory.init import SshFlags
 from etcdctl_remote.observed.member_state import Member
 from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.operations.adoption.describe import merged
 from etcdctl_remote.operations.adoption.installation import read_process
+from etcdctl_remote.operations.adoption.inventory import inventory_text, parsed
 
 SHOW = "MainPID=7\nFragmentPath=/etc/systemd/system/etcd.service\nExecStart={ path=/usr/bin/etcd }\n"
 
@@ -45,3 +49,8 @@ def installation(number=1, version="3.5.37", advertised="", **flags):
     tools = "".join(f"/usr/bin/{tool} {tool} version: {version}\n" for tool in ("etcdctl", "etcdutl"))
     found = read_process(output(version=version, tools=tools))
     return replace(found, flags=given, member=HostState(name, members=(member,), listed_by=(9, number)))
+
+
+def cluster_of(*found):
+    data = merged({f"10.0.0.{number}": each for number, each in enumerate(found, 1)})
+    return parsed(inventory_text("prod", data, SshFlags()), Path("inventory.yaml"))

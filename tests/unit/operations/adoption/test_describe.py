@@ -8,20 +8,14 @@ import pytest
 from hypothesis import given
 
 from etcdctl_remote.desired.host.hostspec import Membership, flags
-from etcdctl_remote.desired.inventory.init import SshFlags
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.operations.adoption.describe import describe, merged
-from etcdctl_remote.operations.adoption.inventory import inventory_text, parsed
+from etcdctl_remote.operations.adoption.describe import describe
+from etcdctl_remote.operations.adoption.inventory import parsed
 from tests.unit import untrusted_input
 
-from .installations import installation
+from .installations import cluster_of, installation
 
 ADDED = ("initial-", "advertise-client-urls")
-
-
-def cluster_of(*found):
-    data = merged({f"10.0.0.{number}": each for number, each in enumerate(found, 1)})
-    return parsed(inventory_text("prod", data, SshFlags()), Path("inventory.yaml"))
 
 
 def command_line(cluster, name="n1"):

@@ -10,8 +10,7 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.operations.adoption.config import ignored
 from etcdctl_remote.operations.adoption.obstacles import between_members, of_member
 
-from .installations import installation
-from .test_describe import cluster_of
+from .installations import cluster_of, installation
 
 
 def obstacles(found):

@@ -143,7 +143,7 @@ def test_advice_for_a_reinstalled_host_moves_both_data_and_wal_aside(tmp_path: P
         refuse_unsafe(want, replace(now, hosts=hosts))
     advice = caught.value.hosts["n2"]
     assert "mv /var/lib/etcd/member /var/lib/etcd/moved-aside.old/" in advice
-    assert "mv /srv/wal/[0-9]* /srv/wal/moved-aside.old/" in advice
+    assert "mv /srv/wal/*wal /srv/wal/moved-aside.old/" in advice
     silent = {name: replace(host, endpoint=None) for name, host in hosts.items()}
     with pytest.raises(Refused) as caught:
         refuse_unsafe(want, replace(now, hosts=silent))
