@@ -104,7 +104,7 @@ def read_tree(text: str) -> Tree:
     return tree
 
 
-def _usage(path: Path, mistakes: Sequence[Mistake]) -> errors.UsageError:
+def _usage(path: Path, mistakes: list[Mistake]) -> errors.UsageError:
     error = errors.BadInventory("\n".join(_lines(path, mistakes)), HINT)
     error.mistakes = tuple(_printable(redacted_quotes(each.text)) for each in mistakes)
     return error

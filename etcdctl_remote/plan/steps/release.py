@@ -14,7 +14,10 @@ from ..step import Progress
 from .membership import listed
 from .snapshot import received, said
 
-REMOVE_V2_ACCOUNTS = "if the v2 API has users or roles, set `enable-v2: true`, run `deploy`, and remove them with ETCDCTL_API=2 and etcdctl"
+REMOVE_V2_ACCOUNTS = (
+    "if the v2 API has users or roles, set `enable-v2: true`, run `deploy`, "
+    "and remove them with ETCDCTL_API=2 and etcdctl"
+)
 ROOM = 5
 """A fifth of the database's size must stay free on the disk that briefly holds its snapshot."""
 
