@@ -2,9 +2,9 @@
 # Names the arguments that the owner's parts of `restore/swap.sh` and `restore/put_back.sh` share, and gives them
 # two functions.
 
+# shellcheck disable=SC2034 # not every part needs both names
 . lib/etcd_files.sh
 
-# shellcheck disable=SC2034 # not every part needs both names
 data=$1
 wal=$2
 kept=$4
