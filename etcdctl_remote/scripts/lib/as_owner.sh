@@ -72,8 +72,12 @@ hand_over() {
   (
     cd -P -- "$1" && [ ! -O . ] || exit 0
     owner_ids=$(stat -c %u:%g .) || exit
-    names='member wal wal.tmp moved-aside.* restored restored.new *-????????T??????Z.db*'
-    [ ! -L wal ] || names="$names *.wal [01].tmp"
+    names='member wal.tmp moved-aside.* restored restored.new *-????????T??????Z.db*'
+    if [ -L wal ]; then
+      names="$names wal *.wal [01].tmp"
+    elif [ ! -e member ] && [ ! -e wal/wal ]; then # in a data directory, it is `paths.wal` or someone else's
+      names="$names wal"
+    fi
     for made in ${2:-$names}; do
       { [ ! -e "$made" ] && [ ! -L "$made" ]; } || chown -hR --from=0 -- "$owner_ids" "./$made" || exit
     done
