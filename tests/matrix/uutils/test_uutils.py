@@ -19,7 +19,7 @@ pytestmark = pytest.mark.cluster
 ROOT = Path(__file__).parents[3]
 LIFE = """deployed,3.5.37,debian14-uutils,auth,clients,schedule replace-ca:a:1 killed-replacement:b:5 reboot:a:3
 stop-start:b:6 passwords:b:9 diagnose:b:0 replace-host:b:7 upgrade-3.6:a:9 destroy-undo:a:9 backup:b:8 restore:a:1
-undo:a:1 lost-majority:b:6 quota:a:7 killed-deploy:a:0 lost-disk:b:0 revoke:a:7 full-database:a:3
+undo:a:1 lost-majority:b:6 quota:a:7 killed-deploy:a:0 lost-disk:b:0 renew:a:7 full-database:a:3
 add-node:a:2 remove-node:b:3"""
 
 
@@ -29,6 +29,7 @@ def test_the_tests_of_the_scripts_pass(os):
     """They run in the nodes' image, with this machine's Python."""
     if sys.base_prefix == "/usr":
         pytest.skip("the system's own Python cannot be mounted into another system")
+    libraries = Path("/usr/lib").glob("*/libffi.so.?")  # for ctypes
     container = engine.connect().containers.run(
         image.ensure(os),
         [
@@ -42,7 +43,7 @@ def test_the_tests_of_the_scripts_pass(os):
             "-kdash",
             "tests/unit",
         ],
-        volumes=[f"{path}:{path}:ro" for path in {str(ROOT), sys.prefix, sys.base_prefix}],
+        volumes=[f"{path}:{path}:ro" for path in {str(ROOT), sys.prefix, sys.base_prefix, *libraries}],
         working_dir=str(ROOT),
         environment={"HYPOTHESIS_STORAGE_DIRECTORY": "/root/hypothesis"},
         cap_add=["SYS_PTRACE"],
@@ -64,7 +65,7 @@ def test_the_common_tasks_work_also_with_a_sudo_password(lab_factory, os):
     assert "sudo-rs" in execute(lab.nodes[0], "sudo --version 2>&1")
     drive.deploy(lab)
     drive.must(lab, "rotate-certs", "--force", *confirm)
-    drive.must(lab, "backup.schedule", "--every", "1d", *confirm)
+    drive.must(lab, "backup.schedule", "--every", "1d", "-y")
     drive.must(lab, "backup")
     assert "next" in drive.must(lab, "backup.list").out
     drive.must(lab, "restore", "--from", "latest", *confirm)
