@@ -35,7 +35,7 @@ PACKAGES = (
     "tcsh",
     "netbase",
 )
-ONLY = {"debian13": ("sudo-rs",), **dict.fromkeys(UUTILS, ("sudo-rs", "rust-coreutils"))}
+ONLY = {"debian13": ("sudo-rs",), **dict.fromkeys(UUTILS, ("sudo-rs", "rust-coreutils", "curl", "wget"))}
 """Packages that not every system has."""
 OPS_UID, ADMIN_UID = 1000, 1001
 

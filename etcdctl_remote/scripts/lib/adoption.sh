@@ -19,7 +19,7 @@ keep() {
     if [ -e "$copy" ] || [ -L "$copy" ]; then
       continue
     fi
-    rm -rf -- "$folder/.new" && cp -aT -- "$path" "$folder/.new" && mv -T -- "$folder/.new" "$copy" || return
+    rm -rf -- "$folder/.new" && cp -a -- "$path" "$folder/.new" && mv -T -- "$folder/.new" "$copy" || return
   done
   sync -f -- "$folder"
 }
@@ -30,7 +30,7 @@ put_back() {
     [ -e "$copy" ] || [ -L "$copy" ] || continue
     path=$(printf %s "${copy##*/}" | tr '|' /)
     if [ -d "$copy" ] && [ ! -L "$copy" ]; then
-      mkdir -p -- "${path%/*}" && cp -aT -- "$copy" "$path"
+      mkdir -p -- "$path" && cp -a -- "$copy/." "$path" # older uutils fail with -T on a directory
     else
       cp -aT --remove-destination -- "$copy" "$path.etcdctl-remote" && mv -fT -- "$path.etcdctl-remote" "$path"
     fi && sync -f -- "${path%/*}" || return

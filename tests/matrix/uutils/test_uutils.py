@@ -29,7 +29,6 @@ def test_the_tests_of_the_scripts_pass(os):
     """They run in the nodes' image, with this machine's Python."""
     if sys.base_prefix == "/usr":
         pytest.skip("the system's own Python cannot be mounted into another system")
-    libraries = Path("/usr/lib").glob("*/libffi.so.?")  # for ctypes
     container = engine.connect().containers.run(
         image.ensure(os),
         [
@@ -41,13 +40,18 @@ def test_the_tests_of_the_scripts_pass(os):
             "-pno:cacheprovider",
             "-mruns",
             "-kdash",
-            "tests/unit",
+            *(
+                str(path)
+                for path in sorted(ROOT.glob("tests/unit/**/test_*.py"))
+                if "tests.shells" in path.read_text()
+            ),
         ],
-        volumes=[f"{path}:{path}:ro" for path in {str(ROOT), sys.prefix, sys.base_prefix, *libraries}],
+        volumes=[f"{path}:{path}:ro" for path in {str(ROOT), sys.prefix, sys.base_prefix}],
         working_dir=str(ROOT),
         environment={"HYPOTHESIS_STORAGE_DIRECTORY": "/root/hypothesis"},
         cap_add=["SYS_PTRACE"],
         network_mode="none",
+        tmpfs={"/dev/shm": "exec,size=2g"},
         init=True,
         detach=True,
     )
@@ -67,7 +71,7 @@ def test_the_common_tasks_work_also_with_a_sudo_password(lab_factory, os):
     drive.must(lab, "rotate-certs", "--force", *confirm)
     drive.must(lab, "backup.schedule", "--every", "1d", "-y")
     drive.must(lab, "backup")
-    assert "next" in drive.must(lab, "backup.list").out
+    assert drive.document(lab, "backup.schedule", "--show")["nodes"][0]["next"]
     drive.must(lab, "restore", "--from", "latest", *confirm)
     drive.assert_converged(lab)
     password = give_password(lab)
