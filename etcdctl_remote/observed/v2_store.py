@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .. import scripts
+from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..errors import Failed
 from ..etcd_api import protobuf
@@ -16,7 +17,10 @@ from ..etcd_api.gateway import ERRORS, Gateway
 from ..remote.host import Command, Host
 from ..values import untrusted
 from .host_answer import sections
+from .state import ClusterState
 
+SNAPSHOT_COUNT = 100
+"""What members run with while `upgrade` clears them of the v2 API."""
 _MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)
 _WRITES = ("sets", "create", "update", "delete", "compareAndSwap", "compareAndDelete")
 
@@ -41,6 +45,21 @@ class V2Files:
     """Whether its log has requests of that API, before or after the snapshot."""
     accounts: bool = False
     """Whether the snapshot has users or roles of that API."""
+
+
+def leaving_v2(cluster: ClusterSpec, now: ClusterState) -> list[str]:
+    """Name the members that still run with the settings which `upgrade` gave them to leave the v2 API."""
+    found = []
+    for name, host in now.hosts.items():
+        flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
+        low = "--enable-v2" in flags and flags.get("--snapshot-count") == str(SNAPSHOT_COUNT)
+        if (
+            low
+            and cluster.managed
+            and cluster.node(name).settings.get("snapshot-count") != str(SNAPSHOT_COUNT)
+        ):
+            found.append(name)
+    return found
 
 
 def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
+from ...desired.etcd.versions import newest
 from ...desired.inventory.model import ClusterSpec, Version
 from ...values.codes import Coded, coded
 from .. import auth
@@ -11,6 +12,7 @@ from ..alarms import NOSPACE, standing
 from ..health import StatusRow
 from ..quota import NEARLY, quota_of
 from ..state import ClusterState, quorum
+from ..v2_store import leaving_v2
 from . import attached, data_loss
 from .faults import Diagnosis, Fault, diagnose
 from .obstacles import obstacles
@@ -106,6 +108,9 @@ def _upkeep(
     yield from _advice_for(found, Fault.MEMBERSHIP)
     yield from coded("mixed-versions", _versions(cluster, now))
     yield from coded("downgrade-unfinished", downgrade_notes(now))
+    if leaving := leaving_v2(cluster, now):
+        said = f"an upgrade has left the v2 API only in part, and its temporary settings are on {', '.join(leaving)}"
+        yield Coded("upgrade-unfinished", f"{said}: run `upgrade --to {newest('3.6')}`")
     yield from _room_and_lag(cluster, now, rows)
 
 

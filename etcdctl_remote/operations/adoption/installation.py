@@ -81,7 +81,11 @@ class Installation:
     def etcdctl(self) -> tuple[str, ...]:
         """Its own etcdctl, with its certificates and the URL that its clients use."""
         url = self.flags.get("advertise-client-urls", "http://localhost:2379").partition(",")[0].rstrip("/")
-        return (self.tools["etcdctl"], f"--endpoints={untrusted.url(url)}", *self.certificates.etcdctl_flags)
+        return (
+            self.tools.get("etcdctl", "etcdctl"),
+            f"--endpoints={untrusted.url(url)}",
+            *self.certificates.etcdctl_flags,
+        )
 
     @property
     def lacks_etcdutl(self) -> bool:

@@ -15,7 +15,7 @@ from .describe import Data
 
 HEAD = """\
 # Written by `adopt` from what runs on the hosts. Review it; `adopt` then takes the members over.
-# Until that is done, change only `ssh`, `backup` and `release`. A setting that is null stays at etcd's own default.
+# Until that is done, change only `ssh`, `backup`, `release` and `service`. A null setting keeps etcd's own default.
 """
 
 

@@ -124,6 +124,8 @@ def next_steps(cluster: ClusterSpec, held: Generation) -> Iterator[str]:
         yield "a CA for peers, so that no client can act as a member: set `pki.peer_ca: separate` before the next step"
     if cluster.pki.peer_ca == "same" or any(ca.key_lost for ca in held.authorities.distinct.values()):
         yield "CAs of our own, so that certificates can be issued and renewed: run `rotate-certs --ca`"
+    if any(ca.key_lost for ca in held.authorities.distinct.values()):
+        yield "or keep the present CA, if you have its key: run `adopt --import CERT,KEY`"
     if cluster.user == "root":
         yield "a user of its own instead of root: set `user: etcd`, then run `deploy`"
     line = cluster.version.line if cluster.version.line in versions.SAFE else min(versions.SAFE)

@@ -56,7 +56,10 @@ def refuse(
 
     def on_host(host: Host) -> list[str]:
         found = seen.found[host.name]
-        return [*of_member(cluster, found), *(() if host.name in begun else _of_host(cluster, host, found))]
+        return [
+            *of_member(cluster, _with_member_list(found, seen.found)),
+            *(() if host.name in begun else _of_host(cluster, host, found)),
+        ]
 
     listed = fleet.each(on_host, tuple(seen.found), doing="look for obstacles")
     hosts = {**seen.unfit, **{name: "\n    ".join(lines) for name, lines in listed.items() if lines}}
@@ -64,11 +67,26 @@ def refuse(
     if common or hosts:
         said = "\n  ".join((f"{cluster.name} cannot be adopted as it is; nothing was changed", *common))
         hint = "fix that, on one member at a time, then run the task again"
-        if any(each.wal for each in seen.found.values()):
+        if any(
+            each.wal and each.wal in line
+            for each in seen.found.values()
+            for line in (*common, *hosts.values())
+        ):
             hint += ". Never remove `wal-dir`. To change it, stop the member and move the log's files first"
         refusal = Refused(Coded("not-adoptable", said), hint, hosts)
         refusal.code = next(filter(None, map(code_of, common)), refusal.code)
         raise refusal
+
+
+def _with_member_list(found: Installation, others: Found) -> Installation:
+    """If a member could not be asked, take its URLs from the list of another."""
+    for other in others.values() if found.unasked else ():
+        for entry in other.member.members or ():
+            if entry.name == found.flags["name"]:
+                return replace(
+                    found, member=HostState(entry.name, members=other.member.members, listed_by=(0, entry.id))
+                )
+    return found
 
 
 def unhealthy(now: ClusterState) -> Iterator[str]:

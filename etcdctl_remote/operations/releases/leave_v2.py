@@ -14,7 +14,7 @@ from dataclasses import replace
 from ...desired.inventory.model import Version
 from ...errors import Failed, Locked, Refused
 from ...observed.state import ClusterState
-from ...observed.v2_store import V2Key, read_files
+from ...observed.v2_store import SNAPSHOT_COUNT, V2Key, read_files
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import REMOVE_V2_ACCOUNTS, AddEntries, AwaitSnapshot
 from ...plan.steps.v2_keys import RemoveV2Keys, refuse_written
@@ -27,8 +27,6 @@ from .inventory_version import record_v2_off
 from .restarts import observe_serving, restart_members
 from .steps import RERUN, ReleaseChange, v2_checks
 from .v2_usage import V2Usage, named
-
-SNAPSHOT_COUNT = 100
 
 
 def plan(change: ReleaseChange, usage: V2Usage, now: ClusterState, runs: Version) -> Plan:
@@ -85,6 +83,7 @@ def _clear(session: Session, change: ReleaseChange, usage: V2Usage, runs: Versio
         if usage.enabled:
             refuse_written(usage.keys, usage.api.listed())
         session.execute(Plan("remove the v2 keys", (_removal(usage, keys),)))
+        session.ui.tell(f"{usage.into} has the removed keys: {named(keys)}")
     record_v2_off(session)
     if left := stored_keys(enabled=False):
         raise Refused(

@@ -25,6 +25,7 @@ from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.inventory.model import Version
 from ...errors import Failed, Refused
 from ...observed.state import ClusterState
+from ...observed.v2_store import leaving_v2
 from ...plan import version_conditions
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
@@ -106,7 +107,7 @@ def _v2_usage(session: Session, change: ReleaseChange, now: ClusterState) -> V2U
     running = set(steps.running_releases(change.cluster, now).values())
     if max(running).minor >= 6 or not any(release.line == "3.6" for release in change.releases):
         return None
-    into = steps.snapshot_folder(change.cluster) / f"{datetime.now(UTC):{steps.STAMP}}-v2-keys.json"
+    into = steps.snapshot_folder(change.cluster) / f"{datetime.now(UTC):{steps.STAMP}}{v2_usage.SUFFIX}"
     usage = v2_usage.look(session, now, into)
     if usage and len(running) > 1 and change.releases[0].line == "3.6":
         raise Refused(
@@ -186,7 +187,7 @@ def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
     edited = [
         name for name, runs in running.items() if stale(change.spec(runs, now, name), now.hosts[name].unit)
     ]
-    if edited:
+    if edited and not leaving_v2(change.cluster, now):
         yield f"these restarts also apply the inventory changes made since the last `deploy` ({', '.join(edited)})"
 
 

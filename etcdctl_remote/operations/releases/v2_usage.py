@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import time
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
@@ -15,11 +16,13 @@ from ...observed.v2_store import V2Api, V2Key, read_files
 from ...plan.steps.v2_keys import written
 from ...values import untrusted
 from ...values.codes import Coded
+from ...values.quantities import counted
 from ..auth import admin
 from ..session import Session
 
 WATCH = 11
 """Seconds to watch for writes. Patroni writes every 10 s by default."""
+SUFFIX = "-v2-keys.json"
 SHOWN = 20
 PATRONI = (
     "move Patroni to the v3 API; PostgreSQL keeps running. 1. Run `patronictl pause --wait`. 2. On each of its hosts, "
@@ -46,10 +49,13 @@ class V2Usage:
         """Say what was seen."""
         if self.enabled:
             yield f"the v2 API is on, and no client wrote through it in {WATCH} s. Clients that only read are not seen"
+            yield "that API does not list keys whose name begins with an underscore; they are saved and removed too"
         else:
             yield "the v2 API is off, so no client writes through it, but the members' files still have its data"
         if self.keys:
             yield f"keys of the v2 API{'' if self.enabled else ', as of the last raft snapshot'}: {named(self.keys)}"
+        if earlier := sorted(path.name for path in self.into.parent.glob(f"*{SUFFIX}")):
+            yield f"keys that an earlier run removed are only in {', '.join(earlier)}: keep that too"
         if expiring := [each for each in self.keys if each.expires and self.enabled]:
             yield f"these keys have a time to live, so a client may still renew them: {named(expiring)}"
 
@@ -85,7 +91,7 @@ def _unused_keys(api: V2Api) -> tuple[V2Key, ...]:
             f"etcd 3.6 has no v2 API, and clients still write through it ({writes} times in {WATCH} s); "
             "nothing was changed\n"
             f"  in use: {named({*written(before, keys), *patroni}) or 'keys that are hidden, or deleted again'}\n"
-            f"  all keys: {named(keys) or 'none'}"
+            f"  listed keys: {named(keys) or 'none'}"
         )
         hint = (
             PATRONI if patroni else "move those clients to the v3 API, or stop them. Then run the task again"
@@ -101,9 +107,12 @@ def _patroni_members(keys: Iterable[V2Key]) -> list[V2Key]:
 
 
 def named(keys: Collection[V2Key]) -> str:
-    """Name the first keys, and the empty directories."""
+    """Name the keys and the empty directories. If they are many, count them by their top directory."""
     parents = {each.key.rpartition("/")[0] for each in keys}
     names = sorted(
         untrusted.line(each.key, 100).replace("`", "'") for each in keys if each.key not in parents
     )
+    if len(names) > SHOWN:
+        tops = Counter(name.lstrip("/").partition("/")[0] for name in names)
+        names = [f"/{top} ({counted(count, 'key')})" for top, count in tops.items()]
     return ", ".join(names[:SHOWN]) + (f" and {len(names) - SHOWN} more" if len(names) > SHOWN else "")

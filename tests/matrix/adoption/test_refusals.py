@@ -132,7 +132,8 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
         second,
         "mkdir -p /opt/etcd/v3.5.37; chmod 700 /opt/etcd; echo ETCD_FORCE_NEW_CLUSTER=true >>/etc/etcd.env",
     )
-    execute(third, "mv /usr/local/bin/etcdctl /root; mkdir -p /opt/etcd/v3.6.18; chown ops /opt/etcd")
+    execute(second, "mv /usr/local/bin/etcdctl /root")
+    execute(third, "mkdir -p /opt/etcd/v3.6.18; chown ops /opt/etcd")
     done = refused(
         lab,
         *("`listen-client-http-urls`", "`client-cert-file`", "`peer-client-cert-file`", "`client-crl-file`"),
@@ -145,10 +146,11 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
         *("closed to other users", "sets force-new-cluster", "no etcdctl 3.5", "others can have written"),
     )
     execute(first, "mv /root/etcd.env /etc; systemctl restart etcd")
+    execute(second, "mv /root/etcdctl /usr/local/bin")
     for command in re.findall("`(sudo [^`]+)`", done.err):
         execute(second, command)
     execute(second, "mv /opt/etcd/v3.5.37 /opt/etcd/old; sed -i /FORCE/d /etc/etcd.env")
-    execute(third, "mv /root/etcdctl /usr/local/bin; mv /opt/etcd/v3.6.18 /opt/etcd/old")
+    execute(third, "mv /opt/etcd/v3.6.18 /opt/etcd/old")
     execute(
         third,
         "sed -i '1i # This file is managed by Puppet' /etc/systemd/system/etcd.service; systemctl daemon-reload",

@@ -8,6 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import drive, invariants
+from tests.cluster.killing import CUT, KILLED
 
 pytestmark = pytest.mark.cluster
 
@@ -29,7 +30,12 @@ def test_the_upgrade_goes_on(lab_factory, deleted):
         execute(lab.nodes[0], V2, "rm", "-r", "/app")
     drive.edit(lab, settings="{enable-v2: false}")
     drive.deploy(lab)
-    assert "still have its data" in drive.must(lab, *UPGRADE, "--confirm", lab.name).err
+    if not deleted:
+        cut = ("all", "save the keys of the v2 API", "after")
+        assert drive.run(lab, *cut, *UPGRADE, "--confirm", lab.name, program=CUT).code == KILLED
+        assert "run `upgrade --to 3.6.18" in drive.run(lab, "status").out
+    done = drive.must(lab, *UPGRADE, "--confirm", lab.name)
+    assert ("still have its data" if deleted else "an earlier run removed") in done.err
     if deleted:
         assert list(lab.state.glob("snapshots/*/*.json")) == []
     else:
