@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.lab import engine, image
 from etcdctl_remote.lab.access import give_password
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.hosts import CAPABILITIES, execute
 from tests.cluster import drive, terminal
 from tests.lives.run import live
 from tests.lives.script import Script
@@ -49,7 +49,7 @@ def test_the_tests_of_the_scripts_pass(os):
         volumes=[f"{path}:{path}:ro" for path in {str(ROOT), sys.prefix, sys.base_prefix}],
         working_dir=str(ROOT),
         environment={"HYPOTHESIS_STORAGE_DIRECTORY": "/root/hypothesis"},
-        cap_add=["SYS_PTRACE"],
+        cap_add=CAPABILITIES,
         network_mode="none",
         tmpfs={"/dev/shm": "exec,size=2g"},
         init=True,
