@@ -35,6 +35,7 @@ SAMPLES = {
     "--free": "25",
     "--from": "inventory.yaml",
     "--identity": "inventory.yaml",
+    "--import": "inventory.yaml,inventory.yaml",
     "--keep": "7",
     "--name": "n2",
     "--node": "n2",
