@@ -108,7 +108,7 @@ def take_over(
             session.ui.tell(f"→ {line}")
     elif held.issued and not consent.dry_run:
         certificates.save(session, held)
-        session.ui.tell(f"saved in certs/{cluster.name}: {', '.join(held.issued)}")
+        session.ui.tell(f"saved in certs/{cluster.name}: {', '.join(map(str, held.issued))}")
     return todo
 
 
