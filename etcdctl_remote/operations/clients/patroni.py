@@ -14,6 +14,8 @@ from ...etcd_api.gateway import ERRORS, MemberApi
 from ...observed import keys
 from ...observed import patroni as scopes
 from ...observed.state import ClusterState
+from ...plan.permit import disturbance
+from ...plan.quorum_gate import Act
 from ...plan.step import Plan
 from ...remote.host import Command, Host
 from ...values.codes import Coded
@@ -31,6 +33,10 @@ _RENEWS_TOKEN = Version(3, 2, 0)
 _STAYS_DENIED = (
     "is denied for up to 5 minutes after any change of etcd's users, as by `add-node`, and demotes its primary "
     f"(#2911): update it to {_RENEWS_TOKEN} or later, or run `patronictl pause` until it works again"
+)
+_UNKNOWN_ERROR = (
+    "Patroni may demote its primary if it renews its lease on a member of etcd 3.4 that is stopping (#3118): "
+    "run `patronictl pause --wait` before this task, and `patronictl resume` after it"
 )
 
 
@@ -90,6 +96,15 @@ def stale_tokens(session: Session) -> Plan:
         for name, patroni in versions(session).items()
         if patroni and patroni < _RENEWS_TOKEN
     )
+
+
+def restart_notes(session: Session, todo: Plan) -> Iterator[str]:
+    """Warn before etcd 3.4 restarts: while it stops, it answers with an error that Patroni does not retry."""
+    declared = any(client.kind == "patroni" for client in session.cluster.clients)
+    restarts = any(intent and intent.act is Act.RESTART for intent in map(disturbance, todo.steps))
+    running = [host.endpoint.version for host in session.contact.listening.values() if host.endpoint]
+    if declared and restarts and any(version.startswith("3.4.") for version in running):
+        yield _UNKNOWN_ERROR
 
 
 def versions(session: Session) -> dict[str, Version | None]:

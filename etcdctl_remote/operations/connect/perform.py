@@ -9,6 +9,7 @@ from ..attach.restore.record import refuse_unfinished
 from ..auth import node_users
 from ..backups.with_schedule import with_schedule
 from ..carry_out import Operation, Sequel
+from ..clients import patroni
 from ..clients.with_clients import with_clients
 from ..consent import Consent
 from ..duties import Duties
@@ -38,7 +39,7 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
     if duties.keeps_schedule:
         operation = with_schedule(operation)
 
-    sequel = Sequel(consent, lambda own: warnings)
+    sequel = Sequel(consent, lambda own: warnings.with_notes(patroni.restart_notes(session, own)))
     with inventory_check.explaining(session, reverts):
         own = operation(session, sequel.consent)
     if warnings.dangers and duties.sets_recipients and not consent.dry_run:

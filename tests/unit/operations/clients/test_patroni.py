@@ -1,11 +1,16 @@
-"""The pairs of Patroni and etcd that fail with auth on."""
+"""The pairs of Patroni and etcd that fail."""
 
 from __future__ import annotations
+
+from types import SimpleNamespace
 
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
-from etcdctl_remote.operations.clients.patroni import failures
+from etcdctl_remote.operations.clients.patroni import failures, restart_notes
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd
+from tests.unit.desired.inventories import parse_inventory
 
 
 @pytest.mark.parametrize(
@@ -29,3 +34,23 @@ def test_a_pair_that_fails_is_named(patroni, etcd, said):
 def test_debians_build_of_etcd_counts_as_a_later_version():
     patroni, etcd = Version(4, 0, 7), Version(3, 5, 16)
     assert [len(list(failures(patroni, etcd, debians=debians))) for debians in (False, True)] == [0, 1]
+
+
+@pytest.mark.parametrize(
+    ("client", "etcd", "step", "notes"),
+    [
+        ("kind: patroni", "3.4.23", RestartEtcd, 1),
+        ("kind: patroni", "3.5.37", RestartEtcd, 0),
+        ("kind: patroni", "3.4.23", StartEtcd, 0),
+        ("prefix: /app/", "3.4.23", RestartEtcd, 0),
+    ],
+)
+def test_a_pause_is_advised_only_before_etcd_3_4_restarts_under_patroni(client, etcd, step, notes):
+    hosts = {
+        "n1": SimpleNamespace(endpoint=SimpleNamespace(version=etcd)),
+        "n2": SimpleNamespace(endpoint=None),
+    }
+    cluster = parse_inventory(extra=f"clients: {{pg: {{{client}}}}}\n")
+    session = SimpleNamespace(cluster=cluster, contact=SimpleNamespace(listening=hosts))
+    said = restart_notes(session, Plan("", (Stage("", (step("n1"),)),)))
+    assert "".join(said).count("`patronictl pause --wait`") == notes
