@@ -68,7 +68,8 @@ def installed(lab, node, *, newest):
     """Install Debian's packages and Kubernetes' programs; with `newest`, that Patroni over Debian's."""
     debian_packages.offer(node, packages(lab.os, node))
     write(node, "/etc/postgresql-common.conf", b"create_main_cluster = false\n")
-    script = """mkdir -p /etc/postgresql-common; mv /etc/postgresql-common.conf /etc/postgresql-common/createcluster.conf
+    script = """set -e
+    mkdir -p /etc/postgresql-common; mv /etc/postgresql-common.conf /etc/postgresql-common/createcluster.conf
     export DEBIAN_FRONTEND=noninteractive; apt-get update -qq
     apt-get install -qq -y --no-install-recommends -o Dpkg::Options::=--force-confold \
         -o Dpkg::Options::=--force-unsafe-io "$@" >/dev/null
