@@ -34,9 +34,9 @@ UNITS = ("sql-writer", "sql", "kube-apiserver", "scraper")
 
 until = partial(waiting.until, pause=0.5)
 
-# The lab is used again.
-_REMOVE = """systemctl stop "$@"; pkill -KILL -u postgres; for unit do rm -f "/etc/systemd/system/$unit.service"; done
-DEBIAN_FRONTEND=noninteractive apt-get purge -qq -y patroni prometheus 'postgresql*' >/dev/null
+# The lab is used again. Its reset deletes the files of packages, so none may stay listed as installed.
+_REMOVE = f"""systemctl stop "$@"; pkill -KILL -u postgres; for unit do rm -f "/etc/systemd/system/$unit.service"; done
+DEBIAN_FRONTEND=noninteractive apt-get purge -qq -y --autoremove {" ".join(PACKAGES)} >/dev/null
 rm -rf /etc/sql /etc/kubernetes /opt/newest /usr/local/bin/patroni /var/lib/postgresql /var/lib/prometheus"""
 _WRITER = """import time, psycopg2
 with open("/var/lib/postgresql/written", "a", buffering=1) as seen:
