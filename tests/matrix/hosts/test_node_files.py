@@ -60,11 +60,14 @@ def test_destroy_does_not_follow_links_planted_by_the_etcd_user(lab3: Lab, words
         his(second, "mkfifo etcdctl-remote.identity; mkdir a; ln -s /srv/theirs a/b")
         his(third, "mkdir etcdctl-remote.identity; ln -s /srv/secret etcdctl-remote.identity/a")
         drive.must(lab3, "destroy", "--confirm", lab3.name, "-y", *words)
+    stays = {"n1": ["etcd", "etcd/moved"], "n2": ["etcd", "etcd/a", "etcd/a/b"], "n3": []}
     for node in lab3.nodes:
-        found = execute(
-            node, "cd /var/lib && ls -d etcd*; cat etcd.*/etcdctl-remote.identity 2>/dev/null || :"
-        )
-        assert (found == "") if words else (f'"name": "{node.name}"' in found), found
+        if not words:
+            aside = f"{DATA}/moved-aside.*" if stays[node.name] else f"{DATA}.*"
+            assert f'"name": "{node.name}"' in execute(
+                node, f"cat {aside}/etcdctl-remote.identity && rm -r {aside}"
+            )
+        assert execute(node, "cd /var/lib && find etcd* 2>/dev/null | sort").split() == stays[node.name]
 
 
 def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab, tmp_path: Path) -> None:
