@@ -61,13 +61,15 @@ def test_destroy_does_not_follow_links_planted_by_the_etcd_user(lab3: Lab, words
         his(third, "mkdir etcdctl-remote.identity; ln -s /srv/secret etcdctl-remote.identity/a")
         drive.must(lab3, "destroy", "--confirm", lab3.name, "-y", *words)
     stays = {"n1": ["etcd", "etcd/moved"], "n2": ["etcd", "etcd/a", "etcd/a/b"], "n3": []}
+    record = [] if words else ["etcdctl-remote", "etcdctl-remote/last-change"]
     for node in lab3.nodes:
         if not words:
             aside = f"{DATA}/moved-aside.*" if stays[node.name] else f"{DATA}.*"
             assert f'"name": "{node.name}"' in execute(
                 node, f"cat {aside}/etcdctl-remote.identity && rm -r {aside}"
             )
-        assert execute(node, "cd /var/lib && find etcd* 2>/dev/null | sort").split() == stays[node.name]
+        found = execute(node, "cd /var/lib && find etcd* 2>/dev/null | sort").split()
+        assert found == [*stays[node.name], *record]
 
 
 def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab, tmp_path: Path) -> None:
