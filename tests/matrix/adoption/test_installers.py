@@ -27,6 +27,7 @@ def flags(node):
     return execute(node, r"tr '\0' '\n' </proc/$(pgrep -x etcd)/cmdline").split()
 
 
+@pytest.mark.alone
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", INSTALLERS)
 def test_an_installation_is_adopted_and_every_task_works(
