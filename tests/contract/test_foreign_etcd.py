@@ -43,5 +43,6 @@ def test_foreign_etcd_is_detected_running_or_stopped(programs: Release, tmp_path
     stopped = found(data, wanted)
     assert stopped
     assert "is stopped here" in str(stopped)
-    assert stopped.in_the_way(replace(beside, paths=Layout(data=str(wanted))))
-    assert not stopped.in_the_way(cluster_spec())
+    above, with_unit = replace(beside, paths=Layout(data=str(wanted))), replace(stopped, unit="kv.service")
+    assert [each.in_the_way(above) for each in (seen, with_unit, stopped)] == [True, True, False]
+    assert [each.in_the_way(beside) for each in (with_unit, stopped)] == [False, False]
