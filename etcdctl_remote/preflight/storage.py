@@ -57,8 +57,9 @@ def data(host: CheckedHost) -> Iterator[Finding]:
             text = f"{path} {HOLDS[holds]}, but this host had a member: {fix}. Never start the member without its data"
             yield host.says("data", Grade.FAIL, text)
         elif facts.misowned and facts.user_exists and holds == "member":
-            fix = f"run `sudo chown -R {host.cluster.user}: {facts.links.get(path, path)}`, then `deploy`"
-            text = f"{facts.misowned[0]} is not owned by {host.cluster.user}: {fix}"
+            user, places = host.cluster.user, " ".join(paths.etcd_directories)
+            fix = f"run `sudo chown {user}: {paths.data}/ && sudo chown -Rh {user}: {places}`, then `deploy`"
+            text = f"{facts.misowned[0]} is not owned by {user}: {fix}"
             # A running member works with these files, so a deploy may continue. Its next start may fail.
             yield host.says("data", Grade.WARN if facts.runs_our_etcd else Grade.FAIL, text)
         else:

@@ -164,13 +164,19 @@ def _permissions(host: HostState) -> Iterator[Obstacle]:
     elif _below(path, Layout.RELEASES):
         yield Obstacle(seen, f"run `sudo chmod -R a+rX {Layout.RELEASES}` on {host.node}")
     elif host.next_start.in_data:
-        places = " ".join(f"{place}/" for place in config.paths.directories)
-        fix = (
-            f"run `sudo chown -Rh {user}: {places} && sudo -u {user} chmod -R u+rwX {places}` on {host.node}"
-        )
+        fix = f"run `{_access_command(user, path, config.paths)}` on {host.node}"
         yield Obstacle(seen, fix, by_deploy=path in config.paths.directories)
     else:
         yield Obstacle(seen, f"run `sudo chmod a+x {shlex.quote(path)}` on {host.node}")
+
+
+def _access_command(user: str, denied: str, paths: Layout) -> str:
+    """Return the command that gives etcd's files to its user, or only the directory that holds them."""
+    if denied.endswith(("/member", "/member/snap", "/snap/db", "/wal", ".wal")):
+        places = " ".join(paths.etcd_directories)
+        return f"sudo chown -Rh {user}: {places} && sudo -u {user} chmod -R u+rwX {places}"
+    place = shlex.quote(denied)
+    return f"sudo chown -h {user}: {place} && sudo -u {user} chmod u+rwx {place}"
 
 
 def _below(path: str, directory: str) -> bool:

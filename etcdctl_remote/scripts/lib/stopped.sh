@@ -18,7 +18,7 @@ require_unlocked() {
   db=$1/member/snap/db
   if [ -f "$db" ]; then
     [ -r "$db" ] || {
-      echo "the owner of the data directory cannot read $db: run \`sudo chown -R --reference=$1 $1\`" >&2
+      echo "the owner of the data directory cannot read $db: run \`sudo chown -R --reference=$1 $1/member\`" >&2
       exit 1
     }
     flock -n "$db" true || {

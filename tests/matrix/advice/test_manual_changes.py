@@ -96,7 +96,7 @@ MEMBERS: Advised = {
     added_again: ("replace-node --name n3",),
     new_system: ("ssh-keygen", "ssh", "replace-node --name n3"),
     # then it comes up by itself, or by a deploy
-    tried_as_root: (f"sudo chown -Rh etcd: {DATA}/ && sudo -u etcd chmod -R u+rwX {DATA}/",),
+    tried_as_root: (f"sudo chown -Rh etcd: {DATA}/member && sudo -u etcd chmod -R u+rwX {DATA}/member",),
     sent_away: ("deploy", "replace-node --name n3"),
 }
 HOSTS: Advised = {
@@ -118,6 +118,15 @@ def test_advice_fixes_a_series_of_manual_changes_without_data_loss(lab3: Lab, si
         named = [re.sub(r"^(ssh-keygen|ssh|sudo kill) .*", r"\1", each) for each in done]
         assert named[: len(wanted)] == [*wanted]
         assert all(held(node) == situation.__name__ for node in lab3.nodes)
+
+
+def test_advice_for_data_of_root_gives_away_no_other_file(lab3: Lab) -> None:
+    saved_cluster.restore(lab3)
+    two = lab3.node("n2")
+    execute(two, f"install -m 400 /dev/null {DATA}/notes; chown root: {DATA}; chmod 755 {DATA}")
+    tried_as_root(lab3)
+    assert follow_advice.follow(lab3)[0].startswith("sudo chown")
+    assert execute(two, f"stat -c '%U %a' {DATA}/notes").strip() == "root 400"
 
 
 def held(node: LabNode) -> str:
