@@ -129,6 +129,8 @@ class Generation:
     """Leaves that are placeholders. `Store.signed` replaces them before anything is saved."""
     present: Mapping[Slot, Credential] = field(default_factory=dict)
     """The leaves that the placeholders will replace. Running members accept only these until then."""
+    replaced: tuple[Leaf, ...] = field(default=(), compare=False)
+    """The leaves that were renewed in memory. Running members still show them."""
     placeholder_trust: bytes = b""
     """PEM of the CAs that signed the placeholders, for the handshakes of a preflight."""
 

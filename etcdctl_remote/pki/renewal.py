@@ -58,6 +58,7 @@ def renewed(
         credentials=credentials,
         leaves=leaves,
         issued=tuple(changes),
+        replaced=(*held.replaced, *(leaf for slot, leaf in held.leaves.items() if leaves.get(slot) != leaf)),
         pending=pending,
         present={slot: held.credentials[slot] for slot in pending if slot in held.credentials}
         | dict(held.present),

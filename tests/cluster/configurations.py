@@ -58,6 +58,7 @@ CONFIGURATIONS = {
     ),
     "binary-kubernetes": Installer(
         "3.5.37", "file", "/etc/etcd/etcd.config.yml", "root", clients=ALSO_HTTP, tools=("etcdctl",), **TLS,
+        ca_name="etcd",
         settings=SAMPLE | {"wal-dir": "/var/lib/etcd/wal", "auto-tls": True, "peer-auto-tls": True, "enable-v2": True,
                            "peer-client-cert-auth": None, "debug": False, "log-outputs": ["default"]},
         afterwards="cd /etc/systemd/system; echo Alias=etcd3.service >>etcd.service; "

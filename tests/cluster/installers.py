@@ -38,6 +38,8 @@ class Installer:
     ca: str = ""
     """The CA's file; empty for no TLS."""
     ca_key: str = ""
+    ca_name: str = "old CA"
+    """The shared certificate is called `etcd`. Some guides give the CA that name too."""
     leaves: str = ""
     """The folder of the members' certificates."""
     shared: bool = False
@@ -242,7 +244,7 @@ def _certificates(lab, installer, folder):
     folder.mkdir(exist_ok=True)
     if not installer.ca:
         return {node.name: {} for node in lab.nodes}
-    ca = _issued("old CA", [])
+    ca = _issued(installer.ca_name, [])
     (folder / "ca.crt").write_bytes(_pem(ca)[0])
     (folder / "ca.key").write_bytes(_pem(ca)[1])
     (folder / "client.pem").write_bytes(b"".join(_pem(_issued("apiserver", [], ca))))

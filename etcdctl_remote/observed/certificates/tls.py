@@ -20,6 +20,7 @@ from cryptography.hazmat.primitives.serialization import (
 )
 
 from ...etcd_api.stream import Stream, stream_over
+from ...pki import chain
 from ...pki.authority import Credential
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
@@ -55,18 +56,29 @@ HTTP1, HTTP2 = "http/1.1", "h2"
 
 def client(generation: Generation, node: str, speaks: str = HTTP1) -> ssl.SSLContext:
     """Act as etcdctl on a node: present its certificate, and verify the server's."""
-    return presenting(generation.client(node), generation.ca_bundle, speaks)
+    return presenting(generation.client(node), generation, speaks)
 
 
-def presenting(own: Credential, bundle: bytes, speaks: str) -> ssl.SSLContext:
-    """Act as a client with this certificate, which trusts these CAs."""
-    return _context(ssl.PROTOCOL_TLS_CLIENT, bundle, own, speaks)
+def presenting(own: Credential, generation: Generation, speaks: str) -> ssl.SSLContext:
+    """Act as a client with this certificate, and verify the server's."""
+    return _context(ssl.PROTOCOL_TLS_CLIENT, _trusted(generation, generation.ca_bundle), own, speaks)
 
 
 def peer(generation: Generation, node: str) -> ssl.SSLContext:
     """Act as a member that connects to another one."""
-    return _context(
-        ssl.PROTOCOL_TLS_CLIENT, generation.peer_ca_bundle, generation.credential(node, Kind.PEER)
+    peers = _trusted(generation, generation.peer_ca_bundle)
+    return _context(ssl.PROTOCOL_TLS_CLIENT, peers, generation.credential(node, Kind.PEER))
+
+
+def _trusted(generation: Generation, bundle: bytes) -> bytes:
+    """Add the members' certificates that one of these CAs has signed under its own subject.
+
+    Many guides for cfssl make such certificates. etcd accepts them, but OpenSSL takes them for self-signed unless it
+    trusts each by itself. They must follow the CAs, because OpenSSL takes the first of that subject as the issuer.
+    """
+    leaves = dict.fromkeys((*generation.leaves.values(), *generation.replaced))
+    return bundle + chain.pem(
+        leaf.certificate for leaf in leaves if leaf.subject == leaf.issuer and leaf.trusted_by(bundle)
     )
 
 
@@ -77,7 +89,8 @@ def _contexts(generation: Generation, node: str) -> Contexts:
     so a node connects with its current certificate, if it has one.
     """
     clients, peers = (
-        each + generation.placeholder_trust for each in (generation.ca_bundle, generation.peer_ca_bundle)
+        _trusted(generation, each + generation.placeholder_trust)
+        for each in (generation.ca_bundle, generation.peer_ca_bundle)
     )
 
     def serving(bundle: bytes, kind: Kind) -> ssl.SSLContext:
@@ -98,6 +111,9 @@ def _context(protocol: int, bundle: bytes, own: Credential, speaks: str = HTTP1)
     context = ssl.SSLContext(protocol)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.verify_mode = ssl.CERT_REQUIRED
+    context.verify_flags |= (
+        ssl.VERIFY_X509_PARTIAL_CHAIN
+    )  # as in etcd, a chain may end at any trusted certificate
     context.load_verify_locations(cadata=bundle.decode())
     context.set_ecdh_curve(CURVE)
     context.set_alpn_protocols([speaks])

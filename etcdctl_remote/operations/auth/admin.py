@@ -84,7 +84,7 @@ def connect(
     """Connect to a node's member from its own host: by gRPC, or to its JSON gateway. Raises `gateway.ERRORS`."""
     cluster, held, own = session.observer.running(node), require_certificates(session), caller.certificate
     speaks = tls.HTTP1 if gateway else tls.HTTP2
-    context = tls.presenting(own, held.ca_bundle, speaks) if own and not cluster.tls.plain_clients else None
+    context = tls.presenting(own, held, speaks) if own and not cluster.tls.plain_clients else None
     address, token = cluster.node(node).bind, Token(caller.login) if caller.login else None
     with opening(reached(session.fleet.hosts[node], address, cluster.ports.client)) as tunnel:
         if gateway:

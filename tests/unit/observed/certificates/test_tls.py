@@ -6,12 +6,21 @@ import os
 import socket
 import ssl
 import threading
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
 
 from etcdctl_remote.etcd_api.stream import Stream
 from etcdctl_remote.observed.certificates.tls import answer, call, contexts
+from etcdctl_remote.pki import chain
+from etcdctl_remote.pki.authority import load_key
+from etcdctl_remote.pki.generation import Due
+from etcdctl_remote.pki.inspect import read_leaf
+from etcdctl_remote.pki.profiles import Kind
+from etcdctl_remote.pki.renewal import renewed
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.unit.observed.certificates.tls_servers import connect_tls
@@ -58,6 +67,38 @@ def test_another_clusters_client_is_rejected() -> None:
     loose.verify_mode = ssl.CERT_NONE
     with pytest.raises((ssl.SSLError, ConnectionError)):
         connect_tls(ROLES["n1"].serve["peer"], loose, "10.226.82.11")
+
+
+def with_subject_of_ca(held, slot, signer):
+    """Sign a leaf again as Go does when both have one subject: without the identifier of the CA's key."""
+    old, name = held.leaves[slot].certificate, held.authorities.client.parsed.subject
+    names = old.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    dates = old.not_valid_before_utc, old.not_valid_after_utc
+    builder = x509.CertificateBuilder(name, name, old.public_key(), 1, *dates).add_extension(names, False)
+    pem = chain.pem([builder.sign(load_key(signer.key), hashes.SHA256())])
+    own = replace(held.credentials[slot], certificate_pem=pem)
+    return replace(
+        held, credentials={**held.credentials, slot: own}, leaves={**held.leaves, slot: read_leaf(pem)}
+    )
+
+
+def test_a_certificate_with_the_subject_of_its_ca_is_accepted_for_its_own_address():
+    held = certificates()
+    held = with_subject_of_ca(held, ("n1", Kind.SERVER), held.authorities.client)
+    roles = contexts(held, ["n1", "n2"])
+    planned = contexts(renewed(held, cluster(), NOW, Due(force=True)), ["n2"])
+    for dialling in (roles["n2"], planned["n2"]):
+        connect_tls(roles["n1"].serve["client"], dialling.dial["client"], "10.226.82.11")
+    connect_tls(roles["n2"].serve["client"], roles["n1"].dial["client"], "10.226.82.12")
+    with pytest.raises(ssl.SSLCertVerificationError, match="IP address mismatch"):
+        connect_tls(roles["n1"].serve["client"], roles["n2"].dial["client"], "10.226.82.12")
+
+
+def test_a_certificate_with_the_subject_of_a_ca_that_did_not_sign_it_is_rejected():
+    held = certificates()
+    roles = contexts(with_subject_of_ca(held, ("n1", Kind.SERVER), held.authorities.peer), ["n1", "n2"])
+    with pytest.raises(ssl.SSLCertVerificationError):
+        connect_tls(roles["n1"].serve["client"], roles["n2"].dial["client"], "10.226.82.11")
 
 
 def test_a_server_that_says_nothing_is_a_timeout() -> None:
