@@ -94,12 +94,6 @@ class Layout:
         return tuple(filter(None, (self.data, self.wal)))
 
     @property
-    def etcd_directories(self) -> tuple[str, ...]:
-        """What a recursive `chown` may name. Beside `member`, the data directory can hold the files of others."""
-        member = f"{self.data}/member"
-        return (member, f"{self.wal}/") if self.wal else (member,)
-
-    @property
     def log(self) -> str:
         """The directory with the files of the write-ahead log.
 

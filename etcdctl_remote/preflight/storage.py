@@ -9,6 +9,7 @@ from ..desired.host import sandbox
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS, shared_with_others
+from ..observed.diagnosis.obstacles import chown_command
 from ..observed.findings import Finding, Grade
 from ..observed.foreign import STAYS
 from ..observed.state import Data
@@ -57,8 +58,8 @@ def data(host: CheckedHost) -> Iterator[Finding]:
             text = f"{path} {HOLDS[holds]}, but this host had a member: {fix}. Never start the member without its data"
             yield host.says("data", Grade.FAIL, text)
         elif facts.misowned and facts.user_exists and holds == "member":
-            user, places = host.cluster.user, " ".join(paths.etcd_directories)
-            fix = f"run `sudo chown {user}: {paths.data}/ && sudo chown -Rh {user}: {places}`, then `deploy`"
+            user = host.cluster.user
+            fix = f"run `sudo chown {user}: {path}/ && {chown_command(user, paths)}`, then `deploy`"
             text = f"{facts.misowned[0]} is not owned by {user}: {fix}"
             # A running member works with these files, so a deploy may continue. Its next start may fail.
             yield host.says("data", Grade.WARN if facts.runs_our_etcd else Grade.FAIL, text)

@@ -173,10 +173,22 @@ def _permissions(host: HostState) -> Iterator[Obstacle]:
 def _access_command(user: str, denied: str, paths: Layout) -> str:
     """Return the command that gives etcd's files to its user, or only the directory that holds them."""
     if denied.endswith(("/member", "/member/snap", "/snap/db", "/wal", ".wal")):
-        places = " ".join(paths.etcd_directories)
-        return f"sudo chown -Rh {user}: {places} && sudo -u {user} chmod -R u+rwX {places}"
+        return chown_command(user, paths)
     place = shlex.quote(denied)
     return f"sudo chown -h {user}: {place} && sudo -u {user} chmod u+rwx {place}"
+
+
+def chown_command(user: str, paths: Layout) -> str:
+    """Return the command that gives etcd's files to its user, but no file of others beside `member` or the log."""
+    member = f"{paths.data}/member"
+    commands = [f"sudo chown -Rh {user}: {member}", f"sudo -u {user} chmod -R u+rwX {member}"]
+    if paths.wal:
+        names = "-name wal -o -name '*.wal' -o -name '[01].tmp'"
+        commands += (
+            f"sudo find {paths.log}/ -maxdepth 1 '(' {names} ')' -exec chown -h {user}: '{{}}' +",
+            f"sudo -u {user} sh -c 'chmod u+rwX {paths.log}/ {paths.log}/*.wal'",
+        )
+    return " && ".join(commands)
 
 
 def _below(path: str, directory: str) -> bool:

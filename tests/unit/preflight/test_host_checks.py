@@ -224,7 +224,7 @@ CASES: list[tuple[str, Change, Grade, str]] = [
             f, data=Data.MEMBER, marker="pre", user_exists=True, misowned=("/var/lib/etcd/member/wal",)
         ),
         Grade.FAIL,
-        "`sudo chown etcd: /var/lib/etcd/ && sudo chown -Rh etcd: /var/lib/etcd/member`",
+        "`sudo chown etcd: /var/lib/etcd/ && sudo chown -Rh etcd: /var/lib/etcd/member && sudo -u etcd chmod",
     ),
     ("disk", lambda f: replace(f, places=place("/opt/etcd", free=100 * MIB)), Grade.FAIL, "100 MiB free"),
     ("disk", lambda f: replace(f, places=place("/var/lib/etcd", free=64 * MIB)), Grade.FAIL, "64 MiB free"),
