@@ -106,9 +106,12 @@ def take_over(
     if todo and carry_out(session, consent, todo, now, run):
         for line in (WARNING, *notes.next_steps(cluster, held)):
             session.ui.tell(f"→ {line}")
-    elif held.issued and not consent.dry_run:
-        certificates.save(session, held)
-        session.ui.tell(f"saved in certs/{cluster.name}: {', '.join(map(str, held.issued))}")
+    elif held.issued and not todo:
+        if not consent.dry_run:
+            certificates.save(session, held)
+        saved = "would be saved" if consent.dry_run else "saved"
+        session.ui.tell(f"{saved} in certs/{cluster.name}: {', '.join(held.news)}")
+        return replace(todo, title=f"adopt {cluster.name}, on its hosts")
     return todo
 
 

@@ -108,8 +108,11 @@ def test_next_steps_lead_to_our_own_user_and_two_cas(lab3, tmp_path):
         inventory, _ = adopting.written(lab3)
         assert inventory["pki"] == {"peer_ca": "same", "key": "rsa-2048", "names": ["etcd.example.org"]}
         assert "adopt --import CERT,KEY" in drive.must(lab3, "adopt", "-y").err
-        done = drive.must(lab3, "adopt", "-y", "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
+        importing = ("adopt", "-y", "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
+        assert "would be saved in certs/" in drive.must(lab3, *importing, "-n").err
+        done = drive.must(lab3, *importing)
         assert f"saved in certs/{lab3.name}: the key of the CA" in done.err
+        assert "on its hosts: nothing to do" in done.out
         drive.assert_converged(lab3)
         with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
             drive.must(lab3, "rotate-certs", "--force", "-y")
