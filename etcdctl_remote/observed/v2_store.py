@@ -17,7 +17,7 @@ from ..etcd_api.gateway import ERRORS, Gateway
 from ..remote.host import Command, Host
 from ..values import untrusted
 from .host_answer import sections
-from .state import ClusterState
+from .state import ClusterState, HostState
 
 SNAPSHOT_COUNT = 100
 """What members run with while `upgrade` clears them of the v2 API."""
@@ -45,6 +45,11 @@ class V2Files:
     """Whether its log has requests of that API, before or after the snapshot."""
     accounts: bool = False
     """Whether the snapshot has users or roles of that API."""
+
+
+def serves_v2(host: HostState) -> bool:
+    """Whether its member runs with the v2 API."""
+    return "--enable-v2=true" in (host.unit.flags or ())
 
 
 def leaving_v2(cluster: ClusterSpec, now: ClusterState) -> list[str]:

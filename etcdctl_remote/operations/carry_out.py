@@ -15,6 +15,7 @@ from ..plan.starts import unsafe_start
 from ..plan.step import Plan, Step
 from .consent import Consent
 from .rollout.canary import with_canary
+from .rollout.checks.replaced_data import refuse_unlinked_log
 from .rollout.trials.peer_links import refuse_unreachable_peers
 from .session import Session
 
@@ -38,6 +39,7 @@ def carry_out(
     """
     if refusal := unsafe_start(todo.steps, now):
         raise unchanged(refusal)
+    refuse_unlinked_log(todo, now)
     refuse_closed_gates(todo)
     if consent.dry_run:
         return False

@@ -14,6 +14,7 @@ from ..clients.with_clients import with_clients
 from ..consent import Consent
 from ..duties import Duties
 from ..records import inventory_check, old_store
+from ..rollout.checks.replaced_data import v2_dangers
 from ..rollout.restore_state import refuse_task
 from ..session import Session
 
@@ -39,7 +40,11 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
     if duties.keeps_schedule:
         operation = with_schedule(operation)
 
-    sequel = Sequel(consent, lambda own: warnings.with_notes(patroni.restart_notes(session, own)))
+    def warnings_for(own: Plan) -> Plan:
+        lost = v2_dangers(session.cluster, session.contact.listening.values(), own)
+        return warnings.with_notes(patroni.restart_notes(session, own)).with_dangers(lost)
+
+    sequel = Sequel(consent, warnings_for)
     with inventory_check.explaining(session, reverts):
         own = operation(session, sequel.consent)
     if warnings.dangers and duties.sets_recipients and not consent.dry_run:

@@ -26,6 +26,7 @@ from ...consent import Consent
 from ...recovery import revisions
 from ...recovery.rebuild import hint_on_failure, undo_hint
 from ...recovery.verify_members import edited_content
+from ...rollout.checks.replaced_data import v2_dangers
 from ...rollout.restore_state import stamp_of
 from ...session import Session
 from . import stages
@@ -74,6 +75,7 @@ def rebuild(hosts: RestoreHosts, consent: Consent, data: NewData, heading: Plan)
     switch = tuple(stages.switch(hosts, run, hosts.nodes))
     todo = replace(heading, stages=(*begin, *early, *stop, *late, *switch, *stages.close_record(hosts, run)))
     todo = todo.with_notes((*member_notes(hosts, members), *_notes(hosts, data, at)))
+    todo = todo.with_dangers(v2_dangers(hosts.cluster, hosts.now.hosts.values(), todo))
 
     def execute(session: Session) -> None:
         nonlocal todo, late

@@ -1,0 +1,40 @@
+"""Find what would be left behind by a plan that replaces or removes the data of members. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from ....desired.inventory.model import ClusterSpec
+from ....errors import Refused, unchanged
+from ....observed.disk import hidden_data
+from ....observed.state import ClusterState, HostState
+from ....observed.v2_store import serves_v2
+from ....plan.step import Plan
+from ....plan.steps.data import DeleteData, MoveAside
+from ....plan.steps.restore import PrepareData, SwapData
+from ....values.codes import Coded
+
+
+def refuse_unlinked_log(todo: Plan, now: ClusterState) -> None:
+    """Without its link, an adopted log looks like the files of others: it would be neither used nor moved."""
+    moving = {step.host for step in todo.steps if isinstance(step, DeleteData | MoveAside | SwapData)}
+    unlinked = {
+        name: hidden_data(host)
+        for name, host in now.hosts.items()
+        if name in moving and host.installed and host.unlinked_log
+    }
+    if unlinked:
+        said = Coded("needs-repair", f"the log of {', '.join(unlinked)} would be parted from its data")
+        hint = (
+            "put the link back. If the `*.wal` files there are not that member's, move them elsewhere instead"
+        )
+        raise unchanged(Refused(said, hint, unlinked))
+
+
+def v2_dangers(cluster: ClusterSpec, hosts: Iterable[HostState], todo: Plan) -> Iterator[Coded]:
+    """New data is made from a snapshot, which holds only the keys of the v3 API."""
+    wanted = any(node.settings.get("enable-v2") == "true" for node in cluster.nodes)
+    if any(isinstance(step, PrepareData) for step in todo.steps) and (wanted or any(map(serves_v2, hosts))):
+        yield Coded(
+            "v2-keys", "the v2 API is on, and all its keys will be lost: the new data has only those of v3"
+        )
