@@ -10,6 +10,7 @@ from ...desired.layout import Layout
 from ...pki.generation import Generation
 from ...pki.shared_secrets import USER
 from ...values.codes import Coded
+from ..clients.patroni import PAUSE_FOR_3_4
 from ..rollout.desired_state import DesiredState
 from .installation import Installation
 from .survey import Found
@@ -87,6 +88,8 @@ def _findings(found: Installation) -> Iterator[str]:
         yield f"scheduled jobs of the old installation stay as they are: {', '.join(found.timers)}"
     if found.flags.get("enable-v2") == "true":
         yield "`enable-v2` stays on, but backups hold no keys of the v2 API"
+    if found.version.line == "3.4":
+        yield f"if Patroni uses this cluster: {PAUSE_FOR_3_4}"
     if hooks := [name for name in HOOKS if found.shown(name)]:
         yield f"{found.unit} has {' and '.join(hooks)}, which our unit will not run unless you add that under `service`"
     dropins = [

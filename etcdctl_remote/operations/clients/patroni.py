@@ -34,7 +34,7 @@ _STAYS_DENIED = (
     "is denied for up to 5 minutes after any change of etcd's users, as by `add-node`, and demotes its primary "
     f"(#2911): update it to {_RENEWS_TOKEN} or later, or run `patronictl pause` until it works again"
 )
-_UNKNOWN_ERROR = (
+PAUSE_FOR_3_4 = (
     "Patroni may demote its primary if it renews its lease on a member of etcd 3.4 that is stopping (#3118): "
     "run `patronictl pause --wait` before this task, and `patronictl resume` after it"
 )
@@ -104,7 +104,7 @@ def restart_notes(session: Session, todo: Plan) -> Iterator[str]:
     restarts = any(intent and intent.act is Act.RESTART for intent in map(disturbance, todo.steps))
     running = [host.endpoint.version for host in session.contact.listening.values() if host.endpoint]
     if declared and restarts and any(version.startswith("3.4.") for version in running):
-        yield _UNKNOWN_ERROR
+        yield PAUSE_FOR_3_4
 
 
 def versions(session: Session) -> dict[str, Version | None]:

@@ -8,13 +8,13 @@ too, because the API does not list all of them.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from ...desired.inventory.model import Version
 from ...errors import Failed, Locked, Refused
 from ...observed.state import ClusterState
-from ...observed.v2_store import SNAPSHOT_COUNT, V2Key, read_files
+from ...observed.v2_store import SNAPSHOT_COUNT, V2Key
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import REMOVE_V2_ACCOUNTS, AddEntries, AwaitSnapshot
 from ...plan.steps.v2_keys import RemoveV2Keys, refuse_written
@@ -26,7 +26,7 @@ from ..session import Session
 from .inventory_version import record_v2_off
 from .restarts import observe_serving, restart_members
 from .steps import RERUN, ReleaseChange, v2_checks
-from .v2_usage import V2Usage, named
+from .v2_usage import V2Usage, named, stored
 
 
 def plan(change: ReleaseChange, usage: V2Usage, now: ClusterState, runs: Version) -> Plan:
@@ -68,24 +68,24 @@ def execute(session: Session, change: ReleaseChange, usage: V2Usage, runs: Versi
 
 
 def _clear(session: Session, change: ReleaseChange, usage: V2Usage, runs: Version) -> None:
-    def stored_keys(*, enabled: bool) -> tuple[V2Key, ...]:
+    def stored_keys(nodes: Iterable[str], *, enabled: bool) -> tuple[V2Key, ...]:
         restart_members(session, _with_v2(change, enabled=enabled), runs)
         session.execute(Plan("write snapshots", _snapshots(change, observe_serving(session, change, runs))))
-        files = read_files(session.fleet.hosts[usage.api.node], change.cluster.paths)
-        if files.accounts:
+        files = stored(session, nodes)
+        if any(each.accounts for each in files):
             raise Refused(
                 "etcd 3.6 does not start with the users and roles of the v2 API", REMOVE_V2_ACCOUNTS
             )
-        return files.keys
+        return tuple(dict.fromkeys(key for each in files for key in each.keys))
 
-    if keys := stored_keys(enabled=usage.enabled):
+    if keys := stored_keys([usage.api.node], enabled=usage.enabled):
         restart_members(session, _with_v2(change, enabled=True), runs)
         if usage.enabled:
             refuse_written(usage.keys, usage.api.listed())
         session.execute(Plan("remove the v2 keys", (_removal(usage, keys),)))
         session.ui.tell(f"{usage.into} has the removed keys: {named(keys)}")
     record_v2_off(session)
-    if left := stored_keys(enabled=False):
+    if left := stored_keys(change.nodes, enabled=False):
         raise Refused(
             f"a client has written {named(left)} just before the v2 API was turned off",
             "move it to the v3 API. If it needs the v2 API until then, set `enable-v2: true` and run `deploy`",

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from ...errors import Refused
 from ...observed.state import ClusterState
-from ...observed.v2_store import V2Api, V2Key, read_files
+from ...observed.v2_store import V2Api, V2Files, V2Key, read_files, serves_v2
 from ...plan.steps.v2_keys import written
 from ...values import untrusted
 from ...values.codes import Coded
@@ -27,8 +27,8 @@ SHOWN = 20
 PATRONI = (
     "move Patroni to the v3 API; PostgreSQL keeps running. 1. Run `patronictl pause --wait`. 2. On each of its hosts, "
     "rename the section `etcd:` of Patroni's configuration to `etcd3:`. 3. Run `sudo systemctl restart patroni` on the "
-    "primary, and once `patronictl list` shows it as the leader, on the others. 4. When that lists all, run "
-    "`patronictl resume`. 5. Wait for Patroni's `ttl` (30 s by default), and run the task again. Whatever reads "
+    "primary, and once `patronictl list` shows it as the leader, on the others. 4. Wait for Patroni's `ttl` "
+    "(30 s by default), and run the task again. 5. When the upgrade is done, run `patronictl resume`. Whatever reads "
     "Patroni's keys, such as vip-manager or confd, must move to the v3 API in step 3"
 )
 
@@ -62,15 +62,13 @@ class V2Usage:
 
 def look(session: Session, now: ClusterState, into: Path) -> V2Usage | None:
     """Return None if nothing of the v2 API is on or left."""
-    serving = [name for name, host in now.hosts.items() if "--enable-v2=true" in (host.unit.flags or ())]
+    serving = [name for name, host in now.hosts.items() if serves_v2(host)]
     node = min(serving or now.hosts)
     api = V2Api(node, partial(admin.http_as_node, session, node))
     if serving:
         session.ui.tell(f"watching the v2 API for {WATCH} s")
         return V2Usage(api, into, True, _unused_keys(api))
-    files = session.fleet.each(
-        lambda host: read_files(host, session.cluster.paths), doing="look for v2 data"
-    ).values()
+    files = stored(session, now.hosts)
     keys = {key.key: key for each in files for key in each.keys}
     wanted = any(each.settings.get("enable-v2") == "true" for each in session.cluster.nodes)
     return (
@@ -78,6 +76,12 @@ def look(session: Session, now: ClusterState, into: Path) -> V2Usage | None:
         if keys or wanted or any(each.logged or each.accounts for each in files)
         else None
     )
+
+
+def stored(session: Session, nodes: Iterable[str]) -> list[V2Files]:
+    """Read the files of these members."""
+    read = partial(read_files, paths=session.cluster.paths)
+    return list(session.fleet.each(read, tuple(nodes), doing="look for v2 data").values())
 
 
 def _unused_keys(api: V2Api) -> tuple[V2Key, ...]:

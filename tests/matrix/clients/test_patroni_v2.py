@@ -28,7 +28,7 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
     ):
         config = pair.config
         adopting.written(lab)
-        drive.must(lab, "adopt", "-y")
+        assert "#3118" in drive.must(lab, "adopt", "-y").err
         adopting.edit(lab, release={"archive": releases.pattern()})
         done = drive.run(lab, *upgrade, "--confirm", lab.name)
         assert done.code == 4, done
@@ -42,11 +42,11 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
             pair.stop(name)
             pair.start(name)
             pair.until(lambda role=role: role in pair.patronictl("list"))
-        pair.patronictl("resume")
         pair.until(lambda: "still write" not in drive.run(lab, *upgrade, "-n").err)
 
         assert "--confirm" in drive.run(lab, *upgrade, "-y").err
         drive.must(lab, *upgrade, "--confirm", lab.name)
+        pair.patronictl("resume")
         assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
         (saved,) = lab.state.glob("snapshots/*/*-v2-keys.json")
         assert {"config", "initialize"} <= {
