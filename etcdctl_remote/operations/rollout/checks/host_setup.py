@@ -31,15 +31,17 @@ def unfit_data_directory(want: DesiredState, now: ClusterState) -> dict[str, str
 
 
 def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str]:
-    """Say why a directory cannot be given to etcd's user. One without etcd in its path may be mainly for others.
+    """Say why a directory cannot be given to etcd's user.
 
-    It may be a link. A missing target is never created: its disk may just not be mounted.
+    One without etcd in its path may be mainly for others. Between two users other than root, all files of the former
+    owner would change hands. It may be a link. A missing target is never created: its disk may just not be mounted.
     """
     user = cluster.user
     for path in cluster.paths.directories:
         there = host.paths.get(f"{path}/.")
         if not is_link(host, path):
-            if there and there.others and there.owner != user and not there.orphan and "etcd" not in path:
+            shared = there and there.others and there.owner != user and not there.orphan
+            if there and shared and ("etcd" not in path or "root" not in (there.owner, user)):
                 yield (
                     f"{path} belongs to {there.owner} and also holds {there.others[0]}, so it is not given to {user}: "
                     "move all that is not etcd's elsewhere"

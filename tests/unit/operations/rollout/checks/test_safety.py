@@ -14,8 +14,9 @@ from etcdctl_remote.observed.diagnosis.data_loss import HOLDS
 from etcdctl_remote.observed.diagnosis.other_clusters import inventory_cluster_id
 from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.observed.report import status
-from etcdctl_remote.observed.state import ClusterState, Data
+from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.observed.unit_state import ClearedKey, UnitState
+from etcdctl_remote.operations.rollout.checks.host_setup import data_directory_faults
 from etcdctl_remote.operations.rollout.checks.safety import refuse_unreachable, refuse_unsafe
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
@@ -520,3 +521,14 @@ def test_a_member_of_another_cluster_is_not_started_beside_the_one_that_serves(t
     with pytest.raises(Refused) as caught:
         refuse_unsafe(want, replace(now, hosts={**now.hosts, "n3": gone}))
     assert "`replace-node --name n3` to move this data aside" in caught.value.hosts["n3"]
+
+
+@pytest.mark.parametrize(
+    ("user", "owner", "refused"),
+    [("etcd", "etcd", False), ("etcd", "root", False), ("root", "etcd", False), ("etcd", "app", True)],
+)
+def test_a_shared_data_directory_never_passes_between_two_users(tmp_path, user, owner, refused):
+    cluster = replace(desired_cluster(tmp_path).cluster, user=user)
+    there = PathState("directory", 0o775, owner, owner, others=("theirs",))
+    host = HostState("n1", paths={f"{cluster.paths.data}/.": there})
+    assert bool(list(data_directory_faults(cluster, host))) is refused
