@@ -289,8 +289,8 @@ def surroundings(host: CheckedHost) -> Iterator[Finding]:
         yield host.says("proxy", Grade.PASS, text)
     if facts.fapolicyd:
         text = (
-            f"fapolicyd is active, and by default runs only the programs of packages. To trust those in {Layout.RELEASES}, "
-            f"where only root can write, run `echo 'allow perm=any all : dir={Layout.RELEASES}/' | "
+            f"fapolicyd is active, and by default runs only the programs of packages. To trust all programs below "
+            f"{Layout.RELEASES}, run `echo 'allow perm=any all : dir={Layout.RELEASES}/' | "
             "sudo tee /etc/fapolicyd/rules.d/15-etcd.rules && sudo systemctl restart fapolicyd`"
         )
         yield host.says("fapolicyd", Grade.WARN, text)
