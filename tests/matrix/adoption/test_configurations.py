@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from tests.cluster import adopting, drive, installers
+from tests.cluster import adopting, declared_clients, drive, installers
 from tests.cluster.configurations import CONFIGURATIONS
 from tests.cluster.installers import installed
 
@@ -49,9 +49,10 @@ def test_it_is_adopted_and_given_back(lab_factory, tmp_path, name):
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
-    ("name", "wal"), [("binary-kubernetes", "/var/lib/etcd/wal"), ("autobase", "/srv/etcd-log")]
+    ("name", "wal", "upgraded"),
+    [("binary-kubernetes", "/var/lib/etcd/wal", "3.6.18"), ("autobase", "/srv/etcd-log", "3.7.5")],
 )
-def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_path, name, wal):
+def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_path, name, wal, upgraded):
     base = CONFIGURATIONS[name]
     installer = replace(
         base, settings=base.settings | {"wal-dir": wal}, afterwards=f"{base.afterwards}; chmod 777 /srv"
@@ -77,12 +78,16 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
         with adopting.traffic(lab, installer, tmp_path, wait=1.0):
             run("adopt", "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
         installers.etcdctl(lab.nodes[0], installer, "put", "precious", "newer")
+        planned = drive.must(lab, "restore", "--from", "latest", "-n").out
+        assert ("the v2 API is on" in planned) is ("enable-v2" in installer.settings)
         run("restore", "--from", "latest")
         assert values() == {"kept"}
         assert "would not find the log" in drive.run(lab, "adopt", "--undo", "-y").err
         run("restore", "--undo")
         adopting.edit(lab, user="etcd")
         run("deploy")
+        run("adopt", "--finish")
+        run("upgrade", "--to", upgraded)
         run("replace-node", "--name", "n2")
         run("destroy")
         run("destroy", "--undo")
@@ -95,6 +100,7 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
         run("destroy", "--delete-data")
         run("deploy")
         assert values() == {""}
+        run("remove-node", "--name", "n3")
 
 
 def test_clients_with_tls_1_2_connect_after_tls_is_turned_on_under_rsa_suites(lab_factory, tmp_path):
@@ -124,7 +130,58 @@ def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_fac
         adopting.written(lab)
         drive.must(lab, "adopt", "--confirm", lab.name)
         execute(node, f"systemctl stop etcd; rm {link}")
+        for words in (("restore", "--from", "latest"), ("destroy",), ("destroy", "--delete-data")):
+            done = drive.run(lab, *words, "--confirm", lab.name)
+            assert (done.code, "`sudo ln -sT" in done.err) == (4, True), done
         done = drive.run(lab, "status")
         execute(node, re.search("`(sudo ln [^`]+)`", done.out + done.err)[1])
         drive.must(lab, "start", "-y")
         assert drive.get(node, "precious") == "kept"
+
+
+def test_certificates_with_the_subject_of_their_ca_serve_until_they_are_renewed(lab_factory, tmp_path):
+    installer = CONFIGURATIONS["binary-kubernetes"]
+    lab = lab_factory(2, version=installer.version)
+    theirs, new, confirm = replace(lab, nodes=lab.nodes[:1]), lab.nodes[1], ("--confirm", lab.name)
+    with installed(theirs, installer, tmp_path):
+        inventory, _ = adopting.written(theirs)
+        drive.must(lab, "adopt", *confirm, "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
+        drive.must(lab, "check")
+        adopting.edit(lab, nodes=inventory["nodes"] | {new.name: new.address})
+        declared_clients.assert_canary_ran(drive.must(lab, "add-node", *confirm))
+        adopting.edit(lab, pki=inventory["pki"] | {"names": ["etcd.example.net"]})
+        drive.must(lab, "deploy", *confirm)
+        assert "etcd.example.net" in str(drive.served(lab.nodes[0], 2379).extensions)
+        drive.must(lab, "upgrade", "--to", "3.6.18", *confirm)
+        assert drive.get(new, "precious") == "kept"
+        drive.assert_converged(lab)
+
+
+def test_advice_for_a_log_of_root_gives_away_no_other_file(lab_factory, tmp_path):
+    installer, wal = CONFIGURATIONS["binary-kubernetes"], "/var/lib/etcd/wal"
+    lab = lab_factory(1, version=installer.version)
+    (node,) = lab.nodes
+    with installed(lab, replace(installer, user="etcd"), tmp_path):
+        adopting.written(lab)
+        drive.must(lab, "adopt", "--confirm", lab.name)
+        execute(
+            node,
+            f"systemctl stop etcd; cd {wal}; touch 0.tmp notes; chown root: *.wal; chmod 400 *.wal notes",
+        )
+        done = drive.run(lab, "status")
+        execute(node, re.search("`(sudo chown [^`]+)`", done.out + done.err)[1])
+        assert execute(node, f"cd {wal}; stat -c %U:%a 0.tmp notes").split() == ["etcd:644", "root:400"]
+        drive.must(lab, "start", "-y")
+        assert drive.get(node, "precious") == "kept"
+
+
+def test_a_ca_replacement_calls_no_register_lost_that_never_existed(lab_factory, tmp_path):
+    installer = CONFIGURATIONS["pigsty"]
+    lab = lab_factory(1, version=installer.version)
+    with installed(lab, installer, tmp_path):
+        adopting.written(lab)
+        drive.must(lab, "adopt", "--confirm", lab.name)
+        done = drive.run(lab, "rotate-certs", "--ca", "--pause-before-leaves", "--confirm", lab.name)
+        stopped = drive.run(lab, "rotate-certs", "--ca", "-y")
+        assert (stopped.code, "does not know who uses the old CA" in stopped.err) == (4, True), stopped
+        assert "register" not in done.err + stopped.err
