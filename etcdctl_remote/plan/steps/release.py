@@ -8,7 +8,7 @@ from pathlib import Path
 from ... import scripts
 from ...desired.layout import Layout
 from ...errors import CommandFailed, Failed, Refused
-from ...local import gitignore
+from ...local import durable, gitignore
 from ...remote.host import Command, Host
 from ..step import Progress
 from .membership import listed
@@ -92,9 +92,12 @@ class SaveSnapshot:
         command = Command(scripts.load("releases/save_checked"), values, about=str(self))
         try:
             received(host, command, part, lambda size: None, self.size)
+            with part.open("r+b") as file:
+                durable.sync(file.fileno())
             part.replace(self.into)
         finally:
             part.unlink(missing_ok=True)
+        durable.sync_folder(folder)
         alike = folder.glob(f"*-etcd-{self.into.name.rpartition('-')[2]}")
         for old in sorted(alike, key=lambda path: path.stat().st_mtime)[: -self.keep]:
             old.unlink()

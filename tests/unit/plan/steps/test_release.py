@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import shutil
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -14,6 +15,7 @@ import pytest
 
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.local import durable
 from etcdctl_remote.plan.steps import snapshot
 from etcdctl_remote.plan.steps.release import (
     AwaitSnapshot,
@@ -189,6 +191,21 @@ def test_only_the_newest_snapshots_of_each_release_are_kept(tmp_path: Path) -> N
     save(Streaming([SOUND]), tmp_path / "e-etcd-3.6.14.db", keep=1)
     kept = {path.name.partition("-")[0] for path in tmp_path.iterdir()}
     assert kept == {"c", "d", "e", "mine.db", ".gitignore"}
+
+
+def test_a_snapshot_is_on_the_disk_before_an_older_one_is_deleted(tmp_path, monkeypatch):
+    old, new = tmp_path / "a-etcd-3.5.33.db", tmp_path / "b-etcd-3.5.33.db"
+    save(Streaming([SOUND]), old)
+    os.utime(old, (0, 0))
+    synced = []
+
+    def sync(descriptor):
+        synced.append((os.fstat(descriptor).st_ino, old.exists(), new.exists()))
+
+    monkeypatch.setattr(durable, "sync", sync)
+    save(Streaming([SOUND]), new, keep=1)
+    assert synced == [(new.stat().st_ino, True, False), (tmp_path.stat().st_ino, True, True)]
+    assert not old.exists()
 
 
 def test_unwritable_snapshot_folder_is_reported_as_a_failure(tmp_path: Path) -> None:
