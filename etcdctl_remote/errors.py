@@ -176,6 +176,10 @@ class CommandFailed(Failed):
         super().__init__(f"{host}: {about}: exit {exit_status}: {seen}", hint)
         self.host, self.about, self.exit_status, self.stderr = host, about, exit_status, stderr
 
+    def with_hint(self, hint: str) -> CommandFailed:
+        """Return the same failure with other advice."""
+        return CommandFailed(self.host, self.about, self.exit_status, self.stderr, hint)
+
 
 class TooSoon(CommandFailed):
     """etcd refused for a reason that may pass within seconds, and changed nothing."""

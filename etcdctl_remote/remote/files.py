@@ -206,5 +206,4 @@ def explained(error: CommandFailed) -> CommandFailed:
         NO_SPACE: "free some space on that file system, then run the task again",
         BAD_SUM: "run the task again; if it happens again, check the network and the disk for faults",
     }
-    hint = hints.get(error.exit_status, error.hint)
-    return CommandFailed(error.host, error.about, error.exit_status, error.stderr, hint)
+    return error.with_hint(hints.get(error.exit_status, error.hint))

@@ -78,7 +78,7 @@ class InstallRelease:
             if error.exit_status == BAD_ARCHIVE
             else files.explained(error).hint
         )
-        return CommandFailed(error.host, error.about, error.exit_status, error.stderr, hint)
+        return error.with_hint(hint)
 
 
 def _naming_fetch(progress: Progress) -> Callable[[int, int], None]:

@@ -76,12 +76,15 @@ class InstallUnit:
         return f"write {self.unit.path}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        by = units.replace_unit(service.LINES, lint=self.lint)
-        try:
-            files.write(host, files=(self.unit,), by=by)
-        except CommandFailed as error:
-            hint = units.FIX if error.exit_status == units.BAD_UNIT else error.hint
-            raise CommandFailed(error.host, error.about, error.exit_status, error.stderr, hint) from error
+        write_units(host, (self.unit,), units.replace_unit(service.LINES, lint=self.lint))
+
+
+def write_units(host: Host, specs: Sequence[FileSpec], by: Command) -> None:
+    """Write systemd's files with a command that lints them. If systemd rejects one, say where to fix it."""
+    try:
+        files.write(host, files=specs, by=by)
+    except CommandFailed as error:
+        raise error.with_hint(units.FIX if error.exit_status == units.BAD_UNIT else error.hint) from error
 
 
 @dataclass(frozen=True)

@@ -8,11 +8,11 @@ from ... import scripts
 from ...desired.host import service
 from ...desired.host.schedule import SERVICE, TIMER
 from ...desired.host.spec import FileSpec
-from ...errors import CommandFailed
-from ...remote import files, units
+from ...remote import units
 from ...remote.host import Command, Host
 from ...values.untrusted import line
 from ..step import Progress
+from .node import write_units
 
 LONGEST = 7300.0
 """Seconds: the service itself gives up after two hours."""
@@ -30,11 +30,7 @@ class InstallTimer:
         return f"write {SERVICE} and {TIMER}, and start the timer"
 
     def run(self, host: Host, progress: Progress) -> None:
-        try:
-            files.write(host, files=self.units, by=units.replace_timer(TIMER, service.LINES))
-        except CommandFailed as error:
-            hint = units.FIX if error.exit_status == units.BAD_UNIT else error.hint
-            raise CommandFailed(error.host, error.about, error.exit_status, error.stderr, hint) from error
+        write_units(host, self.units, units.replace_timer(TIMER, service.LINES))
 
 
 @dataclass(frozen=True)
