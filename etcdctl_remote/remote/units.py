@@ -23,14 +23,14 @@ def start(unit: str = UNIT) -> Command:
     return Command(scripts.load("systemd/start"), (unit,), about=f"start {unit}")
 
 
-def ready(unit: str = UNIT) -> Command:
+def ready() -> Command:
     """Wait up to three seconds for a start to finish. A gate checks whether it succeeded."""
-    return Command(scripts.load("systemd/await_start"), (unit,), about=f"wait for {unit}")
+    return Command(scripts.load("systemd/await_start"), (UNIT,), about=f"wait for {UNIT}")
 
 
-def restart(unit: str = UNIT) -> Command:
+def restart() -> Command:
     """Restart, and wait about three seconds. As with `start`, do not wait until the member is ready."""
-    return Command(scripts.load("systemd/restart"), (unit,), about=f"restart {unit}")
+    return Command(scripts.load("systemd/restart"), (UNIT,), about=f"restart {UNIT}")
 
 
 def stop(unit: str = UNIT) -> Command:
@@ -43,12 +43,12 @@ def end(unit: str = UNIT) -> Command:
     return Command(scripts.load("systemd/kill"), (unit,), about=f"stop {unit}", timeout=180.0)
 
 
-def load_unit(unit: str = UNIT) -> Command:
+def load_unit() -> Command:
     """Have systemd read a new unit, and start it at boot: one round trip, one reload."""
-    return Command(scripts.load("systemd/load"), (unit,), about=f"load {unit}")
+    return Command(scripts.load("systemd/load"), (UNIT,), about=f"load {UNIT}")
 
 
-def replace_unit(may_be_ignored: Sequence[str] = (), unit: str = UNIT, *, lint: bool = True) -> Command:
+def replace_unit(may_be_ignored: Sequence[str] = (), *, lint: bool = True) -> Command:
     """For `files.write` of a unit: lint it before it takes its place, load it afterwards.
 
     It is linted in its temporary directory under its real name, so that systemd finds the
@@ -57,7 +57,7 @@ def replace_unit(may_be_ignored: Sequence[str] = (), unit: str = UNIT, *, lint: 
     an older systemd may not know.
     """
     return Command(
-        scripts.load("systemd/write_unit"), ("lint" if lint else "", "\n".join(may_be_ignored), unit)
+        scripts.load("systemd/write_unit"), ("lint" if lint else "", "\n".join(may_be_ignored), UNIT)
     )
 
 
@@ -66,19 +66,19 @@ def replace_timer(timer: str, may_be_ignored: Sequence[str] = ()) -> Command:
     return Command(scripts.load("systemd/write_timer"), ("\n".join(may_be_ignored), timer))
 
 
-def lint(program: str, may_be_ignored: Sequence[str] = (), unit: str = UNIT) -> Command:
+def lint(program: str, may_be_ignored: Sequence[str] = ()) -> Command:
     """Lint a unit from standard input, as writing it would. Its `program` need not be installed yet.
 
     Standard output has the harmless findings: lines that systemd may ignore (prefixed with `WITHOUT`), and its
     remarks about the operator's own drop-ins.
     """
-    args = (program, "\n".join(may_be_ignored), unit, Layout.TEMPORARY)
-    return Command(scripts.load("systemd/lint"), args, about=f"lint {unit}", timeout=30)
+    args = (program, "\n".join(may_be_ignored), UNIT, Layout.TEMPORARY)
+    return Command(scripts.load("systemd/lint"), args, about=f"lint {UNIT}", timeout=30)
 
 
-def forget_unit(path: str, unit: str = UNIT) -> Command:
-    """Disable a unit and remove its file; drop-ins stay. Nothing to do is no error."""
-    return Command(scripts.load("systemd/forget"), (unit, path), about=f"disable and remove {path}")
+def forget_unit(path: str) -> Command:
+    """Disable our unit and remove its file; drop-ins stay. Nothing to do is no error."""
+    return Command(scripts.load("systemd/forget"), (UNIT, path), about=f"disable and remove {path}")
 
 
 def journal(lines: int, unit: str = UNIT, *, follow: bool = False, since: int = 0) -> Command:
