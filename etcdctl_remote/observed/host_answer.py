@@ -262,7 +262,7 @@ def _pairs(lines: Iterable[str]) -> dict[str, str]:
 
 def _text(encoded: str | None) -> str | None:
     content = untrusted.decoded(encoded)
-    return None if content is None else untrusted.unpacked(content).decode("utf-8", "replace")
+    return None if content is None else untrusted.unpacked(content)
 
 
 def _kind(described: str) -> str:

@@ -94,14 +94,14 @@ def decoded(text: str | None) -> bytes | None:
         return None
 
 
-def unpacked(data: bytes, most: int = 16 << 20) -> bytes:
-    """Decompress data that has gzip's header, to at most `most` bytes; empty if it is broken. Other data stays."""
+def unpacked(data: bytes) -> str:
+    """Read data as text. With gzip's header, it is first decompressed to at most 16 MiB; empty if that fails."""
     try:
         if data[:2] == b"\x1f\x8b":
-            return zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(data, most)
-        return data
+            data = zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(data, 16 << 20)
     except zlib.error:
-        return b""
+        return ""
+    return data.decode("utf-8", "replace")
 
 
 def line(value: object, most: int = LINE) -> str:

@@ -113,7 +113,7 @@ def _host_samples(session: Session, host: Host) -> Samples:
     ports = session.cluster.ports
     words = tuple(map(str, (APART, ports.peer, ports.client, session.observer.placement(host.name).pid)))
     command = Command(scripts.load("diagnose/sample"), words, "read counters", writes=False, timeout=DEADLINE)
-    return Samples.parse(untrusted.unpacked(host.run(command).stdout).decode("utf-8", "replace"))
+    return Samples.parse(untrusted.unpacked(host.run(command).stdout))
 
 
 def _metric_samples(session: Session, host: Host) -> Samples:

@@ -62,7 +62,7 @@ def test_counters_of_this_process_are_read_twice(host):
     output = LocalHost("n1", host.path).run(
         Command(scripts.load("diagnose/sample"), ("0.05", "2380", "2379"))
     )
-    found = Samples.parse(unpacked(output.stdout).decode())
+    found = Samples.parse(unpacked(output.stdout))
     assert found.rise("uptime") > 0
     assert min(found[name] for name in ("ticks", "MemTotal:", "MemAvailable:")) > 0
     assert found.second["stopped"] == 0
