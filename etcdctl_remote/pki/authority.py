@@ -12,11 +12,12 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from ..desired.inventory.model import KeyType
 from ..errors import Refused, UsageError
 from ..values.secret import Secret
 from . import chain
 from .keyring import Sealed
-from .profiles import KeyType, Profile, Usage
+from .profiles import Profile, Usage
 
 PrivateKey = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 PublicKey = ec.EllipticCurvePublicKey | rsa.RSAPublicKey | ed25519.Ed25519PublicKey

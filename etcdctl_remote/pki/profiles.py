@@ -14,11 +14,10 @@ from dataclasses import dataclass, replace
 from typing import Literal
 from urllib.parse import quote
 
-from ..desired.inventory.model import ClusterSpec, NodeSpec
+from ..desired.inventory.model import ClusterSpec, KeyType, NodeSpec
 from ..errors import UsageError
 
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
-KeyType = Literal["ecdsa-p256", "ecdsa-p384", "rsa-2048", "rsa-3072", "rsa-4096"]
 Usage = Literal["server", "client"]
 
 _BOTH: tuple[Usage, ...] = ("server", "client")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from ..desired.etcd.settings import SKIP_SAN
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.findings import Finding, Grade
 from ..pki.generation import Generation
@@ -19,7 +20,6 @@ CHECK = "network"
 UNREAD = "ALERT_INTERNAL_ERROR"
 """OpenSSL's name for the alert of an etcd that cannot read its own certificate, which it reads at each handshake."""
 _REJECTED = ("ALERT_UNKNOWN_CA", "ALERT_BAD_CERTIFICATE")
-SKIP_SAN = ("peer-skip-client-san-verification", "experimental-peer-skip-client-san-verification")
 
 
 def reach(

@@ -26,6 +26,8 @@ Value = object
 """What YAML gives for a setting: text, number, true/false, null, a list, or a map of gates."""
 ON_BY_DEFAULT = frozenset({"TxnModeWriteWithSharedBuffer"})
 """Feature gates that etcd enables by default."""
+SKIP_SAN = ("peer-skip-client-san-verification", "experimental-peer-skip-client-san-verification")
+"""The names of the flag with which a member accepts peers from any source address."""
 
 
 @dataclass(frozen=True)

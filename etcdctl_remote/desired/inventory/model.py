@@ -15,6 +15,8 @@ from typing import Literal
 from ...values.secret import Login, split_login
 from ..layout import Layout
 
+KeyType = Literal["ecdsa-p256", "ecdsa-p384", "rsa-2048", "rsa-3072", "rsa-4096"]
+
 
 @dataclass(frozen=True, order=True)
 class Version:
@@ -203,7 +205,7 @@ class PkiSpec:
     """What certificates look like. Lifetimes in days."""
 
     peer_ca: Literal["separate", "same"] = "separate"
-    key: Literal["ecdsa-p256", "ecdsa-p384", "rsa-2048", "rsa-3072", "rsa-4096"] = "ecdsa-p256"
+    key: KeyType = "ecdsa-p256"
     ca_days: int = 3650
     leaf_days: int = 365
     names: tuple[str, ...] = ()

@@ -12,7 +12,17 @@ from pydantic import AfterValidator, BeforeValidator, Field
 
 from ..layout import Layout
 from .attached import Attach, ClusterId
-from .model import CaKeySpec, ClientKind, ClientTls, KeepSpec, PkiSpec, PortsSpec, ReleaseSpec, SshSpec
+from .model import (
+    CaKeySpec,
+    ClientKind,
+    ClientTls,
+    KeepSpec,
+    KeyType,
+    PkiSpec,
+    PortsSpec,
+    ReleaseSpec,
+    SshSpec,
+)
 from .schema_types import (
     Advertised,
     Alternative,
@@ -228,9 +238,7 @@ class Pki(Section):
         PkiSpec().peer_ca,
         description="separate gives peers their own CA, so a client certificate cannot act as a member",
     )
-    key: Literal["ecdsa-p256", "ecdsa-p384", "rsa-2048", "rsa-3072", "rsa-4096"] = Field(
-        PkiSpec().key, description="type of every private key"
-    )
+    key: KeyType = Field(PkiSpec().key, description="type of every private key")
     ca_days: Days = Field(PkiSpec().ca_days, description="lifetime of a CA, in days")
     leaf_days: Days = Field(
         PkiSpec().leaf_days, description="lifetime of the certificates that a CA issues, in days"

@@ -32,8 +32,6 @@ IDENTITY_FLAGS = (
     *("listen-peer-urls", "listen-client-urls"),
 )
 """Flags for a member's identity and addresses. A trial start must not use them."""
-UNSEEN = ("peer-skip-client-san-verification", "experimental-peer-skip-client-san-verification")
-"""Flags about the source address of peers. A trial start ignores that: `preflight` checks the network."""
 
 
 @dataclass(frozen=True)
@@ -147,13 +145,14 @@ def _apart(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:
     if flags.get("enable-log-rotation") == "true":
         apart["log-outputs"] = "stderr,log"  # rotation needs a file, or etcd exits at once
     for name, value in sorted(flags.items()):
-        if name not in IDENTITY_FLAGS and name not in UNSEEN:
+        if name not in IDENTITY_FLAGS and name not in settings.SKIP_SAN:
             yield f"--{name}={apart.get(name, value)}"
 
 
 def _alone(version: Version, flags: Mapping[str, str]) -> tuple[str, ...]:
     """Return the flags that let a single member become ready at once and log its errors."""
-    unseen = next(name for name in UNSEEN if settings.flags()[name].known_to(version))
+    # A trial start ignores the source address of peers: `preflight` checks the network.
+    unseen = next(name for name in settings.SKIP_SAN if settings.flags()[name].known_to(version))
     form = ("--log-format=json",) if "log-format" in flags else ()
     quick = ("--heartbeat-interval=10", "--election-timeout=100")
     return (*quick, "--logger=zap", "--log-level=info", *form, f"--{unseen}=true")
