@@ -7,11 +7,12 @@ in its log. A function named `…_reason` returns a sentence against the host, o
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from ..desired.host.identity import Identity, member_id
 from ..desired.inventory.model import ClusterSpec
+from ..errors import Refused
 from ..observed.data_location import directory
 from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS, data_paths, shared_with_others
 from ..observed.file_state import Marker
@@ -65,6 +66,16 @@ def matches_store(held: Generation, host: HostState) -> bool:
         return True
     ids = {host.marker.cluster_id} if host.marker else {host.written_by[0]} if host.written_by else set()
     return held.formed is not None and held.formed.cluster_id in ids
+
+
+def refuse_foreign(foreign: Mapping[str, str]) -> None:
+    """Refuse to stop or wipe a cluster if any host has another etcd. `foreign` says what was seen on each."""
+    if foreign:
+        raise Refused(
+            "some hosts in the inventory have an etcd that is not this cluster's",
+            "remove those nodes from the inventory",
+            foreign,
+        )
 
 
 def refuse_other_store(cluster: ClusterSpec, held: Generation | None, now: ClusterState) -> None:

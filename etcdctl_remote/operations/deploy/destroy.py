@@ -21,7 +21,7 @@ from ...plan.step import Plan, Stage
 from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..consent import Consent
-from ..ownership import may_change, refuse_other_store
+from ..ownership import may_change, refuse_foreign, refuse_other_store
 from ..rollout.checks.misplaced_data import moved
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.lost_certificates import require_certificates
@@ -85,12 +85,7 @@ def plan(
         for name, host in now.hosts.items()
         if name not in mine and (host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG))
     }
-    if foreign:
-        raise Refused(
-            "some hosts in the inventory have an etcd that is not this cluster's",
-            "remove those nodes from the inventory",
-            foreign,
-        )
+    refuse_foreign(foreign)
     _refuse_moved(cluster, mine)
     take = tuple(
         step

@@ -17,7 +17,7 @@ from ...plan.step import Plan, Stage
 from ...values.codes import code_of
 from ..carry_out import carry_out
 from ..consent import Consent
-from ..ownership import may_change, refuse_other_store
+from ..ownership import may_change, refuse_foreign, refuse_other_store
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.restart_member import refuse_obstacles, start_steps, stop_all_stages
 from ..rollout.restore_state import ended_by, refuse_half_swapped
@@ -187,12 +187,7 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
         for name, host in up.items()
         if not may_change(cluster, host, token)
     }
-    if foreign:
-        raise Refused(
-            "some hosts in the inventory have an etcd that is not this cluster's",
-            "remove those nodes from the inventory",
-            foreign,
-        )
+    refuse_foreign(foreign)
     _refuse_without_data(cluster, now)
     refuse_obstacles(now, (name for name, host in up.items() if obstacles_to_stop(host)), anyway=BY_HAND)
     note = (
