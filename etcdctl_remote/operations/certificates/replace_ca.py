@@ -67,7 +67,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     refuse_wrong_clock(now)
     if expired_ca.interrupted(want, now):
         return expired_ca.replace_expired_ca(session, consent, held)
-    _refuse(session, want, now)
+    _refuse(want, now)
 
     applications = Applications(
         cluster.name, session.certs.store().root, clock, overruled=bool(consent.confirm)
@@ -108,7 +108,7 @@ def _enter(session: Session, state: Generation) -> Generation:
     """Bring the cluster to one state, with a fresh plan; return the saved state."""
     want = apply.signed(session, DesiredState(session.cluster, state))
     now = apply.observe(session, want)
-    _refuse(session, want, now)
+    _refuse(want, now)
     todo = _plan_state(want, now)
     apply.check_leaves(session, want, now, todo)
     apply.execute(session, want, now, todo)
@@ -131,7 +131,7 @@ def _refuse_which(cluster: ClusterSpec, held: Generation, which: Collection[Whic
         )
 
 
-def _refuse(session: Session, want: DesiredState, now: ClusterState) -> None:
+def _refuse(want: DesiredState, now: ClusterState) -> None:
     """Refuse a host without the wanted etcd version, all that deploy refuses, and a cluster without a quorum."""
     cluster = want.cluster
     lacking = {

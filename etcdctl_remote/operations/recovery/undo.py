@@ -72,7 +72,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     note = read_note(cluster, now)
     if note and _in_place(session, note, now):
         return resume.finish(session, consent)
-    before = old_members(cluster, now, note, moved_aside(cluster, note, session.observe)) if note else None
+    before = old_members(now, note, moved_aside(cluster, note, session.observe)) if note else None
     if note is None or before is None:
         return undo_by_renames(session, consent, want, why="")
     pause = Pause.of(session, _read_old(session, cluster, before, note), folder)
@@ -123,9 +123,7 @@ def _in_place(session: Session, note: RestoreNote, now: ClusterState) -> bool:
     return is_back(note, now) or any(log.had_leader for log in read_logs(session, now).values())
 
 
-def old_members(
-    cluster: ClusterSpec, now: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
-) -> ClusterState | None:
+def old_members(now: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]) -> ClusterState | None:
     """Return the old cluster's members with their old data; None if it has to be renamed back instead."""
     ids = Counter(old.cluster_id for old in kept.values() if old.member)
     id, count = ids.most_common(1)[0] if ids else (0, 0)

@@ -83,7 +83,7 @@ def plan_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> Plan:
     note = read_note(cluster, now)
     if note and is_back(note, now):
         return ended_by(simulated_session(want, world), now, plan_start(cluster, now, want.generation))
-    before = old_members(cluster, now, note, moved_aside(cluster, note, world.observe)) if note else None
+    before = old_members(now, note, moved_aside(cluster, note, world.observe)) if note else None
     if note is None or before is None:
         return undo_renames.plan(cluster, now, world.observe, at)
     again = replace(rebuild_job(want, now, Path(f"undone {at}.db"), at, note.task), earlier=note)

@@ -186,7 +186,7 @@ def test_undo_warns_watchers_if_the_release_cannot_raise_revisions(tmp_path: Pat
     past = read_note(want.cluster, now)
     assert past
     kept = {name: MovedAside(member=True, cluster_id=1) for name in now.hosts}
-    assert old_members(want.cluster, now, past, kept)
+    assert old_members(now, past, kept)
     notes = undo_renames.plan(old.cluster, now, restored(want).observe, LATER).notes
     assert any("cannot raise revisions: restart every client that watches keys" in note for note in notes)
 
