@@ -46,9 +46,17 @@ enter_own_directory() {
     exit 28
   }
   own=$(mktemp -d "$place/drill.XXXXXX") && cd -- "$own" || exit 1
-  trap '[ ! -s pid ] || { kill -9 "$(cat pid)"; wait; } 2>/dev/null; cd / && rm -rf -- "$own"' EXIT
+  trap remove_own_directory EXIT
   trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
   exec 4>begun && flock 4 && echo $$ >&4 && mv begun held || exit 1
+}
+
+remove_own_directory() {
+  if [ -s pid ]; then
+    kill -9 "$(cat pid)"
+    wait
+  fi 2>/dev/null
+  cd / && rm -rf -- "$own"
 }
 
 failed() {

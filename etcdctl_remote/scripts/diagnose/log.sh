@@ -13,13 +13,20 @@ command -v awk >/dev/null || {
 { timeout "$2" nice journalctl -q --no-pager --all -r -u "${4:-etcd.service}" -o short-unix --since="-$1s" || echo cut; } |
   awk -v texts="$3" '
     BEGIN { count = split(texts, text, "|") }
-    /cut$/ { cut = 1; next }
+    /cut$/ {
+      cut = 1
+      next
+    }
     /^[0-9]/ {
-      cut = 0; oldest = $1; second = substr($1, 1, index($1, "."))
-      for (i = 1; i <= count; i++) if (index($0, text[i])) {
-        if (last[i] != second) { last[i] = second; now[i] = 0 }
-        if (++now[i] <= 3 && ++all[i] <= 1000) print substr($0, 1, 3000)
-        if (all[i] == 1001 && !thinned) thinned = $1
+      cut = 0
+      oldest = $1
+      second = substr($1, 1, index($1, "."))
+      for (i = 1; i <= count; i++) {
+        if (!index($0, text[i])) continue
+        if (last_second[i] != second) in_second[i] = 0
+        last_second[i] = second
+        if (++in_second[i] <= 3 && ++in_all[i] <= 1000) print substr($0, 1, 3000)
+        if (in_all[i] == 1001 && !thinned) thinned = $1
         break
       }
     }

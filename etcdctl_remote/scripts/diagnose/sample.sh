@@ -26,25 +26,58 @@ counters() {
     "$cpu/cpu.stat" "$cpu/cpu.max" "$cpu/cpu.cfs_quota_us" "$cpu/cpu.cfs_period_us" "$memory/memory.pressure" \
     "$memory/memory.max" "$memory/memory.high" "$memory/memory.limit_in_bytes" \
     "$memory/memory.current" "$memory/memory.usage_in_bytes" | awk '
-    { file = $0; sub(/:.*/, "", file); sub(/.*\//, "", file); sub(/^[^:]*:/, "") }
-    file == "schedstat" { ran += $1; waited += $2; next }
-    file == "stat" { if ($1 == "cpu") printf "steal %s\nticks %.0f\n", $9, $2 + $3 + $4 + $5 + $6 + $7 + $8 + $9; next }
-    file == "meminfo" { if (/^Mem/) print $1, $2; next }
-    file == "cpu.stat" { print; next }
-    file == "cpu.max" { print "cpu.cfs_quota_us", $1; print "cpu.cfs_period_us", $2; next }
-    /^some / { sub(/.*=/, ""); print "pressure:" file, $0; next }
-    { print file, $1 }
+    {
+      file = $0
+      sub(/:.*/, "", file)
+      sub(/.*\//, "", file)
+      sub(/^[^:]*:/, "")
+      if (file == "schedstat") {
+        ran += $1
+        waited += $2
+      } else if (file == "stat") {
+        if ($1 == "cpu") printf "steal %s\nticks %.0f\n", $9, $2 + $3 + $4 + $5 + $6 + $7 + $8 + $9
+      } else if (file == "meminfo") {
+        if (/^Mem/) print $1, $2
+      } else if (file == "cpu.stat") {
+        print
+      } else if (file == "cpu.max") {
+        print "cpu.cfs_quota_us", $1
+        print "cpu.cfs_period_us", $2
+      } else if (/^some /) {
+        sub(/.*=/, "")
+        print "pressure:" file, $0
+      } else {
+        print file, $1
+      }
+    }
     END { printf "ran %.0f\nwaited %.0f\n", ran, waited }'
 }
 
 # A process may give itself any name, so its fields are counted from the last parenthesis.
 processes() {
   grep -s -e '^write_bytes' -e ') ' /proc/[0-9]*/stat /proc/[0-9]*/io | awk -v etcd="$pid" '
-    { split($0, path, "/"); id = path[3] }
-    path[4] ~ /^io:/ { if (id != etcd && id in names) wrote[names[id]] += $2; next }
-    { name = $0; sub(/^[^(]*\(/, "", name); sub(/\)[^)]*$/, "", name); gsub(/[^-A-Za-z0-9._]/, "_", name); sub(/.*\) /, "") }
-    id == etcd { print "faults", $10; print "stopped", $1 == "T"; next }
-    { names[id] = name; ticks[name] += $12 + $13 }
+    {
+      split($0, path, "/")
+      id = path[3]
+    }
+    path[4] ~ /^io:/ {
+      if (id != etcd && id in names) wrote[names[id]] += $2
+      next
+    }
+    {
+      name = $0
+      sub(/^[^(]*\(/, "", name)
+      sub(/\)[^)]*$/, "", name)
+      gsub(/[^-A-Za-z0-9._]/, "_", name)
+      sub(/.*\) /, "")
+      if (id == etcd) {
+        print "faults", $10
+        print "stopped", $1 == "T"
+      } else {
+        names[id] = name
+        ticks[name] += $12 + $13
+      }
+    }
     END { for (name in ticks) printf "ticks:%s %.0f\nwrote:%s %.0f\n", name, ticks[name], name, wrote[name] }'
   echo "blocked $(cat "/proc/$pid"/task/*/stat | grep -c ') D ')"
 }
@@ -52,9 +85,19 @@ processes() {
 # $1 a label, $2 a filter. The name has the label, the counter, and both ends of the connection.
 connections() {
   ss -Hnti state established "$2" | awk -v label="$1" '
-    /^[0-9]/ { ends = $3 "," $4; next }
-    { for (i = 1; i <= NF; i++) if ($i ~ /^(rtt|minrtt|retrans|data_segs_out|bytes_acked):/) {
-        split($i, part, "[:/]"); if (label == "peer" || part[1] == "bytes_acked") print label "." part[1] ":" ends, part[part[1] == "retrans" ? 3 : 2] } }'
+    /^[0-9]/ {
+      ends = $3 "," $4
+      next
+    }
+    {
+      for (i = 1; i <= NF; i++) {
+        if ($i !~ /^(rtt|minrtt|retrans|data_segs_out|bytes_acked):/) continue
+        split($i, part, "[:/]")
+        counter = part[1]
+        value = counter == "retrans" ? part[3] : part[2]
+        if (label == "peer" || counter == "bytes_acked") print label "." counter ":" ends, value
+      }
+    }'
 }
 
 sample() {

@@ -29,13 +29,6 @@ find_user_directory() {
   done
 }
 
-# Only root can become another user.
-if [ ! -O / ]; then
-  find_user_directory() {
-    user_directory=
-  }
-fi
-
 # $1 a directory. Sets `real_path` to where it leads by links that only root can change.
 follow() {
   real_path=$1
@@ -84,5 +77,18 @@ hand_over() {
   )
 }
 
+end_child() {
+  trap '' HUP INT TERM PIPE
+  { kill "$child" && wait "$child"; } 2>/dev/null
+  exit 143
+}
+
+# Only root can become another user.
+if [ ! -O / ]; then
+  find_user_directory() {
+    user_directory=
+  }
+fi
+
 child=
-trap 'trap "" HUP INT TERM PIPE; { kill "$child" && wait "$child"; } 2>/dev/null; exit 143' HUP INT TERM PIPE
+trap end_child HUP INT TERM PIPE

@@ -11,8 +11,16 @@ make_place() {
   { read -r old <"$place/pid"; } 2>/dev/null && [ "/proc/$old/cwd" -ef "$place" ] && kill -9 "$old"
   rm -rf -- "$place" && mkdir -m 700 -- "$place" || exit 1
   etcd=
-  trap '[ -z "$etcd" ] || { kill -9 "$etcd"; wait; } 2>/dev/null; cd / && rm -rf -- "$place"' EXIT
+  trap remove_place EXIT
   trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
+}
+
+remove_place() {
+  if [ -n "$etcd" ]; then
+    kill -9 "$etcd"
+    wait
+  fi 2>/dev/null
+  cd / && rm -rf -- "$place"
 }
 
 # $1 the KiB that have to be free there.

@@ -138,7 +138,10 @@ describe_loading() {
 
 describe_process() {
   section state
-  { read -r stat </proc/"$pid"/stat && stat=${stat##*) } && print_safe "${stat%% *}"; } 2>/dev/null
+  if read -r stat </proc/"$pid"/stat; then
+    stat=${stat##*) }
+    print_safe "${stat%% *}"
+  fi 2>/dev/null
   section flags
   print_safe "$flags"
 }

@@ -8,8 +8,11 @@ for tables in iptables ip6tables; do
     sed "s/^/$tables /"
 done
 nft list ruleset 2>/dev/null | awk '
-  /^table /                            { table = $2 " " $3 }
-  /^[ \t]+chain /                      { chain = $2; hook = "" }
-  /type filter hook (input|output)/    { hook = toupper($4) }
+  /^table / { table = $2 " " $3 }
+  /^[ \t]+chain / {
+    chain = $2
+    hook = ""
+  }
+  /type filter hook (input|output)/ { hook = toupper($4) }
   hook && /policy drop|[ \t](drop|reject|jump|goto)/ && !seen[table, chain]++ { print "nft", table, chain, hook }'
 exit 0
