@@ -8,14 +8,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import Any
+from typing import Any, get_args
 from urllib.parse import SplitResult, urlsplit
 
 from ...desired.etcd import settings
 from ...desired.etcd.owned import OWNED
 from ...desired.host import service
 from ...desired.inventory import words
-from ...desired.inventory.model import PkiSpec
+from ...desired.inventory.model import KeyType, PkiSpec
 from ...desired.inventory.relations import fitting_key
 from ...desired.layout import Layout
 from ...observed.member_state import Member
@@ -26,7 +26,6 @@ from .installation import Installation
 Data = dict[str, Any]
 """Plain data, as in an inventory."""
 
-KEY_TYPES = ("ecdsa-p256", "ecdsa-p384", "rsa-2048", "rsa-3072", "rsa-4096")
 LOCAL = ("localhost", "127.0.0.1", "::1")
 _EVERYWHERE = tuple(each.strip("[]") for each in words.EVERYWHERE)
 
@@ -133,7 +132,7 @@ def _pki(found: Installation) -> Data:
     trusted, server = found.certificates.trusted, found.certificates.leaves.get(Kind.SERVER)
     shared = {"peer_ca": "same"} if trusted.get("client", b"") == trusted.get("peer") else {}
     fitting = fitting_key([found.flags])
-    key = server.leaf.key_type if server and server.leaf.key_type in KEY_TYPES else fitting
+    key = server.leaf.key_type if server and server.leaf.key_type in get_args(KeyType) else fitting
     return shared | ({} if key == fitting == PkiSpec().key else {"key": key})
 
 
