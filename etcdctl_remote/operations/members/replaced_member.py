@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
 from ...errors import UsageError
+from ...observed.data_location import has_other_files
 from ...observed.diagnosis.data_loss import data_paths
 from ...observed.matching import member_of
 from ...observed.member_state import Member
@@ -145,7 +146,8 @@ def once_cleared(change: Replacement, now: ClusterState) -> ClusterState:
     if not has_remains(change, now):
         return after
     host, cluster = now.hosts[change.new.name], change.old.cluster
-    gone = {Layout.UNIT, cluster.paths.marker, cluster.paths.identity, *data_to_move(cluster, host)}
+    moved = (path for path in data_to_move(cluster, host) if not has_other_files(host, path))
+    gone = {Layout.UNIT, cluster.paths.marker, cluster.paths.identity, *moved}
     blank = replace(
         host,
         unit=UnitState(),
