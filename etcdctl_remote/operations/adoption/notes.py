@@ -135,4 +135,8 @@ def next_steps(cluster: ClusterSpec, held: Generation) -> Iterator[str]:
     if (newest := versions.newest(line)) > cluster.version:
         first = "remove `release` from the inventory, then " if cluster.release.distribution else ""
         yield f"a newer version: {first}run `upgrade --to {newest}`"
-    yield "`adopt --undo` works until settings, TLS, CAs or version change. When you no longer want it: run `adopt --finish`"
+    log = ", or a restore or replacement gives a member a new log" if cluster.paths.wal else ""
+    yield (
+        f"`adopt --undo` works until settings, TLS, CAs or version change{log}. When you no longer want it: run "
+        "`adopt --finish`"
+    )

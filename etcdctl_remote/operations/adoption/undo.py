@@ -75,7 +75,8 @@ def _refuse_changed(session: Session, now: ClusterState) -> None:
         raise Refused(
             Coded("not-adoptable", f"{cluster.name} cannot be given back; nothing was changed"),
             "after a change of settings or user, put back what `adopt` wrote, run `deploy`, then run the task again. "
-            "After `adopt --finish`, `tls.peers: on`, `auth: true` or new CAs there is no way back",
+            "After `adopt --finish`, an upgrade, a new log in `paths.wal`, `tls.peers: on`, `auth: true` or new CAs there "
+            "is no way back",
             reasons,
         )
 
@@ -85,11 +86,11 @@ def _changed(cluster: ClusterSpec, host: HostState, files: state.OldFiles) -> st
         return "has no old installation: it was never adopted, or `adopt --finish` has run"
     if any(path in host.paths for path in schedule.UNITS if "etcdctl-remote" in state.text(host, path)):
         return "takes scheduled backups with our files: run `backup.schedule --remove` first"
+    if host.installed and host.installed.wal and not state.log_linked(host, host.installed.paths):
+        return f"the old unit would not find the log, which is in {host.installed.paths.log} since a restore or replacement"
     adopted = state.digest(host, Layout.ADOPTED_UNIT)
     if {state.digest(host, Layout.UNIT), host.unit.digest or ""} - {"", adopted}:
         return "its version, settings, user or CAs have changed since the adoption"
-    if host.installed and host.installed.wal and not state.log_linked(host, host.installed.paths):
-        return f"the old unit would not find the log, which is in {host.installed.paths.log} since a restore or replacement"
     if files.missing:
         return f"the old unit would not start, because {files.missing[0]} is gone"
     if files.version and Version.leading(files.version) != cluster.version:

@@ -206,7 +206,11 @@ def _first(session: Session, now: ClusterState) -> Iterator[Coded]:
         yield Coded("store-missing", f"{said}: {fix}")
     if now.has_quorum and lost_certificates.keyless(session):
         said = "the CA keys are lost, or were never imported, so no certificate can be issued"
-        yield Coded("ca-keys-lost", f"{said}: {lost_certificates.NEW_KEYS}")
+        adopted = session.cluster.paths.config == Layout.ADOPTED_CONFIG
+        keep = (
+            ". To keep the present CA instead, give its key to `adopt --import CERT,KEY`" if adopted else ""
+        )
+        yield Coded("ca-keys-lost", f"{said}: {lost_certificates.NEW_KEYS}{keep}")
     blank = now.hosts and len(never_deployed(now)) == len(now.hosts)
     if blank and (destroyed := destroyed_note(session, now)):
         yield Coded("destroyed", destroyed)

@@ -55,7 +55,10 @@ def test_it_is_adopted_and_given_back(lab_factory, tmp_path, name):
 def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_path, name, wal, upgraded):
     base = CONFIGURATIONS[name]
     installer = replace(
-        base, settings=base.settings | {"wal-dir": wal}, afterwards=f"{base.afterwards}; chmod 777 /srv"
+        base,
+        ca_name="old CA",  # the writers use OpenSSL
+        settings=base.settings | {"wal-dir": wal},
+        afterwards=f"{base.afterwards}; chmod 777 /srv",
     )
     lab = lab_factory(version=installer.version)
     confirm = ("--confirm", lab.name)
@@ -87,8 +90,12 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
         adopting.edit(lab, user="etcd")
         run("deploy")
         run("adopt", "--finish")
+        wanted = "systemctl daemon-reload; systemctl show -p WantedBy --value etcd"
+        assert execute(lab.nodes[0], wanted).split() == ["multi-user.target"]
         run("upgrade", "--to", upgraded)
+        execute(lab.node("n2"), "chmod 755 /var/lib/etcd")
         run("replace-node", "--name", "n2")
+        assert execute(lab.node("n2"), "stat -c %a /var/lib/etcd").strip() == "755"
         run("destroy")
         run("destroy", "--undo")
         assert values() == {"newer"}
@@ -181,6 +188,7 @@ def test_a_ca_replacement_calls_no_register_lost_that_never_existed(lab_factory,
     with installed(lab, installer, tmp_path):
         adopting.written(lab)
         drive.must(lab, "adopt", "--confirm", lab.name)
+        assert "`adopt --import CERT,KEY" in " ".join(drive.document(lab, "status")["advice"])
         done = drive.run(lab, "rotate-certs", "--ca", "--pause-before-leaves", "--confirm", lab.name)
         stopped = drive.run(lab, "rotate-certs", "--ca", "-y")
         assert (stopped.code, "does not know who uses the old CA" in stopped.err) == (4, True), stopped
