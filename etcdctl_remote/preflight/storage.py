@@ -58,8 +58,8 @@ def data(host: CheckedHost) -> Iterator[Finding]:
             text = f"{path} {HOLDS[holds]}, but this host had a member: {fix}. Never start the member without its data"
             yield host.says("data", Grade.FAIL, text)
         elif facts.misowned and facts.user_exists and holds == "member":
-            user = host.cluster.user
-            fix = f"run `sudo chown {user}: {path}/ && {chown_command(user, paths)}`, then `deploy`"
+            user, places = host.cluster.user, " ".join(f"{each}/" for each in paths.directories)
+            fix = f"run `sudo chown {user}: {places} && {chown_command(user, paths)}`, then `deploy`"
             text = f"{facts.misowned[0]} is not owned by {user}: {fix}"
             # A running member works with these files, so a deploy may continue. Its next start may fail.
             yield host.says("data", Grade.WARN if facts.runs_our_etcd else Grade.FAIL, text)

@@ -13,6 +13,7 @@ from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...errors import Refused
+from ...observed.disk import hidden_data
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import EndRecord, RestorePrograms
@@ -86,6 +87,8 @@ def _changed(cluster: ClusterSpec, host: HostState, files: state.OldFiles) -> st
         return "has no old installation: it was never adopted, or `adopt --finish` has run"
     if any(path in host.paths for path in schedule.UNITS if "etcdctl-remote" in state.text(host, path)):
         return "takes scheduled backups with our files: run `backup.schedule --remove` first"
+    if host.unlinked_log:
+        return hidden_data(host)
     if host.installed and host.installed.wal and not state.log_linked(host, host.installed.paths):
         return f"the old unit would not find the log, which is in {host.installed.paths.log} since a restore or replacement"
     adopted = state.digest(host, Layout.ADOPTED_UNIT)

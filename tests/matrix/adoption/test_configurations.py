@@ -137,8 +137,8 @@ def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_fac
         adopting.written(lab)
         drive.must(lab, "adopt", "--confirm", lab.name)
         execute(node, f"systemctl stop etcd; rm {link}")
-        for words in (("restore", "--from", "latest"), ("destroy",), ("destroy", "--delete-data")):
-            done = drive.run(lab, *words, "--confirm", lab.name)
+        for words in ("restore --from latest", "destroy", "destroy --delete-data", "adopt --undo"):
+            done = drive.run(lab, *words.split(), "--confirm", lab.name)
             assert (done.code, "`sudo ln -sT" in done.err) == (4, True), done
         done = drive.run(lab, "status")
         execute(node, re.search("`(sudo ln [^`]+)`", done.out + done.err)[1])

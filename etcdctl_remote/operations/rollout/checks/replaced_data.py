@@ -24,7 +24,7 @@ def refuse_unlinked_log(todo: Plan, now: ClusterState) -> None:
         if name in moving and host.installed and host.unlinked_log
     }
     if unlinked:
-        said = Coded("needs-repair", f"the log of {', '.join(unlinked)} would be parted from its data")
+        said = Coded("needs-repair", f"the log of {', '.join(unlinked)} would be left behind")
         hint = (
             "put the link back. If the `*.wal` files there are not that member's, move them elsewhere instead"
         )
