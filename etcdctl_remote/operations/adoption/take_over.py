@@ -21,6 +21,7 @@ from ...desired.layout import Layout
 from ...errors import Failed, Problem
 from ...observed.state import ClusterState, Data, HostState
 from ...observed.unit_state import UnitConfig
+from ...pki.generation import Generation
 from ...pki.keyring import Passphrase
 from ...plan.reconcile import writing
 from ...plan.step import Plan, Stage, Step
@@ -57,23 +58,8 @@ def take_over(
     backup: Callable[[Session], None],
 ) -> Plan:
     """Adopt the cluster, or continue where an earlier run stopped; return the plan."""
-    cluster, first = resolved(session.cluster), state.observe(session)
-    refuse_unreachable(first)
-    old = [name for name, host in first.hosts.items() if not host.installed or _runs_old(host)]
-    seen = survey(session.fleet, old, root_password)
-    found, begun = seen.found, [name for name, host in first.hosts.items() if host.token]
-    first = _with_old_members(session, first, found)
-    refuse_forced_start(session.fleet, first, found)
-    # Once all hosts have our files, the gate judges the members' health instead.
-    obstacles.refuse(
-        cluster,
-        session.fleet,
-        seen,
-        obstacles.unhealthy(first) if len(begun) < len(first.hosts) else (),
-        begun,
-    )
-    refusals.refuse(cluster, first, found)
-
+    cluster = resolved(session.cluster)
+    first, found = _adoptable(session, root_password)
     auth = any(each.auth for each in found.values())
     held = certificates.certificates(session, first, found, imports)
     if auth:
@@ -81,14 +67,13 @@ def take_over(
     want = DesiredState(cluster, held)
     now = _with_old_members(session, state.observe(session, want), found)
     refusals.refuse_shared_config(want, now)
-    lacking = {name: now.hosts[name] for name, each in found.items() if each.lacks_etcdutl}
-    if lacking:
-        want = replace(
-            want, archives=apply.archives(session, cluster.version, ClusterState(lacking), consent.dry_run)
-        )
+    if lacking := {name: now.hosts[name] for name, each in found.items() if each.lacks_etcdutl}:
+        archives = apply.archives(session, cluster.version, ClusterState(lacking), consent.dry_run)
+        want = replace(want, archives=archives)
     todo = plan(want, now, found)
-    if todo:
-        todo = with_package_warnings(todo, cluster, session.fleet)
+    if not todo:
+        return _save_certificates(session, consent, held) if held.issued else todo
+    todo = with_package_warnings(todo, cluster, session.fleet)
 
     def run(session: Session) -> None:
         certificates.save(session, held)
@@ -97,22 +82,40 @@ def take_over(
             login.create(confirmed(session, todo), now, held.login, root_login(root_password))
         session.execute(Plan(todo.title, tuple(_preparation(want, now, found))))
         backup(session)
-        prepared = state.observe(session, want)
-        refuse_unstartable(session, want, prepared, _pending(want, now))
+        refuse_unstartable(session, want, state.observe(session, want), _pending(want, now))
         for name, seen in state.in_turn(session, _pending(want, now), want):
             _take_member(session, want, seen, name)
         apply.verify(session, want)
 
-    if todo and carry_out(session, consent, todo, now, run):
+    if carry_out(session, consent, todo, now, run):
         for line in (WARNING, *notes.next_steps(cluster, held)):
             session.ui.tell(f"→ {line}")
-    elif held.issued and not todo:
-        if not consent.dry_run:
-            certificates.save(session, held)
-        saved = "would be saved" if consent.dry_run else "saved"
-        session.ui.tell(f"{saved} in certs/{cluster.name}: {', '.join(held.news)}")
-        return replace(todo, title=f"adopt {cluster.name}, on its hosts")
     return todo
+
+
+def _adoptable(session: Session, root_password: Passphrase) -> tuple[ClusterState, Found]:
+    """Observe the hosts and their old installations. Refused if they cannot be adopted as they are."""
+    now = state.observe(session)
+    refuse_unreachable(now)
+    old = [name for name, host in now.hosts.items() if not host.installed or _runs_old(host)]
+    seen = survey(session.fleet, old, root_password)
+    begun = [name for name, host in now.hosts.items() if host.token]
+    now = _with_old_members(session, now, seen.found)
+    refuse_forced_start(session.fleet, now, seen.found)
+    # Once all hosts have our files, the gate judges the members' health instead.
+    unhealthy = obstacles.unhealthy(now) if len(begun) < len(now.hosts) else ()
+    obstacles.refuse(session.cluster, session.fleet, seen, unhealthy, begun)
+    refusals.refuse(session.cluster, now, seen.found)
+    return now, seen.found
+
+
+def _save_certificates(session: Session, consent: Consent, held: Generation) -> Plan:
+    """Save what is new in the certificate store, when the hosts need no change."""
+    if not consent.dry_run:
+        certificates.save(session, held)
+    saved = "would be saved" if consent.dry_run else "saved"
+    session.ui.tell(f"{saved} in certs/{session.cluster.name}: {', '.join(held.news)}")
+    return Plan(f"adopt {session.cluster.name}, on its hosts")
 
 
 def plan(want: DesiredState, now: ClusterState, found: Found) -> Plan:
@@ -130,12 +133,9 @@ def plan(want: DesiredState, now: ClusterState, found: Found) -> Plan:
     title = f"adopt {cluster.name}: etcd {cluster.version} on {counted(len(cluster.nodes), 'node')}"
     if not names:
         return Plan(title)
-    return Plan(
-        title,
-        (*_preparation(want, now, found), *turns),
-        (*notes.findings(cluster, found), *notes.additions(want), BACKUP, *notes.dangers(found)),
-        dangers=notes.dangers(found),
-    )
+    stages = (*_preparation(want, now, found), *turns)
+    todo = Plan(title, stages, (*notes.findings(cluster, found), *notes.additions(want), BACKUP))
+    return todo.with_dangers(notes.dangers(found))
 
 
 def _runs_old(host: HostState) -> bool:
