@@ -129,6 +129,14 @@ class Session:
         unreachable = {**self.unreachable, **left_out}
         return replace(self, fleet=replace(self.fleet, hosts=hosts), unreachable=unreachable)
 
+    def among(self, names: Collection[str]) -> Session:
+        """Return the session as if the inventory had only these nodes."""
+        cluster = replace(
+            self.cluster, nodes=tuple(node for node in self.cluster.nodes if node.name in names)
+        )
+        hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
+        return replace(self, cluster=cluster, fleet=replace(self.fleet, hosts=hosts))
+
 
 def resolved(cluster: ClusterSpec) -> ClusterSpec:
     """Return the cluster if every address is known; Failed names those that are not."""

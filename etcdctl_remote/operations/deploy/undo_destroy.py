@@ -170,10 +170,8 @@ def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
     """Deploy to the nodes that have their data. With one missing, the cluster cannot be verified against the inventory."""
     cluster, held = resolved(session.cluster), session.certs.prepare(moving=True)
     execute = apply.execute_and_verify if len(nodes) == len(cluster.nodes) else apply.execute
-    hosts = {name: host for name, host in session.fleet.hosts.items() if name in nodes}
-    cluster = replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name in nodes))
-    session = replace(session, cluster=cluster, fleet=replace(session.fleet, hosts=hosts))
-    want = DesiredState(cluster, held if consent.dry_run else session.certs.signed(held))
+    session = session.among(nodes)
+    want = DesiredState(session.cluster, held if consent.dry_run else session.certs.signed(held))
     now = apply.observe(session, want)
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     todo = planner.plan(want, now)

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from ... import scripts
 from ...desired.inventory import editing
-from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.diagnosis.data_loss import majority_readdressed, moved
 from ...observed.matching import at, member_of
@@ -54,7 +54,7 @@ def readdress_rolling(session: Session, consent: Consent, folder: Path, name: st
     now = apply.observe(session, want)
     begun = unfinished(cluster, now)
     cut_off = begun is not None and begun.task == MOVE
-    session = _among(session, _members(cluster, now))
+    session = session.among(_members(cluster, now))
     if cut_off or (majority_readdressed(cluster, now) and not name):
         return readdress_rebuild(session, consent, folder)
     if not now.has_quorum and rebinding(cluster, now) and not (name or moved(cluster, now)):
@@ -99,21 +99,12 @@ def lacks_address(session: Session, name: str, address: str) -> bool:
     return session.fleet.hosts[name].run(command).text.split() == ["absent"]
 
 
-def _members(cluster: ClusterSpec, now: ClusterState) -> tuple[NodeSpec, ...]:
-    """Choose the nodes that are members. Other nodes can join afterwards."""
+def _members(cluster: ClusterSpec, now: ClusterState) -> set[str]:
+    """Name the nodes that are members. Other nodes can join afterwards."""
     if now.has_quorum:
-        return tuple(node for node in cluster.nodes if member_of(cluster, now, node))
+        return {node.name for node in cluster.nodes if member_of(cluster, now, node)}
     listed = {pair.partition("=")[0] for config in now.installed.values() for pair in config.listed}
-    data = {name for name, host in now.hosts.items() if host.data is Data.MEMBER}
-    return tuple(node for node in cluster.nodes if node.name in listed | data)
-
-
-def _among(session: Session, nodes: Collection[NodeSpec]) -> Session:
-    """Leave all other nodes alone."""
-    names = {node.name for node in nodes}
-    hosts = {name: host for name, host in session.fleet.hosts.items() if name in names}
-    cluster = replace(session.cluster, nodes=tuple(nodes))
-    return replace(session, cluster=cluster, fleet=replace(session.fleet, hosts=hosts))
+    return listed | {name for name, host in now.hosts.items() if host.data is Data.MEMBER}
 
 
 @dataclass(frozen=True)
