@@ -19,13 +19,12 @@ from ...desired.host import schedule
 from ...desired.host.schedule import Schedule
 from ...desired.inventory.durations import duration, parse_duration
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Failed, Problem, Refused, UsageError, bare
+from ...errors import Failed, Refused, UsageError, answered, bare
 from ...observed.state import ClusterState, HostState
 from ...pki.store import Store
 from ...plan.reconcile import differing, timer_step, writing
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.timer import TakeBackup
-from ...remote.host import Host
 from ...values.quantities import size
 from ..carry_out import carry_out
 from ..consent import Consent
@@ -277,17 +276,9 @@ class ScheduleReport:
 def show(session: Session, program: Path) -> ScheduleReport:
     """Read each node's backups, its last result, and when its timer fires next."""
     cluster = session.cluster
-
-    def ask(host: Host) -> OnNode | str:
-        try:
-            return look(cluster, host)
-        except Problem as problem:
-            return bare(host.name, problem)
-
-    found = session.fleet.each(ask, doing="list backups")
-    kept = {name: node for name, node in found.items() if isinstance(node, OnNode)}
-    lost: dict[str, str] = {name: bare(name, problem) for name, problem in session.unreachable.items()}
-    lost |= {name: why for name, why in found.items() if isinstance(why, str)}
+    answers = session.fleet.spread(session.fleet.hosts, lambda host: look(cluster, host))
+    kept, failed = answered(answers, "list backups")
+    lost = {name: bare(name, problem) for name, problem in {**session.unreachable, **failed}.items()}
     return ScheduleReport(cluster.name, kept, lost, datetime.now(UTC), cron(cluster, program))
 
 

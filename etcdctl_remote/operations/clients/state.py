@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from ...desired.client_files import SOURCE, source
 from ...desired.inventory.model import ClientSpec, ClusterSpec
-from ...errors import Problem, Refused, bare, gather
+from ...errors import Problem, Refused, answered, bare
 from ...observed import delivered
 from ...observed.accounts import Accounts
 from ...observed.delivered import Delivered
@@ -82,16 +82,10 @@ def directories(session: Session) -> tuple[dict[Place, Delivered], dict[Place, s
         return found
 
     places = {str(place): place for client in clients.values() for place in places_of(client)}
-    answers = {places[name]: answer for name, answer in fleet.spread(places, look).items()}
-    if bugs := {
-        str(at): each
-        for at, each in answers.items()
-        if isinstance(each, Exception) and not isinstance(each, Problem)
-    }:
-        raise gather(bugs, "look at the clients")
+    found, problems = answered(fleet.spread(places, look), "look at the clients")
     return (
-        {place: each for place, each in answers.items() if isinstance(each, Delivered)},
-        {place: described(place, each) for place, each in answers.items() if isinstance(each, Problem)},
+        {places[name]: each for name, each in found.items()},
+        {places[name]: described(places[name], each) for name, each in problems.items()},
     )
 
 

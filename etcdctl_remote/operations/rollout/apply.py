@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from ...desired.inventory.model import Version
-from ...errors import Problem, UsageError, refuse_mistakes
+from ...errors import Problem, UsageError, collecting, refuse_mistakes
 from ...observed.state import ClusterState
 from ...plan.execute import AllLinks
 from ...plan.key_uploads import refuse_recorded
@@ -175,9 +175,7 @@ def archives(session: Session, version: Version, now: ClusterState, dry_run: boo
     found: dict[str, Archive] = {}
     absent: list[UsageError] = []
     for arch in sorted(lacking):
-        try:
+        with collecting(absent):
             found[arch] = for_hosts(session.cluster.release, version, arch, cache_dir(), session.ui.tell)
-        except UsageError as error:
-            absent.append(error)
     refuse_mistakes(absent)
     return found
