@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import replace
 
 from ... import scripts
@@ -39,10 +40,8 @@ def refuse_out_of_reach(session: Session, node: NodeSpec, old: str, new: str) ->
             f"SSH will use {new} after the move, but cannot log in there; nothing was changed: {problem.message}",
             f"{problem.hint}; or set `host` for {node.name} in {cluster.source.name} to an address that SSH can keep using",
         ) from problem
-    try:
+    with closing(fleet):
         refuse_other_machine(session.fleet.hosts[node.name], fleet.hosts[node.name], new)
-    finally:
-        fleet.close()
 
 
 _BOOT = Command(scripts.load("observe/boot_id"), about="read the boot id", writes=False, root=False)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import closing
 from dataclasses import dataclass
 
 from ... import scripts
@@ -141,11 +142,8 @@ class RaiseCorruptAlarm:
 
     def run(self, host: Host, progress: Progress) -> None:
         try:
-            member = self.connect()
-            try:
+            with closing(self.connect()) as member:
                 member.ask(ALARM, {"action": _ACTIVATE, "memberID": str(self.member_id), "alarm": _CORRUPT})
-            finally:
-                member.close()
         except ERRORS as error:
             raise Failed(
                 f"{self.host}: {self}: {worded(error)}",
