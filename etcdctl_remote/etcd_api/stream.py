@@ -22,15 +22,13 @@ class Stream:
 
     def __init__(self, tunnel: Tunnel, context: ssl.SSLContext, host: str | None, timeout: float) -> None:
         """With `host` we are the client and want the server's certificate to name it."""
-        self.tunnel, self._timeout = tunnel, timeout
-        self.tunnel.settimeout(timeout)
-        self.begin()
+        self._plain = PlainStream(tunnel, timeout)
         self._in, self._out = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._in, self._out, server_side=host is None, server_hostname=host)
 
     def begin(self, at_least: float = 0.0) -> None:
         """Restart the deadline."""
-        self._end = time.monotonic() + max(at_least, DEADLINE_FACTOR * self._timeout)
+        self._plain.begin(at_least)
 
     def handshake(self) -> None:
         """Make the handshake, our own checks of the other side's certificate included."""
@@ -85,19 +83,17 @@ class Stream:
 
     def _flush(self) -> None:
         if self._out.pending:
-            self.tunnel.send(self._out.read())
+            self._plain.send(self._out.read())
 
     def _fill(self) -> None:
-        if time.monotonic() > self._end:
-            raise TimeoutError(errno.ETIMEDOUT, f"not finished after {DEADLINE_FACTOR * self._timeout:g} s")
-        if data := self.tunnel.recv(1 << 16):
+        if data := self._plain.receive():
             self._in.write(data)
         else:
             self._in.write_eof()
 
 
 class PlainStream:
-    """One connection without TLS, for the http ports of an adopted cluster. It is used like a `Stream`."""
+    """One connection without TLS, used like a `Stream`: below one, or for the http ports of an adopted cluster."""
 
     certificate = chain = None
 
