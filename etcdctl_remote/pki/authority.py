@@ -173,10 +173,8 @@ class Authority:
     @cached_property
     def identifier(self) -> x509.SubjectKeyIdentifier:
         """The key identifier that leaves point to; computed for a CA that does not state one."""
-        try:
-            return self.parsed.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
-        except x509.ExtensionNotFound:
-            return x509.SubjectKeyIdentifier.from_public_key(self.parsed.public_key())
+        stated = chain.extension(self.parsed, x509.SubjectKeyIdentifier)
+        return stated or x509.SubjectKeyIdentifier.from_public_key(self.parsed.public_key())
 
     @property
     def not_after(self) -> datetime:

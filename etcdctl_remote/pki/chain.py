@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
+from typing import TypeVar
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 
 from ..desired.inventory.encoding import as_ascii
+
+E = TypeVar("E", bound=x509.ExtensionType)
 
 
 def load(pem: bytes) -> tuple[x509.Certificate, ...]:
@@ -20,6 +23,11 @@ def load(pem: bytes) -> tuple[x509.Certificate, ...]:
 def pem(certificates: Iterable[x509.Certificate]) -> bytes:
     """Concatenate certificates as PEM, without any text between them."""
     return b"".join(one.public_bytes(serialization.Encoding.PEM) for one in certificates)
+
+
+def extension(certificate: x509.Certificate, kind: type[E]) -> E | None:
+    """Return a certificate's extension of this kind; None if it has none."""
+    return next((each.value for each in certificate.extensions if isinstance(each.value, kind)), None)
 
 
 @lru_cache(maxsize=1024)

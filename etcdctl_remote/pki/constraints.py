@@ -7,15 +7,15 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from cryptography import x509
 
+from . import chain
 from .authority import alternative_names
 from .profiles import Profile
 
 
 def forbidden(ca: x509.Certificate, profiles: Iterable[Profile]) -> Iterator[str]:
     """Report the names in `profiles` that a CA forbids, each once."""
-    try:
-        limits = ca.extensions.get_extension_for_class(x509.NameConstraints).value
-    except x509.ExtensionNotFound:
+    limits = chain.extension(ca, x509.NameConstraints)
+    if limits is None:
         return
     allowed, excluded = list(limits.permitted_subtrees or ()), list(limits.excluded_subtrees or ())
     wanted = dict.fromkeys(name for profile in profiles for name in alternative_names(profile))

@@ -178,23 +178,15 @@ def key_matches(certificate: x509.Certificate, key: Secret) -> bool:
 
 def is_ca(certificate: x509.Certificate) -> bool:
     """Whether the certificate says that it may sign others."""
-    try:
-        return certificate.extensions.get_extension_for_class(x509.BasicConstraints).value.ca
-    except x509.ExtensionNotFound:
-        return False
+    constraints = chain.extension(certificate, x509.BasicConstraints)
+    return constraints is not None and constraints.ca
 
 
 def _names(certificate: x509.Certificate) -> frozenset[str]:
-    try:
-        san = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except x509.ExtensionNotFound:
-        return frozenset()
+    san = chain.extension(certificate, x509.SubjectAlternativeName) or ()
     return frozenset(str(name.value) for name in san)
 
 
 def _usages(certificate: x509.Certificate) -> tuple[Usage, ...]:
-    try:
-        listed = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
-    except x509.ExtensionNotFound:
-        return ()
+    listed = chain.extension(certificate, x509.ExtendedKeyUsage) or ()
     return tuple(usage for usage, identifier in USAGES.items() if identifier in listed)
