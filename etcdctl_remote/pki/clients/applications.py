@@ -10,6 +10,7 @@ from urllib.parse import quote
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.suggest import meant
 from ...errors import UsageError
+from ..authority import USAGES
 from ..profiles import Profile, Usage, split_names
 
 NAME = re.compile(r"(?!(?i:ca)$)[A-Za-z0-9][A-Za-z0-9._@-]{0,63}", re.ASCII)
@@ -60,11 +61,6 @@ class Application:
     profile: Profile
     days: int = 0
     """The lifetime that was requested; 0: the inventory's default."""
-
-    @property
-    def stem(self) -> str:
-        """The file name without its suffix."""
-        return stem(self.name, self.kind)
 
 
 @dataclass(frozen=True)
@@ -137,14 +133,9 @@ def _node_of(cluster: ClusterSpec, name: str) -> str:
 
 def _usages(text: str, wrong: list[str]) -> tuple[Usage, ...]:
     words = [word.strip() for word in text.split(",")]
-    found: tuple[Usage, ...] = ()
-    if "server" in words:
-        found = ("server",)
-    if "client" in words:
-        found = (*found, "client")
-    if set(words) - {"server", "client"}:
+    if set(words) - USAGES.keys():
         wrong.append(f"--usage {text}: expected client, server or client,server")
-    return found
+    return tuple(usage for usage in USAGES if usage in words)
 
 
 def _names(text: str, wrong: list[str]) -> Sequence[str]:
