@@ -11,8 +11,7 @@ import os
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -158,9 +157,15 @@ def _read(text: str, where: str, seconds: float) -> Restored:
 
     The member may be at a later revision by then, because its leases expire, too.
     """
-    with _strict(text, where):
+    try:
         revision, hashed, keys, *more = text.splitlines()
         content = replace(_content(hashed, keys), revision=untrusted.digits(revision, SIGNED))
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
+        said = untrusted.line(text, 200) or "no output"
+        raise Failed(
+            f"{where}: unexpected response from etcd when counting its keys: {said}",
+            "see `health`, then run the task again",
+        ) from error
     alarms = tuple(untrusted.clean(line) for line in more if not line.startswith(_AUTH))
     return Restored(content, alarms, len(alarms) < len(more), where, round(seconds, 3))
 
@@ -171,19 +176,6 @@ def _content(hashed: str, keys: str) -> Content:
     answer = json.loads(keys)
     revision, count = answer["header"]["revision"], answer.get("count", 0)
     return Content(untrusted.number(revision, SIGNED), compacted, untrusted.number(count, SIGNED), hash)
-
-
-@contextmanager
-def _strict(text: str, where: str) -> Iterator[None]:
-    """Turn any malformed answer about a member's data into one error."""
-    try:
-        yield
-    except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
-        said = untrusted.line(text, 200) or "no output"
-        raise Failed(
-            f"{where}: unexpected response from etcd when counting its keys: {said}",
-            "see `health`, then run the task again",
-        ) from error
 
 
 _AUTH = "Authentication Status"

@@ -43,7 +43,15 @@ def load(root: Path, opener: Opener) -> Generation | None:
     Encrypted keys stay encrypted; `opener` decrypts them when something has to be signed.
     """
     with explained():
-        return _load(root, opener)
+        directory, sets = current(root), numbered(root / "ca")
+        if directory is None and not sets:
+            return None
+        held = (
+            from_cas(authorities(root / "ca" / _only(sets, root / "ca"), opener))
+            if directory is None
+            else _generation(root, directory, opener)
+        )
+        return replace(held, seen=seen(root))
 
 
 @contextmanager
@@ -56,18 +64,6 @@ def explained() -> Iterator[None]:
             f"{error.filename or 'the certificate store'} cannot be read: {error.strerror}",
             "run the task as the owner of the certificate store, or make yourself its owner with chown",
         ) from error
-
-
-def _load(root: Path, opener: Opener) -> Generation | None:
-    directory, sets = current(root), numbered(root / "ca")
-    if directory is None and not sets:
-        return None
-    held = (
-        from_cas(authorities(root / "ca" / _only(sets, root / "ca"), opener))
-        if directory is None
-        else _generation(root, directory, opener)
-    )
-    return replace(held, seen=seen(root))
 
 
 def former(root: Path, opener: Opener) -> tuple[str, Generation] | None:

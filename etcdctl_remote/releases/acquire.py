@@ -203,7 +203,8 @@ def _fetched_sum(sums: Download, path: Path) -> str:
     text = content.getvalue().decode("utf-8", "replace")
     listed = names.parse_sums(text)
     if path.name in listed:
-        _replace(path.with_name(names.SUMS), text.encode())
+        with durable.atomic(path.with_name(names.SUMS)) as file:
+            file.write(text.encode())
         return listed[path.name]
     if listed and text.endswith("\n") and sums.measured:
         raise UsageError(
@@ -239,8 +240,3 @@ def _hashed(path: Path) -> Archive:
     with path.open("rb") as file:
         found = hashlib.file_digest(file, "sha256").hexdigest()
         return Archive(path, found, file.tell())
-
-
-def _replace(path: Path, content: bytes) -> None:
-    with durable.atomic(path) as file:
-        file.write(content)
