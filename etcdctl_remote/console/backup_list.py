@@ -11,7 +11,7 @@ from ..backups.retention import ALWAYS, Decision
 from ..local.installed import page
 from ..operations.backups.list import Listings, StoreListing
 from ..operations.backups.prune import Pruned
-from ..values.quantities import age, size
+from ..values.quantities import age, counted, size
 from .style import Paint
 from .tables import Cell, Table
 
@@ -210,4 +210,4 @@ def _many(backups: list[tuple[str, Manifest]]) -> str:
 
 def _count(sizes: list[int]) -> str:
     """Count backups, and say how large they are."""
-    return f"{len(sizes)} backup{'' if len(sizes) == 1 else 's'} ({size(sum(sizes))})"
+    return f"{counted(len(sizes), 'backup')} ({size(sum(sizes))})"

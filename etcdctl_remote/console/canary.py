@@ -6,6 +6,7 @@ from collections.abc import Collection
 from dataclasses import asdict
 
 from ..plan.canary import CanaryReport
+from ..values.quantities import counted
 
 CRASHED = 5.0
 """Seconds without a response after which a member is reported even if no step stopped it. systemd restarts a
@@ -51,5 +52,4 @@ def _lost(report: CanaryReport) -> str:
 
 
 def _within(report: CanaryReport) -> str:
-    count, timeout = report.timeouts, report.election_timeout
-    return f"within {count} election timeout{'' if count == 1 else 's'} of {timeout:g} s"
+    return f"within {counted(report.timeouts, 'election timeout')} of {report.election_timeout:g} s"

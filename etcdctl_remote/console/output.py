@@ -12,6 +12,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Literal, Protocol, TextIO
 
@@ -121,10 +122,8 @@ class Output:
 
 def _write_note(stream: TextIO, text: str) -> None:
     """Ignore write errors: a closed standard error must not stop a change half-way."""
-    try:
+    with suppress(OSError):
         _write_line(stream, text)
-    except OSError:
-        return
 
 
 def _write_result(stream: TextIO, text: str) -> None:

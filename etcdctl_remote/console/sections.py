@@ -9,6 +9,7 @@ from pathlib import Path
 from ..desired import client_config
 from ..desired.client_config import TlsFiles
 from ..desired.inventory.model import ClusterSpec, NodeSpec, url
+from ..desired.layout import certificate_flags
 from ..operations.certificates.issue import Issuance
 from ..pki.clients.applications import stem
 from ..pki.clients.bundle import CA
@@ -41,14 +42,11 @@ def etcdctl(cluster: ClusterSpec, handed: Issuance) -> str:
 
     etcdctl warns about every unknown `ETCDCTL_` variable, so the command unsets ours.
     """
-    ca, certificate, key = _places(handed)
     words = (
         *_without(sorted(name for name in os.environ if name.startswith(OURS))),
         "etcdctl",
         f"--endpoints={','.join(_client_urls(cluster))}",
-        f"--cacert={ca}",
-        f"--cert={certificate}",
-        f"--key={key}",
+        *certificate_flags(*_places(handed)),
         "member",
         "list",
     )

@@ -12,6 +12,7 @@ from dataclasses import replace
 from itertools import dropwhile
 from typing import TypeVar
 
+from ..desired.etcd.release import arch_of
 from ..desired.host import identity
 from ..desired.inventory import words
 from ..desired.layout import Layout
@@ -134,8 +135,7 @@ _MACHINE = re.compile(r"[a-z0-9_]{1,32}")
 
 def _arch(machine: str) -> str:
     """Return the name that release archives use. It is checked because it becomes part of a local file name."""
-    known = {"x86_64": "amd64", "aarch64": "arm64"}
-    return known.get(machine) or untrusted.matching(_MACHINE, machine)
+    return arch_of(machine) or untrusted.matching(_MACHINE, machine)
 
 
 def _unit(said: Mapping[str, list[str]]) -> UnitState:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from datetime import timedelta
 from enum import StrEnum
 
@@ -63,10 +64,8 @@ def bundle(pem: bytes | None) -> tuple[Leaf, ...]:
     """Read every certificate of a file; unreadable ones are skipped."""
     found = []
     for block in _PEM.findall(pem or b""):
-        try:
+        with suppress(*_UNREADABLE):
             found.append(read_leaf(block))
-        except _UNREADABLE:
-            continue
     return tuple(found)
 
 
@@ -106,7 +105,7 @@ def dates(
         do = f"correct the clock of {node}" if theirs else f"check the clocks; {fix}"
         yield Flaw(Validity.NOT_YET_VALID, seen, do)
     elif leaf.not_after - survey.now <= window:
-        left = (leaf.not_after - survey.now) // timedelta(days=1)
+        left = leaf.days_left(survey.now)
         yield Flaw(Validity.EXPIRING, f"expires on {leaf.not_after:%Y-%m-%d}, in {left} days", fix)
 
 

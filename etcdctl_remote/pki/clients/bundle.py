@@ -20,7 +20,7 @@ from ...local.disk import writing
 from ...local.safe_write import ExistingFile
 from .. import chain
 from .applications import Application, stem
-from .issued import Issued, issued
+from .issued import Issued, issued, named
 
 CA = "ca.crt"
 
@@ -121,7 +121,7 @@ class Bundle:
 def bundle(folder: str, root: Path, application: Application | Issued, *, with_key: bool) -> Bundle:
     """Describe an application's files in a folder; Refused if unrelated files are there. `root` is the store."""
     name = stem(application.name, application.kind)
-    before = [one for one in issued(root) if one.name == application.name]
+    before = named(issued(root), application.name)
     former = (
         {f"{name}.key": frozenset(one.key_pem.reveal for one in before if one.key_pem)} if with_key else {}
     )
