@@ -129,7 +129,7 @@ class RequestFolder:
         return signed
 
     def _refusal(self, requests: Sequence[Request], missing: Mapping[str, str]) -> Refused:
-        one = next(iter(requests)).label if len(requests) == 1 else "NODE-KIND"
+        one = requests[0].label if len(requests) == 1 else "NODE-KIND"
         return Refused(
             f"{len(missing)} of {len(requests)} certificates must be signed by the external CA before the "
             f"task can continue; the requests are in {self.path}",

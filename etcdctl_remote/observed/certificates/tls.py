@@ -132,9 +132,8 @@ def offering(own: Credential | None, protocol: str = HTTP1) -> ssl.SSLContext:
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     context.set_alpn_protocols([protocol])
-    if own is None:
-        return context
-    _present(context, own)
+    if own:
+        _present(context, own)
     return context
 
 

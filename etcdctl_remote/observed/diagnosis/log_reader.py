@@ -128,9 +128,8 @@ def parse(entry: str) -> Line | None:
         return None
     if not (message and isinstance(message, str)):
         return None
-    start = str(said.get("_SYSTEMD_INVOCATION_ID") or said.get("INVOCATION_ID") or "")
-    if said.get("INVOCATION_ID"):  # in systemd's own lines, the other id is that of pid 1
-        start = str(said["INVOCATION_ID"])
+    # In systemd's own lines, the second id is that of pid 1.
+    start = str(said.get("INVOCATION_ID") or said.get("_SYSTEMD_INVOCATION_ID") or "")
     try:
         fields = json.loads(message) if message.startswith("{") else {}
     except (ValueError, RecursionError):
