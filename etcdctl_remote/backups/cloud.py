@@ -192,9 +192,8 @@ class Bucket:
             obstore.put(self._store(LOAD, timedelta(0)), name, content, mode="create")
         except AlreadyExistsError:
             raise
-        except (
-            BaseError
-        ) as error:  # some stores, such as Backblaze, lack conditional writes; the name was checked before
+        except BaseError as error:
+            # Some stores, such as Backblaze, lack conditional writes; the name was checked before.
             if wants_sums(error):
                 raise
             obstore.put(self._slow, name, content, mode=None if "NotImplemented" in str(error) else "create")

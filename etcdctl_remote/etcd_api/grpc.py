@@ -65,9 +65,8 @@ class Grpc:
         self._http = h2.connection.H2Connection(h2.config.H2Configuration(header_encoding=None))
         self._http.initiate_connection()
         self._http.increment_flow_control_window(WINDOW)
-        self._stream.send(
-            self._http.data_to_send()
-        )  # a member that stops waits for a connection that sent nothing
+        # A member that stops waits for a connection that sent nothing.
+        self._stream.send(self._http.data_to_send())
 
     def ask(self, path: str, body: Mapping[str, object], receive: Receiver | None = None) -> dict[str, Any]:
         """Send a request and return its answer; raises `gateway.ERRORS`. If access is denied, log in and try again.
@@ -86,9 +85,8 @@ class Grpc:
             if self._token is None or path == AUTHENTICATE:
                 raise
         if self._token.text == used:
-            self._token.text = (
-                ""  # a new learner knows only later tokens, and the next voter's login makes one
-            )
+            # A new learner knows only later tokens, and the next voter's login makes one.
+            self._token.text = ""
         login = self._token.login
         answer = self._call(AUTHENTICATE, {"name": login.user, "password": login.password})
         # While the key for tokens is replaced, this member rejects the one that another thread has just stored.

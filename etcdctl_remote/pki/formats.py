@@ -25,9 +25,8 @@ _NONE = (
     "with `openssl pkcs12 -in FILE -nokeys`)"
 )
 
-warnings.filterwarnings(
-    "ignore", "PKCS#7 certificates could not be parsed as DER"
-)  # openssl sorts them otherwise
+# openssl sorts them otherwise.
+warnings.filterwarnings("ignore", "PKCS#7 certificates could not be parsed as DER")
 
 
 def read(path: Path) -> tuple[x509.Certificate, ...]:

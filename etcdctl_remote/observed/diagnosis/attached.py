@@ -36,27 +36,17 @@ def membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
         name = row.node or name_argument(cluster, now, row.id or 0)
         remove = f"run `remove-node --name {name}`"
         if row.role == "unstarted":
-            yield (
-                row,
-                Coded(
-                    "never-started", f"{name} was added but never started. If its join has failed, {remove}"
-                ),
-            )
+            said = f"{name} was added but never started. If its join has failed, {remove}"
+            yield row, Coded("never-started", said)
         elif row.node is None:
-            yield (
-                row,
-                Coded(
-                    "not-in-inventory", f"{row.error}. Add it under `nodes`; if it is lost for good, {remove}"
-                ),
-            )
+            fix = f"Add it under `nodes`; if it is lost for good, {remove}"
+            yield row, Coded("not-in-inventory", f"{row.error}. {fix}")
         elif row.role == "not a member":
             fix = f"keep its data, which may have writes that the others lack. If it was removed on purpose, {remove}"
             yield row, Coded("not-a-member", f"{name} is in the inventory but not in the member list: {fix}")
         elif row.role == "learner":
-            yield (
-                row,
-                Coded("learner", f"{name} is a learner, and does not vote: finish its join with {OWNER}"),
-            )
+            fix = f"finish its join with {OWNER}"
+            yield row, Coded("learner", f"{name} is a learner, and does not vote: {fix}")
 
 
 def down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> Found:

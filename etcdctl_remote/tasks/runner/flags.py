@@ -76,9 +76,8 @@ class ShortFlagTask(Task):  # type: ignore[type-arg]
     def get_arguments(self, ignore_unknown_help: bool | None = None) -> list[Argument]:
         found = super().get_arguments(ignore_unknown_help)
         for repeatable in (one for one in found if one.kind is list):
-            repeatable.raw_value = (
-                None  # else Invoke ignores `--prefix $UNSET`, and the task takes everything
-            )
+            # Otherwise Invoke ignores `--prefix $UNSET`, and the task takes everything.
+            repeatable.raw_value = None
         return [IntArgument.of(one) if one.kind is int else one for one in found]
 
 
