@@ -112,7 +112,7 @@ def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Seque
     todo = replace(planner.plan(want, now), title=title)
     if not todo:
         taken_in = want.generation.revocations != held.revocations
-        return replace(todo, notes=(*todo.notes, *([KNOWN_THERE] if taken_in else [])))
+        return todo.with_notes([KNOWN_THERE]) if taken_in else todo
     todo = replace(todo, dangers=_unknown(want, now, targets))
     notes = (*todo.dangers, *todo.notes, RESTARTS, OPEN, *_declared(want, targets))
     if drift:

@@ -74,12 +74,9 @@ def with_notes(todo: Plan, want: DesiredState, now: ClusterState) -> Plan:
             else "serve http to all that reach it"
         )
         danger = Coded("no-tls", f"`tls.clients: {wanted}` is a step back: the client port will {what}")
-        return replace(todo, notes=(*todo.notes, danger), dangers=(*todo.dangers, danger))
+        return todo.with_dangers([danger])
     if ending_http(want, now):
-        return replace(
-            todo,
-            notes=(*todo.notes, "the client port stops serving http: clients without TLS are locked out"),
-        )
+        return todo.with_notes(["the client port stops serving http: clients without TLS are locked out"])
     return todo
 
 

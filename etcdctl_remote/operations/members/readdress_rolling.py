@@ -165,7 +165,7 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
 def _plan(session: Session, want: DesiredState, now: ClusterState, move: Move) -> Plan:
     todo = with_unsigned(planner.plan(want, now), want)
     if todo:
-        todo = membership.with_risks(replace(todo, notes=(*todo.notes, *move.notes)))
+        todo = membership.with_risks(todo.with_notes(move.notes))
     if todo and move.during != move.after:
         todo = todo.with_notes([Fact("then the moved members get certificates without their old addresses")])
     moves = ", ".join(f"{name} to {want.cluster.node(name).advertised}" for name in sorted(move.going))

@@ -81,7 +81,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
     job = Rebuild("restore", want, now, backup.path, command, at, interrupted_run(session, now), pause=pause)
     todo = plan(job, backup, trial).with_notes(pause.notes())
     auth = tokens.rebuild_notes(session, in_backup=trial.auth if trial else None)
-    todo = with_unsigned(replace(todo, notes=(*todo.notes, *auth, *_certificate_notes(session, want))), want)
+    todo = with_unsigned(todo.with_notes((*auth, *_certificate_notes(session, want))), want)
 
     def run(session: Session) -> None:
         signed = rebuild.with_certificates(session, job)

@@ -35,16 +35,9 @@ def undo_by_renames(
     now = apply.observe(session, want)
     todo = plan(cluster, now, session.observe, datetime.now(UTC)).with_notes(notes)
     if why:
-        todo = replace(
-            todo,
-            title=f"{todo.title} by renaming directories",
-            notes=(
-                *todo.notes,
-                f"the previous data could not be rebuilt, so it is moved back as it is: {why}",
-                WATCHERS,
-            ),
-            dangers=(*todo.dangers, WATCHERS),
-        )
+        note = f"the previous data could not be rebuilt, so it is moved back as it is: {why}"
+        todo = replace(todo, title=f"{todo.title} by renaming directories")
+        todo = todo.with_notes([note]).with_dangers([WATCHERS])
     carry_out(session, consent, todo, now, lambda each: _execute(each, want, todo, why), canary=False)
     return todo
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed, Refused
@@ -140,7 +139,7 @@ def voter_to_ask(now: ClusterState, but: Collection[str] = ()) -> tuple[str, tup
 
 def with_risks(todo: Plan) -> Plan:
     """Add the plan's severe risks to its notes."""
-    return replace(todo, notes=(*todo.notes, *(risk.value for risk in risks(todo) if risk.severe)))
+    return todo.with_notes(risk.value for risk in risks(todo) if risk.severe)
 
 
 def verify_done(left: Plan, message: str) -> None:

@@ -95,4 +95,4 @@ def with_unsigned(todo: Plan, want: DesiredState, *later: Generation) -> Plan:
             lines.append("the task then stops with exit code 4; when they are signed, run the task again")
     if len(outside) < len(pending):
         lines.append(SEALED)
-    return replace(todo, notes=(*todo.notes, *lines))
+    return todo.with_notes(lines)

@@ -13,8 +13,6 @@ The first deploy is in `first_start`, and a change to a working cluster in `roll
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from ...observed.diagnosis.advice import downgrade_notes
 from ...observed.diagnosis.data_loss import majority_readdressed
 from ...observed.state import ClusterState, Data
@@ -43,8 +41,7 @@ def plan(want: DesiredState, now: ClusterState) -> Plan:
     if not now.formed:
         return bootstrap(want, now)
     todo = rolling(want, now) if now.has_quorum else repair_without_quorum(want, now)
-    todo = without(todo, deferred(want, now))
-    return replace(todo, notes=(*todo.notes, *downgrade_notes(now)))
+    return without(todo, deferred(want, now)).with_notes(downgrade_notes(now))
 
 
 def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:

@@ -51,15 +51,9 @@ def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
     current, revision, by = _revision(session, now, wanted)
     todo = Plan(f"compact {session.cluster.name} to revision {revision}{by}")
     if compacted(session, now, revision):
-        done = Fact(f"the history before revision {revision} is already compacted")
-        return replace(todo, notes=(done,))
-    dangers = apiserver(session, now)
-    todo = replace(
-        todo,
-        stages=(stage(now, revision),),
-        notes=(*dangers, lost(revision, current), *_absent(now)),
-        dangers=dangers,
-    )
+        return todo.with_notes([Fact(f"the history before revision {revision} is already compacted")])
+    todo = replace(todo, stages=(stage(now, revision),)).with_dangers(apiserver(session, now))
+    todo = todo.with_notes([lost(revision, current), *_absent(now)])
     if carry_out(session, consent, todo, now) and not compacted(session, observe_members(session), revision):
         raise Failed(f"the history before revision {revision} still exists", "run the task again")
     return todo
