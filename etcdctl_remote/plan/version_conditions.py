@@ -39,14 +39,14 @@ def _all_on(ask: Callable[[ClusterState, str], str], what: str, line: str, nodes
 
 def no_downgrade(now: ClusterState) -> str | None:
     """No member reports a downgrade in progress."""
-    versions = {name: host.endpoint.downgrade for name, host in now.hosts.items() if host.endpoint}
+    versions = {name: end.downgrade for name, end in now.endpoints.items()}
     under = [f"{name}: a downgrade to {to} is in progress" for name, to in sorted(versions.items()) if to]
     return "; ".join(under) or None
 
 
 def going_back(now: ClusterState) -> str:
     """Return the target of the downgrade that any member reports; empty if there is none."""
-    return max((host.endpoint.downgrade for host in now.hosts.values() if host.endpoint), default="")
+    return max((end.downgrade for end in now.endpoints.values()), default="")
 
 
 def agreed(now: ClusterState, node: str) -> str:

@@ -36,8 +36,6 @@ from ..rollout.lost_certificates import require_certificates
 from ..session import Session, resolved
 from .destroyed import Destroyed, destroys, moved_data
 
-_NO_MEMBER = (Data.ABSENT, Data.EMPTY, Data.OTHER)
-
 
 def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     """Undo the last destroy, or that of `date`; return the plan that was carried out."""
@@ -94,7 +92,7 @@ def _nothing_found(cluster: ClusterSpec, dates: list[str], date: str) -> Refused
 def plan(cluster: ClusterSpec, now: ClusterState, destroyed: Destroyed) -> Plan:
     """Move the data back. The deploy that follows can only be planned then."""
     hosts = (now.hosts[name] for name in destroyed.aside)
-    if taken := [host.node for host in hosts if not (host.unit.idle and host.data in _NO_MEMBER)]:
+    if taken := [host.node for host in hosts if not (host.unit.idle and host.data.blank)]:
         raise unchanged(
             NotOurs(f"another etcd uses {cluster.paths.data} on {', '.join(taken)}", "see `status`")
         )

@@ -76,7 +76,7 @@ def implausible_notes(now: ClusterState, at: datetime) -> Iterator[str]:
 
 
 def _revisions(now: ClusterState) -> dict[str, int]:
-    return {name: host.endpoint.revision for name, host in now.hosts.items() if host.endpoint}
+    return {name: end.revision for name, end in now.endpoints.items()}
 
 
 def _furthest(at: datetime) -> int:

@@ -30,14 +30,11 @@ def verify_members(
 ) -> None:
     """Compare the members with each other, and with the `backup` that `command` restored if its content is known."""
     now = node_users.after_rebuild(session, now)
-    endpoints = {name: host.endpoint for name, host in now.hosts.items() if host.endpoint}
-    clients = {
-        name: host.installed.client for name, host in now.hosts.items() if host.installed and host.endpoint
-    }
+    clients = {name: config.client for name, config in now.installed.items() if name in now.endpoints}
     if not clients:
         session.ui.tell("the members' data was not compared: etcd auth denies access to it")
         return
-    reached = min(endpoint.revision for endpoint in endpoints.values())
+    reached = min(endpoint.revision for endpoint in now.endpoints.values())
     revision = first_revision(backup.revision, command) if backup else reached
     small = may_hash(now)
     try:  # one at a time: a member accepts no writes while it hashes

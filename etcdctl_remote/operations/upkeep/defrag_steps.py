@@ -135,7 +135,7 @@ def step(host: HostState, known: DefragLimits) -> Defragment:
 
 def steps(todo: Plan) -> list[Defragment]:
     """List the defragmentation steps of a plan."""
-    return [each for stage in todo.stages for each in stage.steps if isinstance(each, Defragment)]
+    return [each for each in todo.steps if isinstance(each, Defragment)]
 
 
 def refuse_no_room(at: DefragState, todo: Plan) -> None:
@@ -152,7 +152,7 @@ def refuse_no_room(at: DefragState, todo: Plan) -> None:
 
 def refuse_risky_release(now: ClusterState, *, managed: bool = True) -> None:
     """Refuse versions whose data can diverge if they are killed during a defragmentation."""
-    versions = {name: host.endpoint.version for name, host in now.hosts.items() if host.endpoint}
+    versions = {name: end.version for name, end in now.endpoints.items()}
     running = {name: Version.leading(version) for name, version in versions.items() if version}
     if bad := [name for name, version in running.items() if advisories.diverges_when_killed(version)]:
         raise Refused(
