@@ -6,7 +6,6 @@ failure, although all three members are healthy.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import combinations
 from math import comb
@@ -52,13 +51,10 @@ def tolerates(now: ClusterState) -> int | None:
     voters = quorum_view(now).voters
     live, need = [voter for voter in voters if voter.live], quorum(len(voters))
     for lost in range(1, spare + 1):
-        if comb(len(live), lost) > TRIALS or any(len(together(left)) < need for left in _left(live, lost)):
+        survivors = combinations(live, len(live) - lost)
+        if comb(len(live), lost) > TRIALS or any(len(together(left)) < need for left in survivors):
             return lost - 1
     return spare
-
-
-def _left(live: list[MemberView], lost: int) -> Iterator[tuple[MemberView, ...]]:
-    return combinations(live, len(live) - lost)
 
 
 def describe(now: ClusterState) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 
 from ..desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ..desired.layout import Layout
@@ -45,8 +45,8 @@ def writing(
     links = tuple(spec for spec in links if _link_differs(spec, now.paths.get(spec.path)))
     plain = differing(files, now)
     if dirs or plain or links:
-        title = f"write {titles([*_paths(plain), *_paths(links), *_paths(dirs)])}"
-        yield WriteFiles(node, title, plain, dirs, links, _diffs(plain, links, dirs, now))
+        paths = [spec.path for group in (plain, links, dirs) for spec in group]
+        yield WriteFiles(node, f"write {titles(paths)}", plain, dirs, links, _diffs(plain, links, dirs, now))
 
 
 def differing(files: Iterable[FileSpec], now: HostState) -> tuple[FileSpec, ...]:
@@ -62,10 +62,6 @@ def timer_step(node: str, units: tuple[FileSpec, ...], now: HostState) -> Instal
 def unit_step(node: str, unit: FileSpec, now: HostState) -> InstallUnit:
     """Return the step that writes a unit as it is given, and has systemd read it."""
     return InstallUnit(node, unit, _diffs((unit,), (), (), now))
-
-
-def _paths(specs: Sequence[FileSpec] | Sequence[LinkSpec] | Sequence[DirSpec]) -> list[str]:
-    return [spec.path for spec in specs]
 
 
 def _dir_differs(want: DirSpec, now: PathState | None) -> bool:

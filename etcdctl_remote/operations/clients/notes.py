@@ -12,6 +12,7 @@ from ...observed.accounts import MARK, ROLE_PREFIX, Accounts
 from ...observed.connections import connected, is_this_computer
 from ...observed.ports import ports_of
 from ...plan.step import Fact, Plan
+from ...remote.host import Host
 from ...values import untrusted
 from ...values.codes import Coded
 from ..auth.changes import ROOT
@@ -138,15 +139,13 @@ def _connected(session: Session, seen: ClientState) -> list[str]:
     """A connection over a node's loopback counts as coming from that node."""
     members = {name: host for name, host in seen.now.hosts.items() if host.unit.running}
 
-    def ask(name: str) -> set[str]:
-        port, pid = ports_of(members[name], session.cluster.ports).client, members[name].unit.pid
-        found, own = (
-            connected(session.fleet.hosts[name], port, pid),
-            session.observer.running(name).node(name).bind,
-        )
+    def ask(host: Host) -> set[str]:
+        seen = members[host.name]
+        found = connected(host, ports_of(seen, session.cluster.ports).client, seen.unit.pid)
+        own = session.observer.running(host.name).node(host.name).bind
         return {own if ipaddress.ip_address(address).is_loopback else address for address in found}
 
-    found = session.fleet.each(lambda host: ask(host.name), members, doing="list the connected clients")
+    found = session.fleet.each(ask, members, doing="list the connected clients")
     return sorted(set().union(*found.values()))
 
 
