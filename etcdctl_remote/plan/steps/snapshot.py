@@ -196,14 +196,13 @@ class Incomplete(Failed):
         self.why = why
 
 
-def read(path: Path, sent: Callable[[int], None] = lambda size: None) -> Sums:
+def read(path: Path) -> Sums:
     """Return the size and checksum of a local snapshot; Damaged unless it is complete."""
     trailed = TrailerCheck()
     try:
         with path.open("rb") as file:
             while piece := file.read(1 << 20):
                 trailed.take(piece)
-                sent(len(piece))
     except OSError as error:
         raise Refused(
             f"{path}: cannot be read: {error.strerror}", "name a snapshot that your user can read"
