@@ -19,8 +19,7 @@ _ADVERTISED = "--initial-advertise-peer-urls="
 def listening(host: HostState) -> dict[str, int]:
     """Name its client and its peer port; one that is not known is left out."""
     client = host.installed.endpoint if host.installed else ""
-    peer = next((flag for flag in host.unit.flags or () if flag.startswith(_PEERS)), "")
-    found = {"client": _PORT.search(client), "peer": _PORT.search(untrusted.url(re.split("[=,]", peer)[-1]))}
+    found = {"client": _PORT.search(client), "peer": _PORT.search(_first_url(host, _PEERS))}
     return {kind: int(port[1]) for kind, port in found.items() if port}
 
 
@@ -78,6 +77,11 @@ def rebinding(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
 
 def _address(host: HostState, flag: str) -> str:
     """Read an address from the running process's command line; empty if it has none, or listens everywhere."""
-    given = next((each for each in host.unit.flags or () if each.startswith(flag)), "")
-    found = urlsplit(untrusted.url(given.partition("=")[2].partition(",")[0])).hostname or ""
+    found = urlsplit(_first_url(host, flag)).hostname or ""
     return "" if found in ("0.0.0.0", "::") else found  # noqa: S104 (recognised, not bound)
+
+
+def _first_url(host: HostState, flag: str) -> str:
+    """Only the first entry of `listen` is certain to have the node's address and the cluster's port."""
+    given = next((each for each in host.unit.flags or () if each.startswith(flag)), "")
+    return untrusted.url(given.removeprefix(flag).partition(",")[0])

@@ -44,6 +44,13 @@ def test_deploy_works_with_ipv6_only(lab_factory: LabFactory) -> None:
     assert all(f"https://[{node.address6}]:2380" in listed for node in lab.nodes)
 
 
+def test_certificates_rotate_with_a_second_peer_listener_on_another_port(lab3: Lab) -> None:
+    drive.edit(lab3, listen='{peer: [address, "127.0.0.1:2390"]}')
+    drive.deploy(lab3)
+    drive.must(lab3, "rotate-certs", "--force", "-y")
+    drive.assert_converged(lab3)
+
+
 def test_deploy_works_with_an_interface_instead_of_an_address(lab3: Lab) -> None:
     for node in lab3.nodes:
         drive.edit_node(lab3, node.name, f"{{host: {node.address}, interface: wg0}}")

@@ -26,7 +26,7 @@ CLUSTER = ClusterSpec(
 )
 def test_addresses_come_from_the_running_process_or_the_inventory(bound: str, dialled: str, url: str) -> None:
     flags = (
-        f"--listen-peer-urls=https://{bound}:12380",
+        f"--listen-peer-urls=https://{bound}:12380,https://127.0.0.1:2390",
         f"--initial-advertise-peer-urls=https://{dialled}:12380",
     )
     there = as_running(CLUSTER, HostState("n1", unit=UnitState(pid=7, flags=flags)))
