@@ -185,3 +185,19 @@ def test_a_directory_with_files_of_others_stays_as_it_is(lab3: Lab) -> None:
     drive.must(lab3, "destroy", "--confirm", lab3.name)
     assert look() == before
     each(lab3.nodes, lambda node: execute(node, "rm -r /etc/etcd"))
+
+
+def test_first_deploy_refuses_a_directory_that_a_restore_would_delete(lab_factory: drive.Factory) -> None:
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    make = "useradd -rU etcd; mkdir -p restored/member; echo x >restored/member/mine; chown -R etcd: ."
+    execute(node, f"mkdir -p /var/lib/etcd; cd /var/lib/etcd; {make}")
+    done = drive.run(lab, "deploy", "-y", "--confirm", lab.name)
+    assert done.code == 4, done
+    drive.assert_line(done, "our tasks need the name /var/lib/etcd/restored: rename what is there")
+
+    execute(node, "mv /var/lib/etcd/restored /var/lib/etcd/by-hand")
+    drive.deploy(lab)
+    drive.must(lab, "backup")
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    assert execute(node, "cat /var/lib/etcd/by-hand/member/mine") == "x\n"
