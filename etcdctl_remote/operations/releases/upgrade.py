@@ -32,6 +32,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.release import CancelDowngrade, RewriteMembers
 from ...values.codes import coded
 from ..carry_out import carry_out
+from ..clients import patroni
 from ..consent import Consent
 from ..rollout import apply, membership
 from ..rollout.apply import all_archives
@@ -99,6 +100,8 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
         carry_out(session, consent, todo, now, run)
     if finished and not consent.dry_run:
         record_version(session, target)
+        if usage:
+            _tell_paused_patroni(session)
     return todo if finished else _paused(todo)
 
 
@@ -115,6 +118,13 @@ def _v2_usage(session: Session, change: ReleaseChange, now: ClusterState) -> V2U
             f"run `upgrade --to {max(running)}` first",
         )
     return usage
+
+
+def _tell_paused_patroni(session: Session) -> None:
+    """The steps to the v3 API leave Patroni paused until now."""
+    for scope in patroni.in_cluster(session).values():
+        if scope.paused:
+            session.ui.tell(f"→ {scope} is paused, so it does not fail over: run `patronictl resume`")
 
 
 def _through_releases(session: Session, change: ReleaseChange, usage: V2Usage | None) -> bool:

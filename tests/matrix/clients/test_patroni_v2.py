@@ -45,7 +45,9 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
         pair.until(lambda: "still write" not in drive.run(lab, *upgrade, "-n").err)
 
         assert "--confirm" in drive.run(lab, *upgrade, "-y").err
-        drive.must(lab, *upgrade, "--confirm", lab.name)
+        drive.assert_line(
+            drive.must(lab, *upgrade, "--confirm", lab.name), "is paused", "`patronictl resume`"
+        )
         pair.patronictl("resume")
         assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
         (saved,) = lab.state.glob("snapshots/*/*-v2-keys.json")
