@@ -11,7 +11,7 @@ from pathlib import Path
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...errors import Failed, Problem, Refused
+from ...errors import Failed, Refused, in_full
 from ...etcd_files.wal import NAMED, Reading, Tail
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.steps.recover import SnapshotFromData
@@ -67,8 +67,8 @@ def read_logs(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
         {name: session.fleet.hosts[name] for name in holding}, lambda host: _read(host, now.hosts[host.name])
     )
     for name, answer in answers.items():
-        if isinstance(answer, Problem):
-            session.ui.tell(f"{name}: its log could not be read: {answer.message}")
+        if isinstance(answer, Exception):
+            session.ui.tell(f"{name}: its log could not be read: {in_full(name, answer)}")
     return {name: answer for name, answer in answers.items() if isinstance(answer, Survivor)}
 
 
