@@ -157,6 +157,13 @@ def _kubeadm_flags(node, files):
     return [*(flag for flag in flags if flag not in for_etcd), "--token-auth-file=/etc/kubernetes/tokens.csv"]
 
 
+@contextmanager
+def patroni_paused(node):
+    execute(node, "patronictl -c /etc/sql pause --wait")
+    yield
+    execute(node, "patronictl -c /etc/sql resume --wait")
+
+
 def writes(node):
     return [float(line) for line in execute(node, "cat /var/lib/postgresql/written 2>/dev/null; :").split()]
 

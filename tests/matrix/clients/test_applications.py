@@ -1,8 +1,9 @@
-"""Real applications, set up only from the delivered files, through every task. Nothing is done for them by hand."""
+"""Real applications, set up from the delivered files, through every task. Only what a plan advises is done by hand."""
 
 from __future__ import annotations
 
 import time
+from contextlib import nullcontext
 
 import pytest
 
@@ -14,6 +15,9 @@ from tests.reporting import SUMMARY_LINE
 from tests.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone]
+
+RESTARTING = ("deploy", "rotate-certs", "restart", "upgrade")
+"""The tasks that run on etcd 3.4 here. Their plans may ask for a pause of Patroni."""
 
 
 @pytest.mark.parametrize(
@@ -38,7 +42,9 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
         def task(*words, before=lambda: None):
             since = time.time()
             before()
-            done = drive.must(lab, *words)
+            advised = words[0] in RESTARTING and "#3118" in drive.must(lab, *words, "-n").out
+            with applications.patroni_paused(host) if advised else nullcontext():
+                done = drive.must(lab, *words)
             gap = applications.assert_working(host, words[0], since)
             shown = " ".join(word for word in words if word != lab.name)
             record_property(
