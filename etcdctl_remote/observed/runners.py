@@ -103,7 +103,14 @@ class StaticPod(Stoppable):
         )
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
-        read = _log_command("attach/pod_log", lines, follow=follow)
+        values = (str(lines), "follow" if follow else "")
+        read = Command(
+            scripts.load("attach/pod_log"),
+            values,
+            "read etcd's log",
+            writes=False,
+            timeout=WEEK if follow else 60,
+        )
         return _entries(_whole_lines(host.lines(read)), since)
 
     def advise_start(self, node: str) -> str:
@@ -131,18 +138,18 @@ class Container(Runner):
         return f"the {self.engine} container {self.name}"
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
-        read = _log_command("attach/container_log", lines, self.engine, self.name, follow=follow)
+        values = (str(lines), "follow" if follow else "", self.engine, self.name)
+        read = Command(
+            scripts.load("attach/container_log"),
+            values,
+            "read etcd's log",
+            writes=False,
+            timeout=WEEK if follow else 60,
+        )
         return _entries(host.lines(read), since)
 
     def advise_start(self, node: str) -> str:
         return f"run `sudo {self.engine} start {self.name}` on {node}"
-
-
-def _log_command(script: str, lines: int, *words: str, follow: bool) -> Command:
-    values = (str(lines), "follow" if follow else "", *words)
-    return Command(
-        scripts.load(script), values, "read etcd's log", writes=False, timeout=WEEK if follow else 60
-    )
 
 
 def _whole_lines(lines: Iterable[str]) -> Iterator[str]:

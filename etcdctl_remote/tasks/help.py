@@ -157,7 +157,8 @@ def look_up(words: list[str]) -> tuple[str, str] | None:
         )
     # The architecture is for contributors, so it comes last.
     (name, _, text), *others = sorted(found, key=lambda each: (each[0] == "architecture", len(each[1])))
-    more = "".join(f"- `help {page} {anchor}`\n" for page, anchor, _ in others)
+    places = (f"{page} {anchor}" for page, anchor, _ in others)
+    more = "".join(f"- `help {place}`\n" for place in places)
     return name, f"{text.rstrip()}\n\nSee also:\n\n- `help {name}`, the whole page\n{more}"
 
 
