@@ -65,7 +65,7 @@ class Machine:
         return (found.text or "") if found else ""
 
     def flag(self, name: str) -> str:
-        found = re.search(rf"(?<!=)--{name}=(\S+?)(?:\s|\\|$)", self.unit)
+        found = re.search(rf"--(?<!=--){name}=(\S+?)(?:\s|\\|$)", self.unit)
         if found and self.unit.startswith(FOUNDING, found.start()):
             return "existing" if MARKER in self.paths else "new"
         return found[1] if found else ""

@@ -13,6 +13,8 @@ import ast
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
+from tests.unit.syntax import tree_of
+
 FIELDS = {"title", "message", "what", "hint", "notes", "advice", "news", "issued", "unreachable", "details"}
 COLLECTIONS = {"notes", "advice", "news", "issued", "unreachable", "details"}
 """The fields that hold several texts: to take some of them, or to ask for a key, cuts and searches no text."""
@@ -41,7 +43,7 @@ class Use:
 
 def uses(sources: Mapping[str, str]) -> list[Use]:
     """Search the modules of one program, given by their names."""
-    trees = {name: ast.parse(source) for name, source in sources.items()}
+    trees = {name: tree_of(source) for name, source in sources.items()}
     errors = _errors(trees.values())
     sentences = {name: _sentences(tree) for name, tree in trees.items()}
     others = {name for module, tree in trees.items() for name in _constants(tree) - sentences[module]}

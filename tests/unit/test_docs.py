@@ -17,6 +17,7 @@ from tests.unit.printed_strings import strings
 
 ROOT = Path(__file__).resolve().parents[2]
 TASKS = tuple(sorted(namespace.task_names))
+CONTEXTS = {each.name: each for each in namespace.to_contexts()}
 OWN_NAMES = {name: own for own, aliases in namespace.task_names.items() for name in (own, *aliases)}
 
 
@@ -77,7 +78,7 @@ def manual(name):
 
 def flags(task):
     """Spell the flags of a task in every way that the command line accepts."""
-    (context,) = (each for each in namespace.to_contexts() if each.name == task)
+    context = CONTEXTS[task]
     return {*context.flags, *context.flags.aliases, *context.inverse_flags}, context
 
 

@@ -6,6 +6,8 @@ import ast
 from collections import Counter
 from pathlib import Path
 
+from tests.unit.syntax import tree_of
+
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = ROOT / "etcdctl_remote"
 MODULES = sorted(PACKAGE.rglob("*.py"))
@@ -13,11 +15,11 @@ MODULES = sorted(PACKAGE.rglob("*.py"))
 
 def test_no_two_public_classes_have_the_same_name():
     """A reader who meets the name should not have to look at the imports."""
-    tops = (node for path in MODULES for node in ast.parse(path.read_text("utf-8")).body)
+    tops = (node for path in MODULES for node in tree_of(path.read_text("utf-8")).body)
     names = Counter(node.name for node in tops if isinstance(node, ast.ClassDef) and node.name[0] != "_")
     assert [name for name, count in names.items() if count > 1] == []
 
 
 def test_every_folder_of_the_package_says_what_it_is_for():
     inits = sorted({path.with_name("__init__.py") for path in MODULES})
-    assert [path for path in inits if not ast.get_docstring(ast.parse(path.read_text("utf-8")))] == []
+    assert [path for path in inits if not ast.get_docstring(tree_of(path.read_text("utf-8")))] == []

@@ -17,6 +17,7 @@ from zipfile import ZipFile
 import pytest
 
 from etcdctl_remote.local.extras import adding
+from tests.unit.syntax import nodes_of, tree_of
 
 ROOT = Path(__file__).resolve().parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
@@ -30,7 +31,7 @@ EXTRAS = {"lab": ("lab/",), "offsite": ("backups/cloud.py", "backups/cloud_error
 def imported(folder: Path) -> Iterator[tuple[str, Path]]:
     """Name the top-level modules that the sources import, wherever in a file."""
     for path in folder.rglob("*.py"):
-        for node in ast.walk(ast.parse(path.read_text("utf-8"))):
+        for node in nodes_of(path.read_text("utf-8")):
             if isinstance(node, ast.Import):
                 yield from ((alias.name.partition(".")[0], path) for alias in node.names)
             elif isinstance(node, ast.ImportFrom) and node.level == 0 and node.module:
@@ -94,7 +95,7 @@ def test_manual_pages_are_referenced_only_through_the_page_function() -> None:
     for path in (ROOT / "etcdctl_remote").rglob("*.py"):
         if "docs/" not in (text := path.read_text("utf-8")):
             continue
-        tree = ast.parse(text)
+        tree = tree_of(text)
         calls = [node for node in ast.walk(tree) if isinstance(node, ast.Call)]
         named = {id(word) for call in calls if getattr(call.func, "id", "") == "page" for word in call.args}
         for node in ast.walk(tree):

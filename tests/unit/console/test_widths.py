@@ -13,6 +13,7 @@ from etcdctl_remote import console
 from etcdctl_remote.console.style import plain
 from etcdctl_remote.console.tables import Table
 from tests.unit.console.sample_screens import LONG, SHORT, WIDTH, screens
+from tests.unit.syntax import nodes_of
 
 BELOW = re.compile(r"  [a-z][a-z0-9/ ]*: ")
 """A cell that was moved below its row. The terminal wraps it, like the prose around a table."""
@@ -65,7 +66,7 @@ def test_every_table_has_a_sample(made):
     written = {
         f"{path.name}:{node.lineno}"
         for path in Path(console.__file__).parent.rglob("*.py")
-        for node in ast.walk(ast.parse(path.read_text()))
+        for node in nodes_of(path.read_text())
         if isinstance(node, ast.Call) and ast.unparse(node.func) in ("Table", "tables.Table")
     }
     assert written == set(made.values()), "draw each new table in sample_screens.py"

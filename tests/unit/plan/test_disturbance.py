@@ -15,6 +15,7 @@ import etcdctl_remote
 import etcdctl_remote.plan as plan
 from etcdctl_remote import scripts
 from etcdctl_remote.plan.permit import disturbance
+from tests.unit.syntax import tree_of
 
 HARMLESS = {
     "RaiseCorruptAlarm": "there is an alarm already",
@@ -135,7 +136,7 @@ def _disturbers(path: Path) -> Iterator[str]:
     """Name the definitions with such a command, or with a constant or a script that holds one."""
     source = path.read_text("utf-8")
     lines = [_with_scripts(line) for line in source.splitlines()]
-    entries = [(node, "\n".join(lines[node.lineno - 1 : node.end_lineno])) for node in ast.parse(source).body]
+    entries = [(node, "\n".join(lines[node.lineno - 1 : node.end_lineno])) for node in tree_of(source).body]
     held = [name for node, text in entries for name in _constants(node) if DISTURBS.search(text)]
     for node, text in entries:
         uses = DISTURBS.search(text) or any(re.search(rf"\b{name}\b", text) for name in held)

@@ -14,6 +14,8 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.host import render, schedule
 from tests.unit.desired.inventories import parse_inventory
+from tests.unit.printed_strings import strings
+from tests.unit.syntax import tree_of
 
 PACKAGE = scripts.FOLDER.parent
 TESTS = Path(__file__).parents[2]
@@ -29,7 +31,7 @@ def sources() -> dict[str, ast.Module]:
     """All Python of the package, but for the lab's, which reaches its own containers only."""
     paths = (path.relative_to(PACKAGE) for path in PACKAGE.rglob("*.py"))
     return {
-        str(path): ast.parse((PACKAGE / path).read_text("utf-8")) for path in paths if path.parts[0] != "lab"
+        str(path): tree_of((PACKAGE / path).read_text("utf-8")) for path in paths if path.parts[0] != "lab"
     }
 
 
@@ -125,11 +127,8 @@ def test_no_argument_is_a_program_for_a_shell() -> None:
 def test_no_python_string_is_a_shell_program() -> None:
     shell = re.compile(r'"\$[@1-9{(]|; (do|then)$|^ *(done|fi|esac)$|2>/dev/null', re.M)
     for path in PACKAGE.rglob("*.py"):
-        tree = ast.parse(path.read_text("utf-8"))
-        documents = {id(node.value) for node in ast.walk(tree) if isinstance(node, ast.Expr)}
-        for node in ast.walk(tree):
-            if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in documents:
-                assert not ("\n" in node.value and shell.search(node.value)), f"{path}:{node.lineno}"
+        for line, text in strings(path.read_text("utf-8")):
+            assert not ("\n" in text and shell.search(text)), f"{path}:{line}"
 
 
 def test_templates_contain_only_the_known_shell_code() -> None:

@@ -25,9 +25,10 @@ from tests.simulation.builders import deployed_world, desired_cluster
 from tests.unit.observed.host_states import HANGING_HOST, healthy_hosts, serving_host, status_of, stopped_host
 from tests.unit.plan.clusters import Voter, observed
 from tests.unit.plan.executor_harness import ExecutorHarness
+from tests.unit.syntax import tree_of
 
 PACKAGE = Path(etcdctl_remote.__file__).parent
-MODULES = [ast.parse(path.read_text("utf-8")) for path in PACKAGE.rglob("*.py")]
+MODULES = [tree_of(path.read_text("utf-8")) for path in PACKAGE.rglob("*.py")]
 
 ERRORS = """
 command-failed, compacted, connection-lost, failed, host-key, interrupted, inventory, locked, login,

@@ -21,6 +21,7 @@ from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.tasks import lab, namespace
 from etcdctl_remote.tasks.runner import open_session
 from tests.unit import program
+from tests.unit.syntax import nodes_of
 
 CONTEXTS = {name: each for each in namespace.to_contexts() for name in (each.name, *each.aliases)}
 TASKS = set(CONTEXTS)
@@ -61,7 +62,7 @@ INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1, n2: 10.0.0.
 
 def texts(source):
     """Yield each string of a module with its line, an f-string as one text; no docstrings."""
-    nodes = list(ast.walk(ast.parse(source)))
+    nodes = nodes_of(source)
     docstrings = {id(node.value) for node in nodes if isinstance(node, ast.Expr)}
     skipped = docstrings | {
         id(part) for node in nodes if isinstance(node, ast.JoinedStr) for part in node.values
