@@ -17,7 +17,7 @@ PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)
 ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
 
-.PHONY: help demo test ready lint unit contract contract-beside-unit journeys lives matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
+.PHONY: help demo test ready lint unit contract beside-unit journeys lives matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
 help:
 	@echo "make demo      start three local nodes with an etcd cluster"
 	@echo "make test      run what every change must pass: lint and tests, about twelve minutes"
@@ -37,16 +37,16 @@ demo:
 	@scripts/setup demo
 	@scripts/demo
 
-# Unit tests use the processors while images and releases are made, and while contract tests wait.
+# Lint and unit tests use the processors while images and releases are made, and while the other tests wait.
 test:
 	@scripts/setup tools
-	@$(MAKE) --no-print-directory --jobs 3 lint unit contract-beside-unit
-	$(PYTEST) --durations=10 $(JOURNEYS) $(MUTANTS)
+	@$(MAKE) --no-print-directory --jobs 3 lint unit beside-unit
 
 ready:
 	@scripts/setup test
 
-contract-beside-unit: ready
+beside-unit: ready
+	$(PYTEST) --durations=10 $(JOURNEYS) $(MUTANTS)
 	$(PYTEST) -m "not long" tests/contract
 
 lint:
