@@ -33,8 +33,8 @@ def test_no_other_file_spells_a_path_of_the_layout():
 
 
 def test_no_other_file_builds_the_arguments_of_etcdctl():
-    """One builder for scripts that choose the endpoint; `sections.py` shows a command for an application's host."""
-    assert spelled_in(re.compile(r"--cacert=[\"{$]")) == {"lib/client.sh", "console/sections.py"}
+    """There is one builder for the scripts that choose the endpoint."""
+    assert spelled_in(re.compile(r"--cacert=[\"{$]")) == {"lib/client.sh"}
 
 
 @pytest.mark.parametrize(
