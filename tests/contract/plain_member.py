@@ -39,6 +39,9 @@ def running_etcd(programs: Path, data: Path, *more: str) -> Iterator[tuple[subpr
         process = subprocess.Popen([str(programs / "etcd"), *flags], stdout=log, stderr=log, env=env)
     try:
         yield process, client
+    except AssertionError as failure:
+        failure.add_note(f"the end of etcd's log:\n{(data.parent / 'log').read_text()[-3000:]}")
+        raise
     finally:
         process.kill()
         process.wait()
