@@ -10,8 +10,8 @@ import tempfile
 from itertools import count
 from pathlib import Path
 
-FIRST, MANY = 20000, 12000
-"""Below the ports that the kernel takes for outgoing connections: none of those gets there first."""
+FIRST, MANY = 13000, 7000
+"""Below the ports that a trial start (`install/trial_etcd.sh`) or an outgoing connection could take first."""
 
 _taken = (Path(tempfile.gettempdir()) / f"etcdctl-remote-ports-{os.getuid()}").open("wb")
 """Has the byte of each port locked by the process that was given it, until that ends."""
