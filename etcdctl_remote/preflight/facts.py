@@ -111,8 +111,6 @@ class Facts:
     wal: Data = Data.ABSENT
     written_by: int | None = None
     """The cluster id in the write-ahead log. Only read if no marker has it."""
-    reserved: tuple[str, ...] = ()
-    """Paths in the data directories that a restore would delete, because it prepares its data there."""
     misowned: tuple[str, ...] = ()
     """Paths in the data directories that belong to another user."""
     listening: tuple[Socket, ...] = ()
@@ -235,7 +233,6 @@ def _read(cluster: ClusterSpec, node: str, raw: Mapping[str, list[str]]) -> Fact
         data=state.data,
         wal=state.wal,
         written_by=state.written_by[0] if state.written_by else None,
-        reserved=tuple(lines("reserved", [])),
         misowned=tuple(lines("owners", [])),
         listening=parse(lines("listen", [])),
         owners=_owners(lines("sockets", [])),

@@ -28,20 +28,12 @@ QUOTA = 2 * GIB
 
 def data(host: CheckedHost) -> Iterator[Finding]:
     """The data directory must hold no other cluster's data, nor must a separate WAL directory."""
-    facts = host.facts
+    facts, paths = host.facts, host.cluster.paths
+    marked = facts.marker is not None
     found = (sent for sent in facts.sent if host.deployed and (sent.holds or facts.data == "member"))
     if away := next(found, None):
         yield _other_data_dir(host, away)
-    elif facts.reserved and not host.deployed:
-        for path in facts.reserved:
-            yield host.says("data", Grade.FAIL, f"our tasks need the name {path}: rename what is there")
-    else:
-        yield from _contents(host)
-
-
-def _contents(host: CheckedHost) -> Iterator[Finding]:
-    facts, paths = host.facts, host.cluster.paths
-    marked = facts.marker is not None
+        return
     for path, holds in ((paths.data, facts.data), (paths.wal, facts.wal)):
         if path is None:
             continue

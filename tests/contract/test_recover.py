@@ -256,7 +256,7 @@ def test_database_above_the_default_quota_is_recovered_without_an_alarm(survivor
 
 @newest
 def test_recovery_kills_the_process_left_by_a_killed_run(survivor: Survivor) -> None:
-    left = survivor.data / "restored.new"
+    left = survivor.data / "etcdctl-remote.restored.new"
     left.mkdir()
     with subprocess.Popen(["sleep", "60"], cwd=left) as process:
         try:

@@ -87,7 +87,7 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
             restoring = (str(release / "etcdutl"), "snapshot", "restore", *flags)
             into = tmp_path / str(number + 1)
             PrepareData("n1", tmp_path / f"{number}.db", ME, str(into), "", restoring).run(host, quiet)
-            (into / "restored/member").rename(into / "member")
+            (into / "etcdctl-remote.restored/member").rename(into / "member")
     assert found == [2, 5_000_000, 8_000_000, 8_001_000]
 
 

@@ -186,17 +186,13 @@ def _of_host(cluster: ClusterSpec, host: Host, found: Installation) -> Iterator[
     paths = Layout(data=found.flags["data-dir"], wal=found.wal)
     cluster = replace(cluster, paths=paths, user=found.user)
     inside = (f"{path}/." for path in paths.directories)
-    reserved = [f"{path}/{name}" for path in paths.directories for name in ("restored", "restored.new")]
     asked = (
         *(Layout.RELEASES, Layout.OLD_UNIT_NAME, *logs.directories(found.flags)),
-        *(*paths.directories, *inside, *reserved, paths.log),
+        *(*paths.directories, *inside, paths.log),
     )
     seen = observe(cluster, Question(cluster.node(host.name), asked, etcdctl=False), host)
-    if paths.wal and not state.log_linked(seen, paths):
-        reserved.append(paths.log)
-    yield from (
-        f"our tasks need the name {path}: rename what is there" for path in reserved if path in seen.paths
-    )
+    if paths.wal and not state.log_linked(seen, paths) and paths.log in seen.paths:
+        yield f"our tasks need the name {paths.log}: rename what is there"
     yield from host_setup.data_directory_faults(cluster, seen)
     yield from host_setup.log_directory_faults(found.user, found.flags, seen)
     yield from _of_releases(found, seen)

@@ -24,7 +24,7 @@ from ...plan.step import Gate, Plan, Stage, Step
 from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import CreateUser, InstallUnit, Remove
-from ...plan.steps.restore import Places, PrepareData, SwapData
+from ...plan.steps.restore import PREPARED, Places, PrepareData, SwapData
 from ...values.secret import Login
 from ..carry_out import take_back
 from ..clients.old_keys import OldKeys
@@ -210,7 +210,7 @@ def cleanup_on_failure(session: Session) -> Iterator[None]:
     try:
         yield
     except Problem:
-        prepared = tuple(f"{place}/restored" for place in cluster.paths.directories)
+        prepared = tuple(f"{place}/{PREPARED}" for place in cluster.paths.directories)
         steps = tuple(Remove(node.name, "remove the prepared data", prepared) for node in cluster.nodes)
         with suppress(Problem):
             take_back(session, Plan(f"restore {cluster.name}", (Stage("Clean up", steps),)))

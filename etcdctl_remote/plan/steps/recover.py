@@ -14,6 +14,7 @@ from ...observed.diagnosis.log_patterns import DAMAGED
 from ...pki.temporary_root import temporary_root
 from ...remote.host import Command, Host
 from ..step import Progress, adding_up
+from .restore import PREPARED
 from .snapshot import Incomplete, received
 
 _UNDECODABLE = r"proto:\s"
@@ -37,7 +38,7 @@ class SnapshotFromData:
     tail: Tail
     into: Path
     diff: str = ""
-    copy: str = "restored.new"
+    copy: str = f"{PREPARED}.new"
     """Where the copy is made, below the data directory."""
 
     def __str__(self) -> str:

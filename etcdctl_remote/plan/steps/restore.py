@@ -2,12 +2,11 @@
 
 On a host the data directory holds:
 
-    member/               what etcd uses
-    restored/             restored from a snapshot, complete, not used yet
-    moved-aside.STAMP/    the data from before, with `etcdctl-remote.identity`, which records its member
+    member/                    what etcd uses
+    etcdctl-remote.restored/   restored from a snapshot, complete, not used yet
+    moved-aside.STAMP/         the data from before, with `etcdctl-remote.identity`, which records its member
 
-A log on its own disk has the same three names there, with `wal` for `member`. Only `restored` is
-ever deleted.
+A log on its own disk has the same three names there, with `wal` for `member`. Only the second is ever deleted.
 """
 
 from __future__ import annotations
@@ -32,6 +31,9 @@ RAISE = "--raise-revision="
 """Our own flag, `LEAST:ABOVE`. Each host turns it into `--bump-revision` once it can read the snapshot's revision.
 The revision is raised by at least `LEAST`, and to at least `ABOVE`."""
 
+PREPARED = "etcdctl-remote.restored"
+"""Where the new data waits. Each run deletes what is there, so no operator must choose this name by chance."""
+
 IDENTITY = "etcdctl-remote.identity"
 """The file beside data that was moved aside, which records the member that the data belonged to."""
 
@@ -55,7 +57,7 @@ class PrepareData:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"restore the snapshot into {self.data}/restored, next to the existing data"
+        return f"restore the snapshot into {self.data}/{PREPARED}, next to the existing data"
 
     def run(self, host: Host, progress: Progress) -> None:
         size = self.snapshot.stat().st_size

@@ -5,6 +5,6 @@
 
 . lib/etcd_files.sh
 
-for name in etcdctl-remote.identity restored restored.new wal.tmp "$5"; do
+for name in etcdctl-remote.identity etcdctl-remote.restored etcdctl-remote.restored.new wal.tmp "$5"; do
   move_entry "$1" "$3" "$name" || exit 1
 done

@@ -65,7 +65,7 @@ hand_over() {
   (
     cd -P -- "$1" && [ ! -O . ] || exit 0
     owner_ids=$(stat -c %u:%g .) || exit
-    names='member wal.tmp moved-aside.* restored restored.new *-????????T??????Z.db*'
+    names='member wal.tmp moved-aside.* etcdctl-remote.restored* *-????????T??????Z.db*'
     if [ -L wal ]; then
       names="$names wal *.wal [01].tmp"
     elif [ ! -e member ] && [ ! -e wal/wal ]; then # in a data directory, it is `paths.wal` or someone else's

@@ -8,7 +8,7 @@
 is_etcd_file() {
   case $2/${1##*/} in
     member/member | wal/wal | */wal.tmp | */.touch) ;;
-    */moved-aside.* | */restored | */restored.new | */etcdctl-remote.identity | */.etcdctl-remote*) ;;
+    */moved-aside.* | */etcdctl-remote.restored | */etcdctl-remote.restored.new | */etcdctl-remote.identity | */.etcdctl-remote*) ;;
     wal/*.wal | wal/*.wal.broken | wal/[01].tmp) [ -L "${1%/*}/wal" ] ;;
     *) return 1 ;;
   esac

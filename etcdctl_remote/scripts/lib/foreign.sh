@@ -85,7 +85,7 @@ idle_others() {
   done
   for path in "$data"/*/member; do
     case $path in
-      "$data"/moved-aside.* | "$data"/restored*) ;;
+      "$data"/moved-aside.* | "$data"/etcdctl-remote.restored*) ;;
       *) idle "${path%/member}" ;;
     esac
   done

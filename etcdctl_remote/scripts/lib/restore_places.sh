@@ -2,13 +2,14 @@
 # Names the arguments that the owner's parts of `restore/swap.sh` and `restore/put_back.sh` share, and gives them
 # two functions.
 
-# shellcheck disable=SC2034 # not every part needs both names
+# shellcheck disable=SC2034 # not every part needs every name
 . lib/etcd_files.sh
 
 data=$1
 wal=$2
 kept=$4
 made=$5
+prepared=etcdctl-remote.restored
 
 to_disk() {
   sync -f -- "$data" ${wal:+"$wal"}

@@ -76,10 +76,6 @@ describe_data() {
       [ "${unit_data%/}" = "$data" ] || [ "$unit_data" -ef "$data" ] || echo "$file $([ -d "$unit_data/member" ] && echo member || echo nothing) ${unit_data%/}"
     done
   done
-  section reserved
-  for path in "$data/restored" "$data/restored.new" ${wal:+"$wal/restored" "$wal/restored.new"}; do
-    [ -e "$path" ] && echo "$path"
-  done
   section owners
   {
     find -H "$data" ${wal:+"$wal" "$wal/wal"} -maxdepth 0 ! -user "$user" -print0

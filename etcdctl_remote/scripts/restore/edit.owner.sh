@@ -1,12 +1,12 @@
 #!/bin/sh
 # The owner's part of `restore/edit.sh`. An alarm in the snapshot would reject the writes, so it is cleared.
 # Arguments: those of `restore/edit.sh`.
-# Writes: restored.new, removed at the end.
+# Writes: etcdctl-remote.restored.new, removed at the end.
 
 . lib/piped.sh
 . lib/temporary_etcd.sh
 
-place=$1/restored.new
+place=$1/etcdctl-remote.restored.new
 tool=$3
 programs=${3%/*}
 make_place

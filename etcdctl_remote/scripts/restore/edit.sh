@@ -4,7 +4,7 @@
 # and the snapshot.
 # Arguments: $1 the data directory, $2 etcd's user, $3 etcdutl (etcdctl for 3.4), $4 what `lib/temporary_root.sh`
 # takes, $5 the KiB that have to be free.
-# Writes: restored.new in that directory, removed at the end. The directory is made if it is missing.
+# Writes: etcdctl-remote.restored.new in that directory, removed at the end. The directory is made if it is missing.
 
 . lib/as_owner.sh
 . lib/directory.sh

@@ -1,7 +1,7 @@
 #!/bin/sh
 # The owner's part of `restore/prepare.sh`. A snapshot that was never written to has revision 0 here.
 # Arguments: those of `restore/prepare.sh`.
-# Writes: `restored.new`, then `restored`; removes former ones.
+# Writes: `etcdctl-remote.restored.new`, then `etcdctl-remote.restored`; removes former ones.
 
 failed() {
   code=$?
@@ -22,9 +22,10 @@ size=$4
 margin=$5
 shift 5
 umask 077
-new=$data/restored.new
-log=${wal:+$wal/restored.new}
-rm -rf -- "$data/restored" "$new" ${wal:+"$wal/restored" "$log"} || exit 1
+prepared=etcdctl-remote.restored
+new=$data/$prepared.new
+log=${wal:+$wal/$prepared.new}
+rm -rf -- "$data/$prepared" "$new" ${wal:+"$wal/$prepared" "$log"} || exit 1
 free=$(df -Pk -- "$data/" | {
   read -r _
   read -r _ _ _ free _
@@ -61,5 +62,5 @@ done
 said=$("$@" "$new/snapshot" --data-dir="$new/data" ${wal:+"--wal-dir=$log/wal"} 2>&1) || failed
 rm -f -- "$new/snapshot"
 mv -T -- "$new/data/member" "$new/member" && rmdir -- "$new/data" && sync -f -- "$new" || exit 1
-[ -z "$wal" ] || mv -T -- "$log" "$wal/restored" || exit 1
-mv -T -- "$new" "$data/restored"
+[ -z "$wal" ] || mv -T -- "$log" "$wal/$prepared" || exit 1
+mv -T -- "$new" "$data/$prepared"

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Restore the snapshot on standard input, plain or gzip, into `restored` beside the member's data. Exit 28: no room.
+# Restore the snapshot on standard input, plain or gzip, beside the member's data. Exit 28: no room.
 # Exit 65: etcd refuses the snapshot.
 # Arguments: $1 the data directory, $2 that of the log or nothing, $3 etcd's user, $4 the snapshot's bytes, $5
 # bytes that stay free; then etcdutl (etcdctl for 3.4) and its arguments, among them our
 # `--raise-revision=LEAST:ABOVE`.
-# Writes: `restored` in both directories, which are made if they are missing.
+# Writes: `etcdctl-remote.restored` in both directories, which are made if they are missing.
 
 . lib/as_owner.sh
 . lib/directory.sh

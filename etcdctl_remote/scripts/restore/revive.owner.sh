@@ -17,7 +17,7 @@ copy=$8
 place=$data/$copy
 log=${wal:-$data/member}/wal
 spare=65536
-if [ "$copy" != restored.new ]; then
+if [ "$copy" != etcdctl-remote.restored.new ]; then
   # A backup holds no lock of the host, and the member may run and need room.
   spare=262144
   exec 5<"$data/member"

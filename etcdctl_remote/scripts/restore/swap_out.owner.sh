@@ -7,11 +7,11 @@
 . lib/stopped.sh
 
 require_unlocked "$1"
-log=$data/restored/member
-[ -z "$wal" ] || log=$wal/restored
-{ [ -d "$data/restored/member" ] && [ -d "$log/wal" ]; } ||
+log=$data/$prepared/member
+[ -z "$wal" ] || log=$wal/$prepared
+{ [ -d "$data/$prepared/member" ] && [ -d "$log/wal" ]; } ||
   {
-    echo "$data/restored is missing: no restored data was prepared" >&2
+    echo "$data/$prepared is missing: no restored data was prepared" >&2
     exit 1
   }
 if [ -e "$data/$kept/whole" ]; then

@@ -131,9 +131,9 @@ def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_fac
     lab = lab_factory(1, version=installer.version)
     (node,) = lab.nodes
     with installed(lab, installer, tmp_path):
-        execute(node, f"mkdir {link} /var/lib/etcd/restored")
-        assert adopting.look(lab).err.count("our tasks need the name") == 2
-        execute(node, f"rmdir {link} /var/lib/etcd/restored")
+        execute(node, f"mkdir {link}")
+        assert f"our tasks need the name {link}" in adopting.look(lab).err
+        execute(node, f"rmdir {link}")
         adopting.written(lab)
         drive.must(lab, "adopt", "--confirm", lab.name)
         execute(node, f"systemctl stop etcd; rm {link}")

@@ -14,8 +14,9 @@ from tests.cluster.installers import INSTALLERS, installed
 
 pytestmark = pytest.mark.cluster
 
-UNSWAP = """cd "$1"; mkdir restored; mv member restored/; mv moved-aside.*/member .; rm -r moved-aside.*
-chown --reference=. restored"""
+UNSWAP = """cd "$1"; mkdir etcdctl-remote.restored; mv member etcdctl-remote.restored/
+mv moved-aside.*/member .; rm -r moved-aside.*
+chown --reference=. etcdctl-remote.restored"""
 
 
 @contextmanager

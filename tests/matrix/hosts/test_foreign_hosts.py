@@ -187,17 +187,16 @@ def test_a_directory_with_files_of_others_stays_as_it_is(lab3: Lab) -> None:
     each(lab3.nodes, lambda node: execute(node, "rm -r /etc/etcd"))
 
 
-def test_first_deploy_refuses_a_directory_that_a_restore_would_delete(lab_factory: drive.Factory) -> None:
+def test_data_that_was_restored_by_hand_stays_where_it_is(lab_factory: drive.Factory) -> None:
     lab = lab_factory(1)
     (node,) = lab.nodes
-    make = "useradd -rU etcd; mkdir -p restored/member; echo x >restored/member/mine; chown -R etcd: ."
-    execute(node, f"mkdir -p /var/lib/etcd; cd /var/lib/etcd; {make}")
-    done = drive.run(lab, "deploy", "-y", "--confirm", lab.name)
-    assert done.code == 4, done
-    drive.assert_line(done, "our tasks need the name /var/lib/etcd/restored: rename what is there")
-
-    execute(node, "mv /var/lib/etcd/restored /var/lib/etcd/by-hand")
     drive.deploy(lab)
     drive.must(lab, "backup")
-    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
-    assert execute(node, "cat /var/lib/etcd/by-hand/member/mine") == "x\n"
+    make = 'cd /var/lib/etcd; for name do mkdir -p "$name/member"; echo x >"$name/member/mine"; done'
+    execute(node, make, "restored", "restored.new")
+    look = "find /var/lib/etcd -path '*/restored*' -printf '%p %u %i\\n' | sort"
+    before = execute(node, look)
+    restore, destroy = "restore --from latest", "destroy --delete-data"
+    for words in (restore, "restore --undo", destroy, restore, "destroy", "deploy -y"):
+        drive.must(lab, *words.split(), "--confirm", lab.name)
+        assert execute(node, look) == before, words

@@ -18,6 +18,7 @@ from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.steps.data import SetAside
 from etcdctl_remote.plan.steps.release import SaveSnapshot
+from etcdctl_remote.plan.steps.restore import PREPARED
 from etcdctl_remote.remote.fleet import Fleet
 from tests.cluster import drive, invariants, saved_cluster
 from tests.unit.observed.bolt import database, log
@@ -81,12 +82,12 @@ def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab
     with others(lab3):
         his(
             first,
-            "ln -s /srv/theirs restored; ln -s /srv/theirs restored.new; ln -s /srv/theirs moved-aside.1",
+            f"ln -s /srv/theirs {PREPARED}; ln -s /srv/theirs {PREPARED}.new; ln -s /srv/theirs moved-aside.1",
         )
-        his(second, "mkfifo restored restored.new")
+        his(second, f"mkfifo {PREPARED} {PREPARED}.new")
         his(
             third,
-            "mkdir restored.new; ln -s /srv/theirs restored.new/data; ln -s /srv/secret restored.new/snapshot",
+            f"mkdir {PREPARED}.new; cd {PREPARED}.new; ln -s /srv/theirs data; ln -s /srv/secret snapshot",
         )
         drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
         assert drive.get(second, "when") == "before"
@@ -106,8 +107,8 @@ def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab
     drive.assert_converged(lab3)
 
 
-FORGE = r"""
-nohup sh -c 'while :; do [ ! -d restored.new ] || echo "$1" >restored.new/pid; sleep 0.05; done' sh %s >/dev/null 2>&1 &
+FORGE = f"""
+nohup sh -c 'while :; do [ ! -d {PREPARED}.new ] || echo "$1" >{PREPARED}.new/pid; sleep 0.05; done' sh %s >/dev/null 2>&1 &
 echo $!
 """
 
@@ -124,7 +125,7 @@ def test_recover_kills_no_process_named_in_a_file_of_the_etcd_user(lab3: Lab) ->
     )
     bystander = execute(first, "nohup sleep 600 >/dev/null 2>&1 & echo $!").strip()
     with others(lab3):
-        his(first, "ln -s /srv/theirs restored.new")
+        his(first, f"ln -s /srv/theirs {PREPARED}.new")
         forger = his(first, FORGE % bystander).strip()
         try:
             drive.must(lab3, "recover", "--confirm", lab3.name)

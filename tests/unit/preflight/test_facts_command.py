@@ -21,7 +21,12 @@ from tests.simulation.fake_hosts import LocalHost, cluster_spec
 def test_only_member_files_with_the_wrong_owner_are_reported(tmp_path: Path) -> None:
     user, data = pwd.getpwuid(65534), tmp_path / "data"
     log = data / "member/wal"
-    for folder in (log, data / "moved-aside.20261220T154727/member", data / "restored", data / "lost+found"):
+    for folder in (
+        log,
+        data / "moved-aside.20261220T154727/member",
+        data / "etcdctl-remote.restored",
+        data / "lost+found",
+    ):
         folder.mkdir(parents=True)
     for path in (data, data / "member", log):
         os.chown(path, user.pw_uid, user.pw_gid)

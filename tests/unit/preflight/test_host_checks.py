@@ -218,7 +218,6 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ),
     ("data", lambda f: replace(f, data=Data.EMPTY, marker="pre"), Grade.FAIL, "mount its disk"),
     ("data", lambda f: replace(f, data=Data.EMPTY), Grade.PASS, "is empty"),
-    ("data", lambda f: replace(f, reserved=("/var/lib/etcd/restored",)), Grade.FAIL, "rename what is there"),
     (
         "data",
         lambda f: replace(

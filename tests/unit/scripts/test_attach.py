@@ -121,7 +121,7 @@ def test_the_wait_for_a_process_has_an_end():
 
 @runs("attach/swap")
 def test_swapped_data_is_put_back_and_neither_is_deleted(tmp_path):
-    for path in ("member/wal/old", "restored/member/wal/new"):
+    for path in ("member/wal/old", "etcdctl-remote.restored/member/wal/new"):
         (tmp_path / path).mkdir(parents=True)
     programs = program(tmp_path / "sync", ":").parent
     for verb in ("swap", "put-back", "put-back"):

@@ -101,9 +101,9 @@ def test_only_etcds_files_are_deleted(host, home):
 @pytest.mark.parametrize("moves", range(7))
 def test_an_adopted_log_comes_back_whole_wherever_a_swap_ended(host, home, tmp_path, moves):
     wal = home / "wal"
-    (home / "restored/member").mkdir(parents=True)
-    (wal / "restored/wal").mkdir(parents=True)
-    (wal / "restored/wal" / LOG[0]).write_text("new")
+    (home / "etcdctl-remote.restored/member").mkdir(parents=True)
+    (wal / "etcdctl-remote.restored/wal").mkdir(parents=True)
+    (wal / "etcdctl-remote.restored/wal" / LOG[0]).write_text("new")
     words = (home, wal, tmp_path / "member", "moved-aside.1", "moved-aside.2", tmp_path / "identity")
     host.add("mv", f'[ "$(grep -c ^mv {host.folder}/calls)" -le {moves} ] && exec /bin/mv "$@"')
     assert (host.run("restore/swap", *words, "whose")[0] == 0) is (moves == 6)

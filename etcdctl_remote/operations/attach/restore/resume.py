@@ -11,6 +11,7 @@ from dataclasses import replace
 from ....observed.diagnosis.data_loss import with_data
 from ....observed.state import Data
 from ....plan.step import Plan
+from ....plan.steps.restore import PREPARED
 from ....values.codes import Coded
 from ...backups.surviving_logs import read_logs, refuse_unread
 from ...carry_out import carry_out
@@ -29,7 +30,7 @@ def finish(hosts: RestoreHosts, consent: Consent, task: Task, source: str = "") 
     if run is None or set(run.nodes) != set(hosts.nodes) or not begun_on(hosts, run):
         return None
     unswapped = sorted(hosts.nodes.keys() - stages.holding(hosts.now, run.cluster_id))
-    if not stages.holding(hosts.data_in("restored"), run.cluster_id).issuperset(unswapped):
+    if not stages.holding(hosts.data_in(PREPARED), run.cluster_id).issuperset(unswapped):
         return None
     if task != run.task or source not in ("", run.source):
         # `latest` may be another backup by now. A second restore would take the place of this one for an undo.

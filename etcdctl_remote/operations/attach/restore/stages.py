@@ -12,7 +12,7 @@ from ....plan.permit import stopping
 from ....plan.step import Gate, Stage
 from ....plan.steps.api_server import StartApiServer, StopApiServer
 from ....plan.steps.node import Remove, StartEtcd, StopEtcd
-from ....plan.steps.restore import Places, PutBack, SwapData
+from ....plan.steps.restore import PREPARED, Places, PutBack, SwapData
 from ...deploy.start_stop import DEADLINE
 from ...rollout.restore_state import stamp_of
 from . import record
@@ -78,7 +78,7 @@ def clean_up(hosts: RestoreHosts, *, with_record: bool) -> Stage:
         Remove(
             name,
             "remove this task's working files",
-            (hosts.cluster.releases, f"{host.member.data}/restored", *more),
+            (hosts.cluster.releases, f"{host.member.data}/{PREPARED}", *more),
         )
         for name, host in hosts.nodes.items()
     )

@@ -456,7 +456,7 @@ def test_prepared_data_is_removed_everywhere_if_one_host_has_no_room(monkeypatch
     ((stage,),) = (todo.stages for todo in done)
     assert stage.hosts == ("n1", "n2", "n3")
     assert {path for step in stage.steps if isinstance(step, Remove) for path in step.paths} == {
-        "/var/lib/etcd/restored"
+        "/var/lib/etcd/etcdctl-remote.restored"
     }
     with cleanup_on_failure(fake_session()):
         pass

@@ -305,7 +305,21 @@ def test_killed_preparation_leaves_the_data_and_is_redone_cleanly(make: Make, at
     assert disks.seen() == before
     disks.prepare()
     assert disks.seen() == before
-    assert sorted(path.name for path in disks.data.iterdir()) == ["member", "restored"]
+    assert sorted(path.name for path in disks.data.iterdir()) == ["etcdctl-remote.restored", "member"]
+
+
+def test_data_that_was_restored_by_hand_stays_through_a_restore_and_its_undo(make: Make) -> None:
+    disks = make()
+    theirs = [
+        place / name / "db" for place in (disks.data, disks.log) for name in ("restored", "restored.new")
+    ]
+    for path in theirs:
+        path.parent.mkdir()
+        path.write_text("mine")
+    disks.live("before")
+    disks.restore()
+    disks.undo()
+    assert {path.read_text() for path in theirs} == {"mine"}
 
 
 def test_bad_snapshot_or_full_disk_is_refused_and_changes_nothing(make: Make) -> None:
@@ -373,7 +387,7 @@ def test_data_is_not_swapped_while_etcd_runs_or_nothing_is_prepared(make: Make) 
             with pytest.raises(Failed, match="is locked: an etcd that systemd did not start"):
                 move()
     assert disks.seen() == before
-    assert sorted(path.name for path in disks.data.iterdir()) == ["member", "restored"]
+    assert sorted(path.name for path in disks.data.iterdir()) == ["etcdctl-remote.restored", "member"]
 
 
 @root
@@ -453,20 +467,9 @@ def test_interrupted_restore_of_the_first_release_is_finished(make: Make, at: in
     disks.live("before")
     before, log = disks.seen(), str(disks.log) if disks.apart else ""
     words = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
-
-    def prepare() -> None:
-        released(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
-
-    prepare()
+    released(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
     swap = (SWAP, *released_swap_arguments(disks))
     assert disks.killed(at, "after", lambda: released(disks, *swap))
-    disks.program("rm", "#!/bin/sh\n")
-    disks.program("etcdutl", '#!/bin/sh\nkill -9 "$PPID"\n')
-    with pytest.raises(CommandFailed):
-        prepare()
-    (disks.place / "bin/rm").unlink()
-    disks.program("etcdutl", RESTORING)
-    assert (disks.data / "restored.new").owner() == "root"
     disks.restore(f"{AGAIN}-unused")
     assert disks.seen().items() >= RESTORED.items()
     disks.undo()
@@ -478,11 +481,11 @@ def test_restore_does_not_chown_link_targets_or_unrelated_directories(make: Make
     disks = make()
     disks.live("before")
     theirs = disks.place / "theirs"
-    (theirs / "restored.new").mkdir(parents=True)
-    (theirs / "restored.new/notes").write_text("mine")
-    for name in ("moved-aside.1", "moved-aside.2", "restored.new"):
-        (disks.data / name).symlink_to(theirs / "restored.new")
+    (theirs / "etcdctl-remote.restored.new").mkdir(parents=True)
+    (theirs / "etcdctl-remote.restored.new/notes").write_text("mine")
+    for name in ("moved-aside.1", "moved-aside.2", "etcdctl-remote.restored.new"):
+        (disks.data / name).symlink_to(theirs / "etcdctl-remote.restored.new")
     (disks.data / "mine").mkdir()
     disks.restore()
     assert {path.owner() for path in (theirs, *theirs.rglob("*"), disks.data / "mine")} == {"root"}
-    assert (theirs / "restored.new/notes").read_text() == "mine"
+    assert (theirs / "etcdctl-remote.restored.new/notes").read_text() == "mine"
