@@ -30,7 +30,7 @@ from ..rollout.uninstall import OURS, installed, kept_log_files, uninstall_steps
 from ..session import Session
 from .destroyed import half_moved
 
-NOT_ETCD = {Data.OTHER: "files that are not etcd's"}
+NOT_ETCD = {Data.OTHER: "files that are not etcd's; any `moved-aside.*` there is kept too"}
 
 
 def destroy(session: Session, consent: Consent, *, delete_data: bool) -> Plan:

@@ -5,6 +5,7 @@
 
 . lib/etcd_files.sh
 
-for path in "$1"/* "$1"/.[!.]*; do
+# Old copies go first: after a kill, the next run comes back here only while the member's own data is left.
+for path in "$1"/moved-aside.* "$1"/* "$1"/.[!.]*; do
   ! is_etcd_file "$path" "$2" || rm -rf -- "$path" || exit 1
 done

@@ -97,6 +97,14 @@ def test_only_etcds_files_are_deleted(host, home):
     assert (names(home), names(home / "wal")) == ([".bashrc", "default", "wal"], ["notes"])
 
 
+@runs("data/delete.owner")
+def test_the_members_data_stays_until_its_old_copies_are_deleted(host, home):
+    member(home / f"moved-aside.{DATE}")
+    host.add("rm", 'case $3 in */moved-aside.*) exit 1 ;; esac; exec /bin/rm "$@"')
+    assert host.run("data/delete.owner", home, "member")[0] == 1
+    assert (home / "member").is_dir()
+
+
 @runs("restore/swap", "restore/put_back")
 @pytest.mark.parametrize("moves", range(7))
 def test_an_adopted_log_comes_back_whole_wherever_a_swap_ended(host, home, tmp_path, moves):
