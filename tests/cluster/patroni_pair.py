@@ -104,7 +104,10 @@ class Pair:
         question = f"select (count(*), {'pg_postmaster_start_time()' if running else 0})::text from kept"  # noqa: S608
         (other,) = (each for each in self.members.values() if each is not member)
         before, promotions = member.ask(question), other.log.count("promoted self")
+        logged = len(member.log)
         yield
+        until_demoted, demoted, _ = member.log[logged:].partition("Demoting self")
+        assert not (running and demoted), until_demoted[-5000:]
         leads = f"INFO: no action. I am ({primary}), the leader with the lock"
         led = member.log.count(leads)
         self.until(lambda: member.log.count(leads) > led + 1, 45)
