@@ -9,9 +9,10 @@ import contextlib
 import re
 import shutil
 from collections.abc import Sequence
+from http import HTTPStatus
 from pathlib import Path
 
-from docker.errors import NotFound
+from docker.errors import APIError
 from docker.models.containers import Container
 
 from ..errors import Failed, Refused, UsageError
@@ -108,9 +109,12 @@ def down(name: str, say: Say = quiet, *, state: Path = DEFAULT_STATE) -> bool:
 
 
 def _remove(container: Container) -> None:
-    """Remove a container; another run may have swept it away just now."""
-    with contextlib.suppress(NotFound):
+    """Remove a container; another run may have swept it away, or be doing so."""
+    try:
         container.remove(force=True, v=True)
+    except APIError as error:
+        if error.status_code not in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT):
+            raise
 
 
 # -- starting ------------------------------------------------------------------------------
