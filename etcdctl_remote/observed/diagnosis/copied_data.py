@@ -46,12 +46,11 @@ def without_copies(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
 def describe_copy(now: ClusterState, host: HostState) -> str:
     """Say what a running copy does, and the way out. Without the original, the quorum may depend on the copy."""
     name, owner = host.node, host.copy_of
-    first = (
-        "Run"
-        if owner in now.serving
-        else f"The quorum may depend on the copy: run `backup`, and be ready to start {owner}. Then run"
-    )
+    seen = f"runs a copy of {owner}'s data, so it takes the place of {owner}, and its own member is down"
+    stop, replace_node = f"`sudo systemctl stop etcd` on {name}", f"`replace-node --name {name}`"
+    if owner in now.serving:
+        return f"{seen}. Run {stop}, then {replace_node}"
     return (
-        f"runs a copy of {owner}'s data, so it takes the place of {owner}, and its own member is down. {first} "
-        f"`sudo systemctl stop etcd` on {name}, then `replace-node --name {name}`"
+        f"{seen}. The quorum may depend on the copy: run `backup`, and be ready to start {owner}. Then run {stop}, "
+        f"wait until {owner} is healthy, and run {replace_node}"
     )

@@ -234,14 +234,21 @@ def test_a_host_that_runs_a_copy_of_other_data_is_named_and_replaced(lab):
     each([copy, original], lambda node: execute(node, "systemctl stop etcd"))
     copy_files(original, copy, "/var/lib/etcd")
     execute(copy, "timeout 60 systemctl start etcd")
-    says(lab, "degraded", "n2 runs a copy of n3's data", "`backup`")
+    stop_and_wait = "`sudo systemctl stop etcd` on n2, wait until n3 is healthy"
+    says(lab, "degraded", "n2 runs a copy of n3's data", "`backup`", stop_and_wait)
     execute(original, "systemctl start --no-block etcd")
     for task in ("status", "members", "check", "plan", "restart"):
         done = drive.run(lab, task)
         assert "runs a copy of n3's data" in done.out + done.err, str(done)
         assert "not in the inventory" not in done.out + done.err, str(done)
         assert "replace-node --name n3" not in done.out + done.err, str(done)
-    assert ends_well(lab)[-2:] == ["sudo systemctl stop etcd", "replace-node --name n2"]
+    drive.must(lab, "backup")
+    execute(copy, "systemctl stop etcd")
+    until(
+        lambda: "is healthy" in execute(original, "etcdctl.sh endpoint health 2>&1; :"),
+        "the original serves again",
+    )
+    assert ends_well(lab) == ["replace-node --name n2"]
 
 
 def test_a_member_that_is_listed_under_the_name_of_its_copy_gets_its_own_back(lab):
