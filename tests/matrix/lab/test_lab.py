@@ -15,7 +15,7 @@ from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.lab import access, image, nodes
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.machine import sh
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.local.background import in_parallel
 from tests.lab import faults, owners, variants
 
 pytestmark = pytest.mark.cluster
@@ -294,7 +294,7 @@ def test_sweep_removes_only_labs_of_dead_runs(tmp_path: Path, lab_pool: object) 
     try:
         nodes.up(mine, nodes.Shape(nodes=1, owner=owners.me()), tmp_path)
         nodes.up(dead, nodes.Shape(nodes=1, owner="4194303:1"), tmp_path)
-        each(range(2), lambda _: owners.sweep())  # two runs may start together
+        in_parallel(lambda _: owners.sweep(), range(2), 2)  # two runs may start together
         assert nodes.find(dead, tmp_path) is None
         assert nodes.find(mine, tmp_path) is not None
     finally:
