@@ -25,7 +25,7 @@ umask 077
 prepared=etcdctl-remote.restored
 new=$data/$prepared.new
 log=${wal:+$wal/$prepared.new}
-rm -rf -- "$data/$prepared" "$new" ${wal:+"$wal/$prepared" "$log"} || exit 1
+rm -rf -- "${data:?}/$prepared" "$new" ${wal:+"$wal/$prepared" "$log"} || exit 1
 free=$(df -Pk -- "$data/" | {
   read -r _
   read -r _ _ _ free _
