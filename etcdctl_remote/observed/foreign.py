@@ -58,7 +58,12 @@ class Foreign:
         return " runs ".join(filter(None, (self.unit, self.program)))
 
     def in_the_way(self, cluster: ClusterSpec) -> bool:
-        """Whether our etcd would need its unit, its data directory or one of its ports."""
+        """Whether our etcd would need its unit, its data directory or one of its ports.
+
+        Data that nothing starts can stay beside ours, such as the `default/` that Debian's package leaves.
+        """
+        if not (self.runs or self.unit):
+            return False
         mine = {cluster.ports.client, cluster.ports.peer}
         within = any(f"{self.data}/".startswith(f"{path}/") for path in cluster.paths.directories)
         return self.unit == UNIT or (within and not self.elsewhere) or not mine.isdisjoint(self.ports)
