@@ -7,23 +7,19 @@ import shutil
 import subprocess
 import sys
 import tarfile
-import tempfile
 import time
 from contextlib import contextmanager
 from functools import partial
 from itertools import pairwise
-from pathlib import Path
 
 import pytest
 import yaml
 
-from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.image import SUITES
-from etcdctl_remote.lab.machine import debian_mirror
 from tests import waiting
 
-from . import debian_packages, declared_clients
+from . import debian_packages, declared_clients, downloads
 
 NEWEST_PATRONI, KUBERNETES = "4.1.5", "1.34.3"
 PACKAGES = ("patroni", "postgresql", "python3-etcd", "python3-dnspython", "prometheus", "curl")
@@ -198,70 +194,39 @@ def scraped(node):
     return {each["labels"]["instance"].rpartition(":")[0]: each["health"] for each in targets}
 
 
-@contextmanager
-def _kept(name):
-    """Yield a folder that is kept between runs, and a temporary one to fill it from if it does not exist."""
-    folder = releases.cache() / name
-    with tempfile.TemporaryDirectory(dir=folder.parent) as work:
-        yield folder, None if folder.exists() else Path(work)
-
-
 def packages(os, node, kept_as="applications", names=PACKAGES):
-    with _kept(f"{kept_as}-{SUITES[os]}") as (folder, work):
-        if work:
-            if (mirror := debian_mirror()) is None:
-                pytest.skip("this machine has no Debian package source")
-            (work / "status").write_text(execute(node, "cat /var/lib/dpkg/status"))
-            apt = [
-                *releases._private_apt(mirror, SUITES[os], work / "apt"),
-                f"-oDir::State::status={work}/status",
-            ]
-            for words in (
-                ("update",),
-                ("install", "-y", "--download-only", "--no-install-recommends", *names),
-            ):
-                subprocess.run([*apt, *words], check=True, capture_output=True)
-            (work / "apt/cache/archives").rename(folder)
-    return sorted(folder.glob("*.deb"))
+    def fetch(work):
+        (work / "status").write_text(execute(node, "cat /var/lib/dpkg/status"))
+        options = ("-y", "--download-only", "--no-install-recommends", f"-oDir::State::status={work}/status")
+        return downloads.apt_get(SUITES[os], work, "install", *options, *names)
+
+    return sorted(downloads.cached(f"{kept_as}-{SUITES[os]}", fetch).glob("*.deb"))
 
 
 def kubernetes(kept_as="kubernetes", package="kubernetes-server", names=("kube-apiserver", "kubeadm")):
-    with _kept(f"{kept_as}-{KUBERNETES}") as (folder, work):
-        if work:
-            if not shutil.which("micromamba"):
-                pytest.skip("Kubernetes comes from conda-forge, and there is no micromamba here")
-            words = (
-                "create",
-                "-y",
-                "-q",
-                "-p",
-                work / "env",
-                "-c",
-                "conda-forge",
-                f"{package}={KUBERNETES}",
-            )
-            subprocess.run(["micromamba", *words], check=True, capture_output=True)
-            (work / "kept").mkdir()
-            for name in names:
-                shutil.copy(work / "env/bin" / name, work / "kept")
-            (work / "kept").rename(folder)
+    def fetch(work):
+        if not shutil.which("micromamba"):
+            pytest.skip("Kubernetes comes from conda-forge, and there is no micromamba here")
+        words = ("create", "-y", "-q", "-p", work / "env", "-c", "conda-forge", f"{package}={KUBERNETES}")
+        subprocess.run(["micromamba", *words], check=True, capture_output=True)
+        (work / "kept").mkdir()
+        for name in names:
+            shutil.copy(work / "env/bin" / name, work / "kept")
+        return work / "kept"
+
+    folder = downloads.cached(f"{kept_as}-{KUBERNETES}", fetch)
     return [folder / name for name in names]
 
 
 def _newest_patroni():
-    with _kept(f"patroni-{NEWEST_PATRONI}") as (folder, work):
-        if work:
-            words = (
-                "install",
-                "-q",
-                "--no-deps",
-                "--no-compile",
-                "--target",
-                work / "kept",
-                f"patroni=={NEWEST_PATRONI}",
-            )
-            subprocess.run([sys.executable, "-m", "pip", *words], check=True, capture_output=True)
-            (work / "kept").rename(folder)
+    def fetch(work):
+        words = ("install", "-q", "--no-deps", "--no-compile", f"patroni=={NEWEST_PATRONI}")
+        subprocess.run(
+            [sys.executable, "-m", "pip", *words, "--target", work / "kept"], check=True, capture_output=True
+        )
+        return work / "kept"
+
+    folder = downloads.cached(f"patroni-{NEWEST_PATRONI}", fetch)
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as tar:
         tar.add(folder / "patroni", "patroni")

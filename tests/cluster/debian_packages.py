@@ -3,17 +3,12 @@
 from __future__ import annotations
 
 import hashlib
-import shutil
 import subprocess
-import tempfile
-from pathlib import Path
 
-import pytest
-
-from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.image import SUITES
-from etcdctl_remote.lab.machine import debian_mirror
+
+from . import downloads
 
 VERSIONS = {"debian12": "3.4.23", "debian13": "3.5.16"}
 NAMES = ("etcd-server", "etcd-client")
@@ -21,18 +16,12 @@ MIRROR = "/srv/mirror"
 
 
 def fetched(os):
-    """Return the packages of a system, with the one dependency that a node lacks. They are kept between runs."""
-    folder = releases.cache() / f"packages-{SUITES[os]}"
-    if not folder.exists():
-        if (mirror := debian_mirror()) is None:
-            pytest.skip("this machine has no Debian package source")
-        with tempfile.TemporaryDirectory(dir=folder.parent) as work:
-            apt, new = releases._private_apt(mirror, SUITES[os], Path(work, "apt")), Path(work, "new")
-            new.mkdir()
-            for words in (("update",), ("download", *NAMES, "pipexec")):
-                subprocess.run([*apt, *words], cwd=new, check=True, capture_output=True)
-            shutil.copytree(new, folder, dirs_exist_ok=True)
-    return sorted(folder.glob("*.deb"))
+    """Return the packages of a system, with the one dependency that a node lacks."""
+
+    def fetch(work):
+        return downloads.apt_get(SUITES[os], work, "download", *NAMES, "pipexec")
+
+    return sorted(downloads.cached(f"packages-{SUITES[os]}", fetch).glob("*.deb"))
 
 
 def build_of(package):

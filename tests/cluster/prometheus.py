@@ -4,35 +4,27 @@ from __future__ import annotations
 
 import json
 import subprocess
-import tempfile
 import urllib.parse
 import urllib.request
 from contextlib import contextmanager, suppress
-from pathlib import Path
 
-import pytest
 import yaml
 
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.machine import debian_mirror
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
+
+from . import downloads
 
 
 def program(name):
     """Return the path of `prometheus` or `promtool`."""
-    folder = releases.cache() / "prometheus-bookworm"
-    if not folder.exists():
-        if (mirror := debian_mirror()) is None:
-            pytest.skip("this machine has no Debian package source")
-        with tempfile.TemporaryDirectory(dir=folder.parent) as work:
-            apt = releases._private_apt(mirror, "bookworm", Path(work, "apt"))
-            for words in (("update",), ("download", "prometheus")):
-                subprocess.run([*apt, *words], cwd=work, check=True, capture_output=True)
-            subprocess.run(["dpkg-deb", "-x", *Path(work).glob("*.deb"), Path(work, "tree")], check=True)
-            with suppress(OSError):  # another worker was faster
-                Path(work, "tree/usr/bin").rename(folder)
-    return folder / name
+
+    def fetch(work):
+        (package,) = downloads.apt_get("bookworm", work, "download", "prometheus").glob("*.deb")
+        subprocess.run(["dpkg-deb", "-x", package, work / "tree"], check=True)
+        return work / "tree/usr/bin"
+
+    return downloads.cached("prometheus-bookworm", fetch) / name
 
 
 def promtool(folder, *words):
