@@ -2,8 +2,8 @@
 
 It may come from a distribution's package, another tool, a Kubernetes pod or a manual install, so its unit, directories
 and certificates can have any name. A running member is recognised by the database that it has open. A stopped one is
-recognised by a unit or static pod whose data directory holds a member, or by a member below our data directory.
-We only look on hosts that have no etcd of ours.
+recognised by a unit or static pod whose data directory holds a member. Data that nothing starts, such as the `default/`
+that Debian's package leaves, can stay beside ours. We only look on hosts that have no etcd of ours.
 """
 
 from __future__ import annotations
@@ -58,12 +58,7 @@ class Foreign:
         return " runs ".join(filter(None, (self.unit, self.program)))
 
     def in_the_way(self, cluster: ClusterSpec) -> bool:
-        """Whether our etcd would need its unit, its data directory or one of its ports.
-
-        Data that nothing starts can stay beside ours, such as the `default/` that Debian's package leaves.
-        """
-        if not (self.runs or self.unit):
-            return False
+        """Whether our etcd would need its unit, its data directory or one of its ports."""
         mine = {cluster.ports.client, cluster.ports.peer}
         within = any(f"{self.data}/".startswith(f"{path}/") for path in cluster.paths.directories)
         return self.unit == UNIT or (within and not self.elsewhere) or not mine.isdisjoint(self.ports)

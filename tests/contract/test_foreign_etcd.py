@@ -28,7 +28,7 @@ def found(data: Path, wanted: Path) -> Foreign | None:
     return next((each for each in parse("n1", said).foreign if each.data == str(data)), None)
 
 
-def test_foreign_etcd_is_detected_running_or_stopped(programs: Release, tmp_path: Path) -> None:
+def test_foreign_etcd_is_detected_while_it_runs(programs: Release, tmp_path: Path) -> None:
     data, wanted = tmp_path / "theirs" / "kv", tmp_path / "theirs"
     wanted.mkdir()
     with running_etcd(programs(FOR_TESTS[0]), data) as (process, client):
@@ -40,9 +40,11 @@ def test_foreign_etcd_is_detected_running_or_stopped(programs: Release, tmp_path
     assert f"etcd {FOR_TESTS[0]} from another installation is running here and has data: " in str(seen)
     beside, same = cluster_spec(), replace(cluster_spec(), ports=PortsSpec(client=port))
     assert (seen.in_the_way(beside), seen.in_the_way(same)) == (False, True)
-    stopped = found(data, wanted)
-    assert stopped
+    above, stopped = (
+        replace(beside, paths=Layout(data=str(wanted))),
+        replace(seen, runs=False, unit="kv.service"),
+    )
     assert "is stopped here" in str(stopped)
-    above, with_unit = replace(beside, paths=Layout(data=str(wanted))), replace(stopped, unit="kv.service")
-    assert [each.in_the_way(above) for each in (seen, with_unit, stopped)] == [True, True, False]
-    assert [each.in_the_way(beside) for each in (with_unit, stopped)] == [False, False]
+    assert [each.in_the_way(above) for each in (seen, stopped)] == [True, True]
+    assert not stopped.in_the_way(beside)
+    assert found(data, wanted) is None, "data that nothing starts is only a file of others"

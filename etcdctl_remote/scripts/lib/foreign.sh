@@ -83,12 +83,6 @@ idle_others() {
   for path in /etc/kubernetes/manifests/*.yaml; do
     [ -e "$path" ] && grep -qE '^[ -]*image: .*etcd' "$path" && idle "$(data_dir_in "$(cat -- "$path")")" "$path"
   done
-  for path in "$data"/*/member; do
-    case $path in
-      "$data"/moved-aside.* | "$data"/etcdctl-remote.restored*) ;;
-      *) idle "${path%/member}" ;;
-    esac
-  done
 }
 
 others_etcd() {

@@ -157,12 +157,13 @@ def test_reinstalled_host_with_unknown_data_is_replaced_by_the_advice(lab3: Lab)
     execute(
         lab3.nodes[2], "dd if=/dev/zero of=$(echo /var/lib/etcd/member/wal/*.wal) bs=256 count=1 conv=notrunc"
     )
+    execute(lab3.nodes[2], "cd /var/lib/etcd; mkdir -p default/member/wal; chown -R --reference=. default")
     done = drive.fails(lab3, 4, "n3: the cluster has a member on this host", "`replace-node --name n3`")
     (aside,) = re.findall(r"`sudo (sh -c '.*?')`", done.err)
     execute(lab3.nodes[2], aside)
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
     assert drive.get(lab3.nodes[2], "precious") == "kept"
-    execute(lab3.nodes[2], "test -d /var/lib/etcd/moved-aside.old/member/wal")
+    execute(lab3.nodes[2], "cd /var/lib/etcd; test -d moved-aside.old/member/wal -a -d default/member/wal")
     drive.assert_converged(lab3)
 
 
