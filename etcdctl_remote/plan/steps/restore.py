@@ -73,7 +73,8 @@ class PrepareData:
             raise Refused(
                 f"{self.host}: cannot restore the snapshot: {error.stderr.strip()[-500:]}; "
                 "the existing data is unchanged",
-                "free some space on that host, but keep the moved-aside data of an unfinished restore. Then run the task again"
+                "free some space on that host, then run the task again; keep the moved-aside data of an "
+                "unfinished restore"
                 if error.exit_status == NO_ROOM
                 else "check the backup with `backup.verify`",
             ) from error
