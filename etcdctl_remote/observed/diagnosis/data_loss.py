@@ -46,7 +46,10 @@ NOT_OURS = (
 def shared_with_others(cluster: ClusterSpec, path: str) -> str:
     """Say why we do not take a directory with other files. One that etcd's user owns already needs no change."""
     key = "paths.data" if path == cluster.paths.data else "paths.wal"
-    return f"{path} contains files that are not etcd's, and does not belong to {cluster.user}: choose another `{key}`"
+    return (
+        f"{path} contains files that are not etcd's, and does not belong to {cluster.user}: move those files "
+        f"elsewhere, or choose another `{key}` if the cluster is new"
+    )
 
 
 def data_paths(cluster: ClusterSpec, host: HostState) -> tuple[tuple[str, Data], ...]:

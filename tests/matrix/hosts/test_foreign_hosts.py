@@ -161,9 +161,13 @@ def test_reinstalled_host_with_unknown_data_is_replaced_by_the_advice(lab3: Lab)
     done = drive.fails(lab3, 4, "n3: the cluster has a member on this host", "`replace-node --name n3`")
     (aside,) = re.findall(r"`sudo (sh -c '.*?')`", done.err)
     execute(lab3.nodes[2], aside)
+    done = drive.run(lab3, "replace-node", "--name", "n3", "-y")
+    assert done.code == 4, done
+    drive.assert_line(done, "n3: /var/lib/etcd", "does not belong to etcd: move those files elsewhere")
+    execute(lab3.nodes[2], "mv /var/lib/etcd/default /tmp/")
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
     assert drive.get(lab3.nodes[2], "precious") == "kept"
-    execute(lab3.nodes[2], "cd /var/lib/etcd; test -d moved-aside.old/member/wal -a -d default/member/wal")
+    execute(lab3.nodes[2], "test -d /var/lib/etcd/moved-aside.old/member/wal")
     drive.assert_converged(lab3)
 
 
