@@ -14,6 +14,7 @@ from pathlib import Path
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.machine import need, sh
 from etcdctl_remote.lab.model import LabNode
+from tests.waiting import until
 
 INTERFACES = Path("/sys/class/net")
 
@@ -43,12 +44,10 @@ def delayed(node: LabNode, milliseconds: float) -> Iterator[None]:
         ):
             sh(["iptables", "-w", "-t", rule[0], "-I", *rule[1:]])
             stack.callback(sh, ["iptables", "-w", "-t", rule[0], "-D", *rule[1:]])
-        delay = ["-d", f"{milliseconds / 2:g}"]
-        for words in (
-            [switch, "--hub", "--tap", near, "--sock", f"{folder}/switch"],
-            [wire, "-v", f"{folder}/switch:tap://{beyond}", *delay],
-        ):
-            stack.enter_context(_running(words, Path(folder)))
+        sockets, delay = Path(folder, "switch"), f"{milliseconds / 2:g}"
+        stack.enter_context(_running([switch, "--hub", "--tap", near, "--sock", str(sockets)], Path(folder)))
+        until((sockets / "ctl").exists, "the switch listens")
+        stack.enter_context(_running([wire, "-v", f"{sockets}:tap://{beyond}", "-d", delay], Path(folder)))
         yield
 
 
