@@ -141,10 +141,11 @@ def lister(lab, node):
 
 
 def large_lists(lab, node):
+    """Four at once, because etcd logs the client only of a request that takes 300 ms."""
     once = (
         f"/usr/local/bin/etcdctl.sh --endpoints https://{node.address}:2379 get --prefix {PREFIX} -w protobuf"
     )
-    loops = f"for n in 1 2; do while :; do {once} >/dev/null; sleep 0.3; done & done; wait"
+    loops = f"for n in 1 2 3 4; do while :; do {once} >/dev/null; sleep 0.3; done & done; wait"
     return _running(lister(lab, node), "-p", "Nice=19", "sh", "-c", loops)
 
 
