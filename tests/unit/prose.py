@@ -13,7 +13,7 @@ import ast
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from tests.unit.syntax import tree_of
+from tests.unit.syntax import find_all, name_of, tree_of
 
 FIELDS = {"title", "message", "what", "hint", "notes", "advice", "news", "issued", "unreachable", "details"}
 COLLECTIONS = {"notes", "advice", "news", "issued", "unreachable", "details"}
@@ -52,7 +52,9 @@ def uses(sources: Mapping[str, str]) -> list[Use]:
     for module, tree in trees.items():
         for name, code in _definitions(tree):
             scope = Scope(code, errors, sentences[module] | everywhere)
-            found += [Use(module, name, n.lineno, ast.unparse(n)) for n in ast.walk(code) if scope.reads(n)]
+            for node in find_all(code, ast.Compare, ast.Call, ast.Subscript, ast.Match):
+                if scope.reads(node):
+                    found.append(Use(module, name, node.lineno, ast.unparse(node)))
     return found
 
 
@@ -60,7 +62,8 @@ class Scope:
     """One function, with the names in it that hold texts."""
 
     def __init__(self, code: ast.AST, errors: set[str], sentences: set[str]) -> None:
-        self.sentences, self.texts = sentences, set(NAMES)
+        self.sentences = sentences
+        self.texts = set(NAMES)
         self.printable = PRINTABLE | set(_caught(code, errors))
         bound = list(_bindings(code))
         while more := {name for name, value in bound if name not in self.texts and self.is_text(value)}:
@@ -77,11 +80,11 @@ class Scope:
             ):
                 return key in KEYS
             case ast.Call(ast.Name("str"), [value]) | ast.FormattedValue(value):
-                return _name(value) in self.printable or self.is_text(value)
+                return name_of(value) in self.printable or self.is_text(value)
             case ast.Call(ast.Attribute(value, method)) if method in (*SAME_TEXT, "get"):
                 return self.is_text(value)
             case ast.Call(function):
-                return _name(function) in FUNCTIONS
+                return name_of(function) in FUNCTIONS
             case ast.Subscript(value) | ast.NamedExpr(value=value):
                 return self.is_text(value)
             case ast.BoolOp(values=parts) | ast.JoinedStr(parts):
@@ -97,7 +100,7 @@ class Scope:
                 return self._one_text(right) or self._against_words(left, right)
             case ast.Compare(left, [ast.Eq() | ast.NotEq()], [right]):
                 return self._against_words(left, right)
-            case ast.Call(ast.Attribute(value, method), arguments) if method in METHODS | PATTERNS:
+            case ast.Call(ast.Attribute(value, method), arguments) if method in METHODS or method in PATTERNS:
                 return self._one_text(value) or any(map(self._one_text, arguments))
             case ast.Subscript(value, ast.Slice()):
                 return self._one_text(value)
@@ -106,10 +109,10 @@ class Scope:
         return False
 
     def _one_text(self, node: ast.AST) -> bool:
-        return self.is_text(node) and _name(node) not in COLLECTIONS
+        return self.is_text(node) and name_of(node) not in COLLECTIONS
 
     def _against_words(self, left: ast.AST, right: ast.AST) -> bool:
-        if any(_name(side) in self.sentences for side in (left, right)):
+        if any(name_of(side) in self.sentences for side in (left, right)):
             return True
         return (self.is_text(left) and _words(right)) or (self.is_text(right) and _words(left))
 
@@ -121,11 +124,7 @@ def _words(node: ast.AST) -> bool:
             return bool(text)
         case ast.Tuple(parts) | ast.List(parts) | ast.Set(parts):
             return any(map(_words, parts))
-    return isinstance(node, ast.JoinedStr | ast.Call) or _name(node).isupper()
-
-
-def _name(node: ast.AST) -> str:
-    return node.id if isinstance(node, ast.Name) else node.attr if isinstance(node, ast.Attribute) else ""
+    return isinstance(node, ast.JoinedStr | ast.Call) or name_of(node).isupper()
 
 
 def _definitions(tree: ast.Module | ast.ClassDef) -> Iterator[tuple[str, ast.AST]]:
@@ -138,51 +137,45 @@ def _definitions(tree: ast.Module | ast.ClassDef) -> Iterator[tuple[str, ast.AST
 
 def _bindings(code: ast.AST) -> Iterator[tuple[str, ast.AST]]:
     """List each local name with what it is given. A text is never the key of a mapping, and so the last of a pair."""
-    for node in ast.walk(code):
+    for node in find_all(code, ast.Assign, ast.NamedExpr, ast.For, ast.comprehension):
         match node:
             case ast.Assign([ast.Name(name)], value) | ast.NamedExpr(ast.Name(name), value):
-                if _name(value) not in COLLECTIONS:
+                if name_of(value) not in COLLECTIONS:
                     yield name, value
             case ast.For(target, value) | ast.comprehension(target, value):
                 last = target.elts[-1] if isinstance(target, ast.Tuple) else target
-                if isinstance(last, ast.Name) and _name(value) != "unreachable":
+                if isinstance(last, ast.Name) and name_of(value) != "unreachable":
                     yield last.id, value
 
 
 def _caught(code: ast.AST, errors: set[str]) -> Iterator[str]:
-    for node in ast.walk(code):
-        caught = isinstance(node, ast.ExceptHandler) and node.name and node.type
-        if caught and errors & set(map(_name, ast.walk(node.type))):
+    for node in find_all(code, ast.ExceptHandler):
+        if node.name and errors & set(map(name_of, ast.walk(node.type))):
             yield node.name
 
 
 def _errors(trees: Iterable[ast.Module]) -> set[str]:
     """Name `Problem` and all classes below it."""
-    classes = [node for tree in trees for node in ast.walk(tree) if isinstance(node, ast.ClassDef)]
+    classes = [node for tree in trees for node in find_all(tree, ast.ClassDef)]
     found = {"Problem"}
-    while more := {each.name for each in classes if found & set(map(_name, each.bases))} - found:
+    while more := {each.name for each in classes if found & set(map(name_of, each.bases))} - found:
         found |= more
     return found
 
 
 def _constants(tree: ast.Module) -> set[str]:
     targets = (node.targets[0] for node in tree.body if isinstance(node, ast.Assign))
-    return {name for target in targets for name in map(_name, ast.walk(target)) if name.isupper()}
+    return {name for target in targets for name in map(name_of, ast.walk(target)) if name.isupper()}
 
 
 def _sentences(tree: ast.Module) -> set[str]:
     """Name the constants of words that the module puts into a text, returns, yields or assigns."""
-    said: set[str] = set()
-    for node in ast.walk(tree):
-        match node:
-            case (
-                ast.FormattedValue(value) | ast.Return(value) | ast.Yield(value) | ast.Assign(value=value)
-            ) if value:
-                said.add(_name(value))
+    saying = find_all(tree, ast.FormattedValue, ast.Return, ast.Yield, ast.Assign)
+    said = {name_of(node.value) for node in saying if node.value}
     plain = (
         node for node in tree.body if isinstance(node, ast.Assign) and isinstance(node.value, ast.Constant)
     )
-    return said & {_name(node.targets[0]) for node in plain if _prose(node.value.value)}
+    return said & {name_of(node.targets[0]) for node in plain if _prose(node.value.value)}
 
 
 def _prose(text: object) -> bool:

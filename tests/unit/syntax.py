@@ -1,4 +1,4 @@
-"""Parse each source text once: a dozen tests search the whole package, which takes seconds to parse."""
+"""Parse and walk each source text once: a dozen tests search the whole package, which takes seconds."""
 
 import ast
 from functools import cache
@@ -10,6 +10,32 @@ def tree_of(source):
     return ast.parse(source)
 
 
-@cache
 def nodes_of(source):
-    return tuple(ast.walk(tree_of(source)))
+    return _nodes(tree_of(source))
+
+
+@cache
+def find_all(tree, *kinds):
+    """Return the nodes of these classes, at any depth."""
+    return tuple(node for node in _nodes(tree) if type(node) in kinds)
+
+
+def name_of(node):
+    """Return `c` for both `c` and `a.b.c`, and an empty text for any other expression."""
+    if isinstance(node, ast.Attribute):
+        return node.attr
+    return node.id if isinstance(node, ast.Name) else ""
+
+
+@cache
+def _nodes(tree):
+    """Do what `ast.walk` does, without its two generators for each node."""
+    nodes = [tree]
+    for node in nodes:
+        for field in node._fields:
+            value = getattr(node, field)
+            if isinstance(value, ast.AST):
+                nodes.append(value)
+            elif isinstance(value, list):
+                nodes += [item for item in value if isinstance(item, ast.AST)]
+    return tuple(nodes)

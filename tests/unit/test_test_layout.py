@@ -27,6 +27,8 @@ def imported_names(source: str) -> Iterator[str]:
 
 
 def imports_of_tests(source: str) -> list[str]:
+    if not re.search("test_|conftest", source.replace("def test_", "")):
+        return []  # most files name no test module, and it takes seconds to parse them all
     return [name for name in imported_names(source) if TEST_MODULE.search(name)]
 
 

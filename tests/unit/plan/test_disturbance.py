@@ -135,6 +135,8 @@ def test_only_gated_steps_contain_disruptive_commands() -> None:
 def _disturbers(path: Path) -> Iterator[str]:
     """Name the definitions with such a command, or with a constant or a script that holds one."""
     source = path.read_text("utf-8")
+    if not DISTURBS.search(_with_scripts(source)):
+        return
     lines = [_with_scripts(line) for line in source.splitlines()]
     entries = [(node, "\n".join(lines[node.lineno - 1 : node.end_lineno])) for node in tree_of(source).body]
     held = [name for node, text in entries for name in _constants(node) if DISTURBS.search(text)]

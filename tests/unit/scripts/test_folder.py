@@ -15,7 +15,7 @@ from etcdctl_remote import scripts
 from etcdctl_remote.desired.host import render, schedule
 from tests.unit.desired.inventories import parse_inventory
 from tests.unit.printed_strings import strings
-from tests.unit.syntax import tree_of
+from tests.unit.syntax import find_all, name_of, tree_of
 
 PACKAGE = scripts.FOLDER.parent
 TESTS = Path(__file__).parents[2]
@@ -37,17 +37,12 @@ def sources() -> dict[str, ast.Module]:
 
 @cache
 def every_call() -> list[tuple[str, ast.Call]]:
-    nodes = ((file, node) for file, tree in sources().items() for node in ast.walk(tree))
-    return [(file, node) for file, node in nodes if isinstance(node, ast.Call)]
-
-
-def called(call: ast.Call) -> str:
-    return getattr(call.func, "attr", getattr(call.func, "id", ""))
+    return [(file, call) for file, tree in sources().items() for call in find_all(tree, ast.Call)]
 
 
 def calls(name: str) -> list[tuple[str, ast.Call]]:
     """Find the calls of a function or method, with their files."""
-    return [(file, call) for file, call in every_call() if called(call) == name]
+    return [(file, call) for file, call in every_call() if name_of(call.func) == name]
 
 
 def loaded(node: ast.expr) -> str | None:
@@ -113,8 +108,7 @@ def test_no_argument_is_a_program_for_a_shell() -> None:
     after = {
         file: node.elts[at + 2]
         for file, tree in sources().items()
-        for node in ast.walk(tree)
-        if isinstance(node, ast.Tuple | ast.List)
+        for node in find_all(tree, ast.Tuple, ast.List)
         for at in range(len(node.elts) - 2)
         if [getattr(word, "value", "") for word in node.elts[at : at + 2]] in (["sh", "-c"], ["bash", "-c"])
     }
@@ -210,10 +204,11 @@ def test_no_comment_is_sent_and_each_script_fits_in_an_argument() -> None:
         assert len(scripts.load(name)) < 32 << 10, name
 
 
-def test_dropping_comments_changes_no_program() -> None:
+def test_dropping_comments_changes_no_program(tmp_path: Path) -> None:
     def parsed(texts: list[str]) -> list[str]:
-        program = "".join(f"f() {{\n{text}}}\ndeclare -f f\n" for text in texts)
-        done = subprocess.run(["bash"], input=program, capture_output=True, text=True, check=True)
+        program = tmp_path / "functions.sh"  # from a pipe, bash reads one byte at a time
+        program.write_text("".join(f"f() {{\n{text}}}\ndeclare -f f\n" for text in texts), "utf-8")
+        done = subprocess.run(["bash", program], capture_output=True, text=True, check=True)
         return done.stdout.splitlines()
 
     sent = [scripts._UNSENT.sub("", text) for text in TEXTS.values()]

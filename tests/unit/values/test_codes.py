@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import copy
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -25,10 +25,9 @@ from tests.simulation.builders import deployed_world, desired_cluster
 from tests.unit.observed.host_states import HANGING_HOST, healthy_hosts, serving_host, status_of, stopped_host
 from tests.unit.plan.clusters import Voter, observed
 from tests.unit.plan.executor_harness import ExecutorHarness
-from tests.unit.syntax import tree_of
+from tests.unit.syntax import find_all, name_of, tree_of
 
 PACKAGE = Path(etcdctl_remote.__file__).parent
-MODULES = [tree_of(path.read_text("utf-8")) for path in PACKAGE.rglob("*.py")]
 
 ERRORS = """
 command-failed, compacted, connection-lost, failed, host-key, interrupted, inventory, locked, login,
@@ -64,15 +63,19 @@ open key, refused, retired, revoked, unreadable, wrong issuer, wrong key, wrong 
 """
 
 
+def modules() -> list[ast.Module]:
+    return [tree_of(path.read_text("utf-8")) for path in PACKAGE.rglob("*.py")]
+
+
 def listed(codes: str) -> set[str]:
     return {code.strip() for code in codes.split(",")}
 
 
 def arguments(function: str, position: int) -> Iterator[str]:
     """Yield the texts that the package gives a function at that position."""
-    for module in MODULES:
-        for call in ast.walk(module):
-            if isinstance(call, ast.Call) and ast.unparse(call.func).rpartition(".")[2] == function:
+    for module in modules():
+        for call in find_all(module, ast.Call):
+            if name_of(call.func) == function:
                 yield from texts(call.args[position], module)
 
 
@@ -84,17 +87,18 @@ def texts(value: ast.expr, module: ast.Module) -> Iterator[str]:
         case ast.IfExp():
             yield from (*texts(value.body, module), *texts(value.orelse, module))
         case ast.Name(id=name):
-            yield from (text for each in assigned(name, ast.walk(module)) for text in texts(each, module))
+            for each in assigned(name, find_all(module, ast.Assign)):
+                yield from texts(each, module)
         case _:
             assert ast.unparse(value) == "problem.code", "write the code out"
 
 
-def assigned(name: str, nodes: Iterator[ast.AST]) -> Iterator[ast.expr]:
+def assigned(name: str, nodes: Iterable[ast.AST]) -> Iterator[ast.expr]:
     return (n.value for n in nodes if isinstance(n, ast.Assign) and ast.unparse(n.targets[0]) == name)
 
 
 def test_the_codes_of_errors_are_unchanged() -> None:
-    classes = (node for module in MODULES for node in module.body if isinstance(node, ast.ClassDef))
+    classes = (node for module in modules() for node in module.body if isinstance(node, ast.ClassDef))
     found = assigned("code", (statement for each in classes for statement in each.body))
     assert set(map(ast.literal_eval, found)) == listed(ERRORS)
 

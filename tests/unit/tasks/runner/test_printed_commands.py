@@ -21,7 +21,7 @@ from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.tasks import lab, namespace
 from etcdctl_remote.tasks.runner import open_session
 from tests.unit import program
-from tests.unit.syntax import nodes_of
+from tests.unit.syntax import find_all, tree_of
 
 CONTEXTS = {name: each for each in namespace.to_contexts() for name in (each.name, *each.aliases)}
 TASKS = set(CONTEXTS)
@@ -62,15 +62,15 @@ INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1, n2: 10.0.0.
 
 def texts(source):
     """Yield each string of a module with its line, an f-string as one text; no docstrings."""
-    nodes = nodes_of(source)
-    docstrings = {id(node.value) for node in nodes if isinstance(node, ast.Expr)}
+    tree = tree_of(source)
+    docstrings = {id(node.value) for node in find_all(tree, ast.Expr)}
     skipped = docstrings | {
-        id(part) for node in nodes if isinstance(node, ast.JoinedStr) for part in node.values
+        id(part) for node in find_all(tree, ast.JoinedStr) for part in node.values
     }
-    for node in nodes:
+    for node in find_all(tree, ast.JoinedStr, ast.Constant):
         if isinstance(node, ast.JoinedStr):
             yield node.lineno, "".join(p.value if isinstance(p, ast.Constant) else VALUE for p in node.values)
-        elif isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in skipped:
+        elif isinstance(node.value, str) and id(node) not in skipped:
             yield node.lineno, re.sub(r"\{\w*\}", VALUE, node.value)
 
 
