@@ -7,6 +7,7 @@ the test's process like any other, to be waited for, stopped and killed.
 
 from __future__ import annotations
 
+import atexit
 import ctypes
 import functools
 import gc
@@ -18,11 +19,16 @@ import runpy
 import socket
 import subprocess
 import sys
+import threading
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Any, NoReturn
 
 import etcdctl_remote
 
+ROOT = Path(__file__).parents[2]
+ENVIRONMENT = dict(os.environ)
+"""The server's, taken before any test changes it: which test starts the server must not matter."""
 LARGEST = 1 << 18
 """Bytes of an order: words and environment."""
 ADOPTS_ORPHANS = 36
@@ -58,7 +64,8 @@ def start_server() -> socket.socket:
     """Start this process's fork server, which ends with it; whoever it begins becomes a child of this process."""
     ctypes.CDLL(None).prctl(ADOPTS_ORPHANS, 1, 0, 0, 0)
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    subprocess.Popen([sys.executable, "-m", __name__, str(there.fileno())], pass_fds=[there.fileno()])
+    command = [sys.executable, "-m", __name__, str(there.fileno())]
+    subprocess.Popen(command, cwd=ROOT, env=ENVIRONMENT, pass_fds=[there.fileno()])
     there.close()
     return here
 
@@ -71,8 +78,6 @@ def load() -> None:
     for module in pkgutil.walk_packages(etcdctl_remote.__path__, "etcdctl_remote."):
         if not module.name.startswith(("etcdctl_remote.lab", "etcdctl_remote.__main__")):
             importlib.import_module(module.name)
-    for name in ("desired.inventory.schema", "console.plans"):
-        importlib.import_module(f"etcdctl_remote.{name}")
     importlib.import_module("jinja2")
     gc.collect()
     gc.freeze()
@@ -106,13 +111,33 @@ def begin(order: Mapping[str, Any], streams: Sequence[int]) -> NoReturn:
     os.chdir(order["folder"])
     os.environ.clear()
     os.environ.update(order["environment"])
-    way, what, *words = order["words"]
+    try:
+        interpret(*order["words"])
+    except SystemExit as ended:
+        leave(ended.code)
+    leave(0)
+
+
+def interpret(way: str, what: str, *words: str) -> None:
+    """Run `-c CODE …` or `-m MODULE …`."""
     sys.argv = [what, *words]
     if way == "-c":
         exec(compile(what, "<string>", "exec"), {"__name__": "__main__"})  # noqa: S102 - as Python itself would
     else:
         runpy.run_module(what, run_name="__main__", alter_sys=True)
-    raise SystemExit(0)
+
+
+def leave(code: str | int | None) -> NoReturn:
+    """Exit without freeing every module, which would copy most pages of the server.
+
+    A run that still has threads exits in the usual way: they may delay or disturb that, and a test should see it.
+    """
+    if threading.active_count() > 1 or not isinstance(code, int):
+        sys.exit(code)
+    atexit._run_exitfuncs()
+    sys.stdout.flush()
+    sys.stderr.flush()
+    os._exit(code)
 
 
 if __name__ == "__main__":
