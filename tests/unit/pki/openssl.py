@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 import functools
+import os
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
 CA = "basicConstraints=critical,CA:TRUE\nkeyUsage=critical,keyCertSign,cRLSign\nsubjectKeyIdentifier=hash\n"
+NO_SYSTEM_ROOTS = {"SSL_CERT_FILE": os.devnull}
+"""`openssl x509` parses all of the system's roots at each start, which takes far longer than signing."""
 
 
 def openssl(*words: object, stdin: bytes = b"") -> bytes:
     """Run openssl; what it wrote to its standard output."""
     argv = ["openssl", *map(str, words)]
-    done = subprocess.run(argv, input=stdin, capture_output=True, check=False)
+    done = subprocess.run(
+        argv, input=stdin, env=os.environ | NO_SYSTEM_ROOTS, capture_output=True, check=False
+    )
     assert done.returncode == 0, (argv, done.stderr.decode())
     return done.stdout
 
@@ -90,6 +95,7 @@ def command(ca: Made, folder: Path, *, behind: bool = True) -> list[str]:
     carried = f"cat {ca.chain}" if behind else ":"
     script.write_text(
         "#!/bin/sh\nset -e\n"
+        "export SSL_CERT_FILE=/dev/null\n"  # see NO_SYSTEM_ROOTS
         f"openssl x509 -req -CA {ca.certificate} -CAkey {ca.key} -days $ETCDCTL_REMOTE_DAYS -sha256 "
         f"-copy_extensions copyall\n{carried}\n"
         f'echo "$ETCDCTL_REMOTE_NODE $ETCDCTL_REMOTE_KIND $ETCDCTL_REMOTE_USAGES $ETCDCTL_REMOTE_NAMES" >>{folder}/log\n'
