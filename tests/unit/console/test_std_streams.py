@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -16,21 +17,34 @@ WORDS = ["--help", "--list", "--version", "deploy --help", "init --schema", "aud
 FULL = "error: cannot write to standard output: No space left on device\n"
 
 
-def run(words: str, folder: Path, ends: str, *, unbuffered: str = "") -> tuple[int, str]:
+def run(words: str, folder: Path, ends: str) -> tuple[int, str]:
     """Run the program behind a shell's redirections; its exit code, and what it said on standard error."""
     (folder / "inventory.yaml").write_text(OWN)
-    script = f'"$@" {words} {ends}; exit ${{PIPESTATUS[0]}}'
+    script = f'exec "$@" {words} {ends}'
     done = subprocess.run(
         ["bash", "-c", script, "bash", *PROGRAM], cwd=folder, stdin=subprocess.DEVNULL, text=True,
-        stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, env=environment({"PYTHONUNBUFFERED": unbuffered}),
+        stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, env=environment({"PYTHONUNBUFFERED": ""}),
     )  # fmt: skip
+    return done.returncode, done.stderr
+
+
+def run_into_closed_pipe(words: str, folder: Path) -> tuple[int, str]:
+    """The same, unbuffered, into a pipe whose reader has gone before the program starts."""
+    (folder / "inventory.yaml").write_text(OWN)
+    reader, writer = os.pipe()
+    os.close(reader)
+    with os.fdopen(writer, "w") as pipe:
+        done = subprocess.run(
+            [*PROGRAM, *words.split()], cwd=folder, stdin=subprocess.DEVNULL, text=True,
+            stdout=pipe, stderr=subprocess.PIPE, env=environment({"PYTHONUNBUFFERED": "1"}),
+        )  # fmt: skip
     return done.returncode, done.stderr
 
 
 @pytest.mark.parametrize("words", WORDS)
 def test_full_stdout_exits_1_and_closed_pipe_exits_141(words: str, tmp_path: Path) -> None:
     assert run(words, tmp_path, ">/dev/full") == (1, FULL)
-    assert run(words, tmp_path, "| true", unbuffered="1") == (141, "")
+    assert run_into_closed_pipe(words, tmp_path) == (141, "")
 
 
 def test_closed_or_full_outputs_keep_the_exit_code(tmp_path: Path) -> None:
