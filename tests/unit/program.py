@@ -36,7 +36,7 @@ def environment(extra: Mapping[str, str] | None = None) -> dict[str, str]:
 
 
 def start(
-    *words: str, folder: Path, env: Mapping[str, str] | None = None, program: Sequence[str] = PROGRAM
+    *words: str, folder: Path, env: Mapping[str, str] | None = None, program: Sequence[str] = LOADED
 ) -> subprocess.Popen[str]:
     """Start the program in a folder."""
     begin = ForkedProcess if program == LOADED else subprocess.Popen
@@ -51,6 +51,14 @@ def run(
 ) -> Done:
     """Run the program to its end."""
     return finish(start(*words, folder=folder, env=env, program=program))
+
+
+def start_script(code: str, *words: str) -> subprocess.Popen[str]:
+    """Start Python code in a process of its own that has the package loaded. All three streams are pipes."""
+    return ForkedProcess(
+        [sys.executable, "-c", code, *words], cwd=ROOT, env=environment(), text=True,
+        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+    )  # fmt: skip
 
 
 def finish(process: subprocess.Popen[str]) -> Done:

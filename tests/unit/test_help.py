@@ -10,7 +10,7 @@ from etcdctl_remote.console.manual import rendered
 from etcdctl_remote.console.style import plain
 from etcdctl_remote.tasks import namespace
 from etcdctl_remote.tasks.help import GROUPS, look_up, sections, topics
-from tests.unit.program import CHECKOUT, PROGRAM, run
+from tests.unit.program import CHECKOUT, LOADED, run
 
 
 def test_every_task_is_in_one_group():
@@ -19,7 +19,7 @@ def test_every_task_is_in_one_group():
 
 
 @pytest.mark.parametrize(
-    ("program", "words"), [(PROGRAM, ["--help"]), (PROGRAM, []), (CHECKOUT, ["help"]), (CHECKOUT, [])]
+    ("program", "words"), [(LOADED, ["--help"]), (LOADED, []), (CHECKOUT, ["help"]), (CHECKOUT, [])]
 )
 def test_the_help_explains_every_task_and_ends_with_the_first_steps(program, words, tmp_path):
     done = run(*words, folder=tmp_path, program=program)
@@ -36,7 +36,7 @@ def test_help_shows_a_task_or_a_page(tmp_path):
     assert "did you mean `help restore`?" in run("help", "restor", folder=tmp_path).stderr
 
 
-@pytest.mark.parametrize("program", [PROGRAM, CHECKOUT])
+@pytest.mark.parametrize("program", [LOADED, CHECKOUT])
 def test_a_task_shows_its_flags(program, tmp_path):
     shown = run("upgrade", "--help", folder=tmp_path, program=program).stdout
     description, flags = shown.split("\nFlags:\n")

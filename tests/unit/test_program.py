@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.tasks.runner.flags import ENVIRONMENT
-from tests.unit.program import CHECKOUT, PROGRAM, ROOT, environment, finish, run, start
+from tests.unit.program import CHECKOUT, ROOT, environment, finish, run, start
 from tests.waiting import blocked, until
 
 LISTED = (
@@ -58,12 +58,12 @@ def test_help_in_the_place_of_a_value_does_nothing_either(words: tuple[str, ...]
 def test_unreadable_invoke_config_in_home_is_ignored(tmp_path: Path) -> None:
     """`sudo -u` often keeps it: what cannot be read there is not needed."""
     (tmp_path / ".invoke.yaml").mkdir()  # root may read everything but this
-    done = run("audit", *MISSING, folder=tmp_path, env={"HOME": str(tmp_path)}, program=PROGRAM)
+    done = run("audit", *MISSING, folder=tmp_path, env={"HOME": str(tmp_path)})
     assert (done.returncode, "no such file" in done.stderr) == (2, True), done.stderr
 
 
 def test_list_and_version_flags_print_tasks_and_version(tmp_path: Path) -> None:
-    done = run("--list", folder=tmp_path, program=PROGRAM)
+    done = run("--list", folder=tmp_path)
     assert done.returncode == 0
     assert all(f"  {task} " in done.stdout for task in LISTED)
     assert run("--version", folder=tmp_path).stdout.startswith("etcdctl-remote ")
@@ -163,7 +163,7 @@ def test_a_wrong_number_in_json_is_one_document(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("task", ["check", "deploy", "status", "audit"])
 def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
-    done = run(task, "-o", "json", *MISSING, folder=tmp_path, program=PROGRAM)
+    done = run(task, "-o", "json", *MISSING, folder=tmp_path)
     assert done.returncode == 2
     assert json.loads(done.stdout) == {
         "error": "/nonexistent/inventory.yaml: no such file",
@@ -230,10 +230,17 @@ def imported(code: str, *words: str, folder: Path) -> set[str]:
     return {line.rpartition("|")[2].strip().partition(".")[0] for line in done.stderr.splitlines()}
 
 
+@pytest.fixture(scope="module")
+def loaded_by_invoke() -> set[str]:
+    return imported("import invoke.program, invoke.tasks", folder=ROOT)
+
+
 @pytest.mark.parametrize("words", [("--help",), ("deploy", "--help"), ("--list",)])
-def test_help_imports_nothing_heavy(words: tuple[str, ...], tmp_path: Path) -> None:
+def test_help_imports_nothing_heavy(
+    words: tuple[str, ...], loaded_by_invoke: set[str], tmp_path: Path
+) -> None:
     """Start-up time is part of every command. What Invoke itself loads (yaml) is not ours."""
     found = imported("from etcdctl_remote.program import main; main()", *words, folder=tmp_path)
     assert "etcdctl_remote" in found
-    ours = found - imported("import invoke.program, invoke.tasks", folder=tmp_path)
+    ours = found - loaded_by_invoke
     assert ours.isdisjoint(HEAVY), sorted(ours & HEAVY)

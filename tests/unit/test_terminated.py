@@ -19,7 +19,7 @@ from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.tasks.runner.flags import reported
 from etcdctl_remote.tasks.runner.open_session import recorded
 from etcdctl_remote.tasks.runner.signals import AGAIN, SAME_SIGNAL, terminable
-from tests.unit.program import finish, start
+from tests.unit.program import PROGRAM, finish, start
 from tests.waiting import PATIENCE
 
 INVENTORY = """cluster: demo
@@ -57,7 +57,8 @@ def notes(folder: Path) -> list[dict[str, object]]:
 def test_terminated_task_exits_130_and_is_journaled(
     number: signal.Signals, silent: socket.socket, folder: Path
 ) -> None:
-    process = start("check", "-o", "json", folder=folder)
+    """In a new interpreter: it still loads modules when the signal arrives."""
+    process = start("check", "-o", "json", folder=folder, program=PROGRAM)
     with silent.accept()[0]:
         process.send_signal(number)
         done = finish(process)

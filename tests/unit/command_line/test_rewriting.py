@@ -9,7 +9,7 @@ import pytest
 from etcdctl_remote.command_line.rewriting import rewritten
 from etcdctl_remote.tasks.completion import FILES, candidates
 from tests.cluster.screen import screen
-from tests.unit.program import CHECKOUT, PROGRAM, run
+from tests.unit.program import CHECKOUT, LOADED, run
 
 INVENTORY = 'cluster: prod\nversion: "3.6.18"\nnodes: {alpha: 10.0.0.11, beta: 10.0.0.12, gamma: 10.0.0.13}\n'
 
@@ -31,7 +31,7 @@ def test_typed_forms_become_invokes(typed, meant):
     assert rewritten(typed.split()) == meant.split()
 
 
-@pytest.mark.parametrize("program", [PROGRAM, CHECKOUT])
+@pytest.mark.parametrize("program", [LOADED, CHECKOUT])
 def test_a_repeatable_flag_without_a_value_does_not_select_everything(program, tmp_path):
     done = run(
         "restore", "--from", "latest", "--prefix", "--confirm", "prod", folder=tmp_path, program=program
@@ -40,7 +40,7 @@ def test_a_repeatable_flag_without_a_value_does_not_select_everything(program, t
     assert "--prefix needed value" in done.stderr
 
 
-@pytest.mark.parametrize("program", [PROGRAM, CHECKOUT])
+@pytest.mark.parametrize("program", [LOADED, CHECKOUT])
 def test_both_programs_take_these_forms(program, tmp_path):
     (tmp_path / "a.yaml").write_text(INVENTORY)
     done = run("-i", "a.yaml", "backup", "list", folder=tmp_path, program=program)

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import itertools
 import os
-import subprocess
-import sys
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -18,6 +16,7 @@ from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.issued import entry_files, issued
 from etcdctl_remote.pki.store import Store
+from tests.unit.program import start_script
 from tests.waiting import PATIENCE
 
 from .stores import NOW, before_each_change, killed_at
@@ -105,12 +104,7 @@ except Refused as refused:
 
 def test_two_first_deploys_at_once_make_one_ca(cluster: ClusterSpec) -> None:
     store = Store.beside(cluster)
-    command = [sys.executable, "-c", RACER, str(store.root)]
-    package = Path(__file__).parents[3]
-    racers = [
-        subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd=package)
-        for _ in range(4)
-    ]
+    racers = [start_script(RACER, str(store.root)) for _ in range(4)]
     for racer in racers:
         assert racer.stdout is not None
         assert racer.stdout.readline() == "ready\n"

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import signal
-import subprocess
-import sys
 import threading
 from typing import Any
 
@@ -33,6 +31,7 @@ from tests.unit.plan.executor_harness import (
     NamedHost,
     broken,
 )
+from tests.unit.program import start_script
 from tests.waiting import PATIENCE
 
 # -- stages and events -----------------------------------------------------------------------
@@ -184,8 +183,10 @@ INTERRUPTED = r"""
 import os, signal, sys, time
 from etcdctl_remote.plan.execute import Executor
 from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.remote import fleet
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.plan.executor_harness import FunctionStep, NamedHost
+fleet.ENDING = 0.01  # these threads never end
 def hang(host, progress):
     os.write(1, b"running\n")
     time.sleep(600)
@@ -202,7 +203,7 @@ except KeyboardInterrupt:
 
 
 def test_ctrl_c_ends_a_stage_that_hangs() -> None:
-    process = subprocess.Popen([sys.executable, "-c", INTERRUPTED], stdout=subprocess.PIPE, text=True)
+    process = start_script(INTERRUPTED)
     assert process.stdout
     assert [process.stdout.readline() for _ in range(2)] == ["running\n"] * 2
     process.send_signal(signal.SIGINT)

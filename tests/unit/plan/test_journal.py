@@ -5,8 +5,6 @@ from __future__ import annotations
 import fcntl
 import json
 import os
-import subprocess
-import sys
 import time
 from datetime import UTC, datetime
 from pathlib import Path
@@ -32,6 +30,7 @@ from etcdctl_remote.plan.step import Plan, Progress, Stage
 from etcdctl_remote.remote.fleet import Fleet
 from tests.journals import read
 from tests.unit.plan.executor_harness import FunctionStep, NamedHost
+from tests.unit.program import finish, start_script
 from tests.waiting import PATIENCE
 
 AT = datetime(2026, 11, 21, 5, 12, 33, 123456, tzinfo=UTC)
@@ -164,8 +163,8 @@ def test_a_plan_is_recorded_once_although_its_notes_and_gates_change(tmp_path):
 
 def test_a_killed_process_leaves_a_readable_journal(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
-    done = subprocess.run([sys.executable, "-c", KILLED, str(path)], check=False)
-    assert done.returncode == -9
+    done = finish(start_script(KILLED, str(path)))
+    assert done.returncode == -9, done.stderr
     found = entries(path)
     assert [entry["event"] for entry in found] == ["start", "plan", "stage", "step", "done", "step"]
     assert found[-1]["step"] == "fatal"
@@ -188,13 +187,7 @@ for number in range(400):
 
 def test_two_processes_do_not_tear_each_others_lines(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
-    writers = [
-        subprocess.Popen(
-            [sys.executable, "-c", WRITER, str(path), name],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-        )
-        for name in "ab"
-    ]  # fmt: skip
+    writers = [start_script(WRITER, str(path), name) for name in "ab"]
     for writer in writers:
         assert writer.stdout
         assert writer.stdout.readline() == "ready\n"

@@ -106,10 +106,11 @@ def test_an_interrupt_waits_less_than_a_second_for_all_threads(monkeypatch: pyte
 
 PROMPT = """
 import signal, termios
-from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.remote import fleet
 from getpass import getpass
+fleet.ENDING = 0.01  # the thread that asks never ends
 try:
-    Fleet({}).spread({"a": 1, "b": 2}, lambda item: getpass("asked") if item == 1 else None)
+    fleet.Fleet({}).spread({"a": 1, "b": 2}, lambda item: getpass("asked") if item == 1 else None)
 finally:
     with open("/dev/tty") as tty:
         print("echo is", bool(termios.tcgetattr(tty)[3] & termios.ECHO), flush=True)
