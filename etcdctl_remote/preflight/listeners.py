@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from .. import scripts
-from ..errors import Problem
+from ..errors import ConnectionLost, Problem
 from ..local.background import start_thread
 from ..observed.certificates.tls import Contexts, answer
 from ..observed.ports import running_tls
@@ -122,9 +122,13 @@ def _serve(listeners: Listeners, listener: Listener, contexts: Contexts, kind: s
 
     def accept() -> None:
         while not listeners._over.is_set():
-            with suppress(TimeoutError):
+            try:
                 tunnel = listener.accept(0.2)
-                listeners._held.append(tunnel)
-                start_thread("probe-serve", answer, tunnel, contexts.serve[kind], TLS_SECONDS)
+            except TimeoutError:
+                continue
+            except ConnectionLost:  # the host's next command reports it
+                return
+            listeners._held.append(tunnel)
+            start_thread("probe-serve", answer, tunnel, contexts.serve[kind], TLS_SECONDS)
 
     start_thread(f"probe-{listeners.node}-{kind}", accept)

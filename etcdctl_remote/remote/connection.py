@@ -48,6 +48,7 @@ class Link:
     held: object = None
     """A reference that must stay alive: paramiko closes a transport whose client is gone."""
     lost: str = ""
+    """Why we gave the connection up; empty until then."""
     forwards: dict[int, Callable[[paramiko.Channel], None]] = field(default_factory=dict)
     _over: threading.Event = field(default_factory=threading.Event)
     _global: threading.Lock = field(default_factory=threading.Lock)
@@ -57,7 +58,8 @@ class Link:
 
     @property
     def alive(self) -> bool:
-        return bool(self.transport.is_active())
+        """Whether it still works. The socket knows first: paramiko marks a transport only after calls have failed."""
+        return not self.lost and not self.pulse.ended and self.transport.is_active()
 
     @property
     def by_ssh(self) -> bool:
@@ -81,15 +83,13 @@ class Link:
         tick = min(1.0, self.patience.ask_after / 3)
         silent, seen = 0.0, self.pulse.seen
         asking: threading.Thread | None = None
-        while not self._over.wait(tick) and self.alive:
+        while not self._over.wait(tick) and self.transport.is_active():
             heard = self.pulse.seen != seen
             silent, seen = (0.0 if heard else silent + tick), self.pulse.seen
             if silent >= self.patience.lost_after:
-                self.lost = f"no response for {self.patience.lost_after:g} s"
-                self.close()
+                self.give_up(f"no response for {self.patience.lost_after:g} s")
             elif self.unread > UNREAD:
-                self.lost = "the host sent more data than was requested"
-                self.close()
+                self.give_up("the host sent more data than was requested")
             elif silent >= self.patience.ask_after and not (asking and asking.is_alive()):
                 asking = start_thread(f"ssh-ask-{self.host}", self.ask)
 
@@ -114,7 +114,16 @@ class Link:
 
     def session(self, line: str) -> paramiko.Channel:
         """Start a command line in the login shell."""
-        return self._begin(lambda channel: channel.exec_command(line))
+        channel = self._open_session()
+        try:
+            channel.exec_command(line)
+        except (OSError, EOFError, paramiko.SSHException) as error:
+            self.require_alive()
+            raise Unreachable(
+                f"{self.host}: {self.server} refuses to start a command",
+                "check `journalctl -u ssh -u sshd` on the host",
+            ) from error
+        return channel
 
     def shell(self, line: str) -> Channel:
         """Start a command line like `session`, if possible in a shell that is already waiting."""
@@ -133,18 +142,18 @@ class Link:
             return channel
         return None
 
-    def _begin(self, begin: Callable[[paramiko.Channel], None]) -> paramiko.Channel:
-        """Open a session and start something in it.
+    def _open_session(self) -> paramiko.Channel:
+        """Open a session in which nothing runs yet.
 
         A server allows about ten sessions on a connection, and may still count one that we have
         just closed. So a refusal is retried for a while.
         """
         began = time.monotonic()
+        # A silent host is for the watchdog to judge, so this waits longer than that does.
+        timeout = self.patience.connect + self.patience.lost_after
         while True:
             try:
-                channel = self.transport.open_session(timeout=self.patience.connect)
-                begin(channel)
-                return channel
+                return self.transport.open_session(timeout=timeout)
             except paramiko.ChannelException as error:
                 if time.monotonic() - began > (PROHIBITED_WAIT if error.code == 1 else SESSION_WAIT):
                     raise Unreachable(
@@ -153,19 +162,19 @@ class Link:
                     ) from error
             except (OSError, EOFError, paramiko.SSHException) as error:
                 if str(error) != NO_REASON or not self.alive or time.monotonic() - began > SESSION_WAIT:
-                    raise self.broken(str(error)) from error
+                    raise self.give_up(str(error)) from error
             self.spares.give_up()
             pause(0.05)
 
     @contextmanager
     def sftp(self) -> Iterator[Sftp]:
         """Open an SFTP session. An OSError comes from the server; ConnectionLost means that the link ended."""
+        channel = self._open_session()
         try:
-            channel = self._begin(lambda channel: channel.invoke_subsystem("sftp"))
+            channel.invoke_subsystem("sftp")
             client = paramiko.SFTPClient(channel)
-        except (ConnectionLost, EOFError, paramiko.SSHException) as error:
-            if not self.alive:
-                raise self.broken(str(error)) from error
+        except (OSError, EOFError, paramiko.SSHException) as error:
+            self.require_alive()
             raise Failed(
                 f"{self.host}: {self.server} does not support SFTP",
                 "check `Subsystem sftp` in its sshd_config",
@@ -175,7 +184,7 @@ class Link:
         except (OSError, EOFError, paramiko.SSHException) as error:
             if isinstance(error, OSError) and self.alive and not channel.closed:
                 raise
-            raise self.broken(str(error)) from error
+            raise self.give_up(str(error)) from error
         finally:
             with suppress(OSError, EOFError):
                 client.close()
@@ -204,8 +213,7 @@ class Link:
                 ) from error
             raise ConnectionRefusedError(errno.ECONNREFUSED, f"{where}: {error.text}") from error
         except (OSError, EOFError, paramiko.SSHException) as error:
-            if not self.alive:
-                raise self.broken(str(error)) from error
+            self.require_alive()
             raise TimeoutError(errno.ETIMEDOUT, f"to {address} port {port}: {error}") from error
 
     def listen(self, address: str, handler: Callable[[paramiko.Channel], None]) -> int:
@@ -215,10 +223,9 @@ class Link:
         try:
             answer = self.global_request("tcpip-forward", (address, 0))
         except (OSError, EOFError, paramiko.SSHException) as error:
-            raise self.broken(str(error)) from error
+            raise self.give_up(str(error)) from error
         if answer is None:
-            if not self.alive:
-                raise self.broken("")
+            self.require_alive()
             raise PermissionError(
                 errno.EPERM, f"{self.host}: sshd forbids remote forwarding (AllowTcpForwarding)"
             )
@@ -241,11 +248,17 @@ class Link:
             if self.alive:
                 self.global_request("cancel-tcpip-forward", (address, port))
 
-    def broken(self, seen: str) -> ConnectionLost:
-        """Return the error for any operation that the lost connection interrupted."""
-        reason = self.lost or seen.strip(" .") or "the connection was closed"
+    def require_alive(self) -> None:
+        """Raise ConnectionLost if the connection has ended."""
+        if not self.alive:
+            raise self.give_up()
+
+    def give_up(self, seen: str = "") -> ConnectionLost:
+        """Close the connection, and return the error to report. Every later call fails too, with the first reason."""
+        self.lost = self.lost or seen.strip(" .") or "the connection was closed"
+        self.close()
         return ConnectionLost(
-            f"{self.host}: lost the SSH connection to {self.server}: {reason}",
+            f"{self.host}: lost the SSH connection to {self.server}: {self.lost}",
             "check that the host and the network are up, then run the task again to continue",
             rerun=True,
         )

@@ -86,7 +86,7 @@ class Listener(Protocol):
     port: int
 
     def accept(self, timeout: float) -> Tunnel:
-        """The next connection; TimeoutError if none comes in `timeout` seconds."""
+        """The next connection; TimeoutError if none comes in `timeout` seconds, ConnectionLost if none can."""
         ...
 
     def close(self) -> None: ...

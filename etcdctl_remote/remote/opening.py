@@ -155,9 +155,9 @@ def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
     try:
         connection.open()
     except BaseException as error:
+        waited = time.monotonic() - began > 0.9 * patience.connect and not pulse.ended
         connection.client.close()
         pulse.close()
-        waited = time.monotonic() - began > 0.9 * patience.connect and not pulse.ended
         if waited and isinstance(error, (paramiko.SSHException, EOFError)):
             raise stalled(server, host, patience, greeted=pulse.seen > 0) from error
         raise

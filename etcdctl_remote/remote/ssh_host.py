@@ -289,7 +289,7 @@ class SshHost:
             raise self._lost(running)
 
     def _lost(self, running: RunningCommand) -> ConnectionLost:
-        problem = self.link.broken("")
+        problem = self.link.give_up()
         return ConnectionLost(
             f"{problem.message}, during: {running.command.about or 'a command'}", problem.hint
         )

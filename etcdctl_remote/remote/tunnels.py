@@ -48,10 +48,11 @@ class SshListener:
         self.port = link.listen(address, self._arrived.put)
 
     def accept(self, timeout: float) -> Tunnel:
-        """The next connection; TimeoutError if none comes."""
+        """The next connection; see `Listener.accept`."""
         try:
             return SshTunnel(self._arrived.get(timeout=timeout))
         except queue.Empty as empty:
+            self._link.require_alive()
             raise TimeoutError(
                 f"{self._link.host}: no connection arrived on port {self.port} within {timeout:g} s"
             ) from empty

@@ -6,7 +6,8 @@ import os
 import signal
 import socket
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -42,19 +43,37 @@ def endless(error: BaseException) -> bool:
 
 
 class CountingSocket:
-    """A socket that counts what arrives: any byte shows that the peer lives."""
+    """A socket that counts what arrives, and notes its own end. Any byte shows that the peer lives."""
 
     def __init__(self, sock: Any) -> None:
-        self.sock, self.seen = sock, 0
+        self.sock = sock
+        self.seen = 0
         self.ended = False
-        """Whether the peer has closed its side."""
-        self.settimeout, self.send, self.close = sock.settimeout, sock.send, sock.close
+        """Whether the peer has closed its side, or the connection has failed."""
+        self.settimeout = sock.settimeout
+        self.close = sock.close
 
     def recv(self, size: int) -> bytes:
-        data: bytes = self.sock.recv(size)
+        with self._noting_failure():
+            data: bytes = self.sock.recv(size)
         self.seen += len(data)
-        self.ended = not data
+        if not data:
+            self.ended = True
         return data
+
+    def send(self, data: bytes) -> int:
+        with self._noting_failure():
+            return int(self.sock.send(data))
+
+    @contextmanager
+    def _noting_failure(self) -> Iterator[None]:
+        try:
+            yield
+        except (TimeoutError, BlockingIOError):  # paramiko tries again
+            raise
+        except (OSError, EOFError):
+            self.ended = True
+            raise
 
     def getpeername(self) -> Any:
         return self.sock.getpeername()

@@ -72,13 +72,14 @@ class Sshd:
         return f"[127.0.0.1]:{self.port}"
 
     def start(self) -> None:
-        """Start and wait until it greets."""
+        """Start and wait until it greets. It then has no session, so tests may count them."""
         config = self.folder / "sshd_config"
         first = "\n".join(self.options)
         text = CONFIG.format(port=self.port, host_key=self.host_key, folder=self.folder)
         config.write_text(f"{first}\n{text}")
         self.process = subprocess.Popen([SSHD, "-D", "-f", str(config), "-E", str(self.folder / "sshd.log")])
         until(self.greets, (self.folder / "sshd.log").read_text)
+        until(lambda: not self.sessions(), "the session of the greeting stays")
 
     def greets(self) -> bool:
         try:
@@ -96,6 +97,11 @@ class Sshd:
         """The processes that serve one connection each."""
         assert self.process is not None
         return [pid for pid in pids() if parent(pid) == self.process.pid]
+
+    def signal_sessions(self, number: int) -> None:
+        """Signal those processes. One may end meanwhile."""
+        for pid in self.sessions():
+            signal_all(pid, number)
 
     def stop(self) -> None:
         """Stop the listener and every session it still serves."""

@@ -8,7 +8,6 @@ import socket
 import threading
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import replace
 from itertools import count
 
@@ -44,11 +43,6 @@ def under_way(do: Callable[[], object]) -> Command:
     return step
 
 
-def signal_sessions(server: Sshd, number: int) -> None:
-    for pid in server.sessions():
-        os.kill(pid, number)
-
-
 @pytest.mark.parametrize("when", ["before the command", "during the command", "while it sends"])
 def test_frozen_peer_is_noticed_in_time(server: Sshd, host: SshHost, when: str) -> None:
     """A peer that is there and says nothing (SIGSTOP) ends in ConnectionLost, which tells after how long."""
@@ -71,40 +65,110 @@ def test_default_timeout_detects_a_frozen_peer_before_the_lock_expires() -> None
     assert patience.lost_after + patience.ask_after / 3 <= SILENCE - 10
 
 
-def test_silent_command_on_a_responsive_peer_completes(server: Sshd, connect: Connect) -> None:
-    def answers(seconds: float) -> bool:
-        host = connect(server, patience=replace(PATIENT, ask_after=0.5, lost_after=seconds)).hosts["n1"]
-        with suppress(ConnectionLost):
-            wanted = Command(f"sleep {2 * seconds}; echo done", root=False, writes=False)
-            return host.run(wanted).text == "done\n"
-        return False
+class Ticks(threading.Event):
+    """A clock for the watchdog. It stands still while the peer is being asked, and ends after a hundred ticks."""
 
-    assert answers(QUICK.lost_after) or answers(20.0)
+    left = 100
+
+    def wait(self, timeout=None):
+        for thread in threading.enumerate():
+            if thread.name == "ssh-ask-watched":
+                thread.join()
+        self.left -= 1
+        return self.left == 0
+
+
+def test_silent_command_on_a_responsive_peer_completes(host: SshHost, tmp_path) -> None:
+    pipe = tmp_path / "pipe"
+    os.mkfifo(pipe)
+    stream = host.lines(replace(SLEEP, script=f"echo begun; cat {pipe}"))
+    assert next(stream) == "begun"
+    watched = replace(host.link, host="watched", patience=QUICK, _over=Ticks())
+    watched.watch()
+    assert (watched.lost, watched._over.left) == ("", 0)
+    pipe.write_text("done")
+    assert list(stream) == ["done"]
 
 
 def test_cut_link_during_a_command_raises_connection_lost(server: Sshd, host: SshHost) -> None:
-    step = under_way(lambda: signal_sessions(server, signal.SIGKILL))
+    step = under_way(lambda: server.signal_sessions(signal.SIGKILL))
     with pytest.raises(ConnectionLost, match="during: a long step") as caught:
         host.run(step)
     assert "no response for" not in caught.value.message
 
 
-def test_every_call_after_a_cut_link_raises_connection_lost(server: Sshd, host: SshHost) -> None:
-    signal_sessions(server, signal.SIGKILL)
-    for attempt in (
-        lambda: host.run(SLEEP),
-        lambda: host.hold(SLEEP),
-        lambda: host.dial("127.0.0.1", server.port, PATIENCE),
-        lambda: next(host.lines(SLEEP)),
-    ):
+def open_sftp(host):
+    with host.link.sftp():
+        pass
+
+
+CALLS = {
+    "run": lambda host: host.run(SLEEP),
+    "hold": lambda host: host.hold(SLEEP),
+    "dial": lambda host: host.dial("127.0.0.1", host.link.server.port, PATIENCE),
+    "lines": lambda host: next(host.lines(SLEEP)),
+    "stream": lambda host: host.stream(SLEEP, None, print, print),
+    "relay": lambda host: host.relay("127.0.0.1", host.link.server.port),
+    "listen": lambda host: host.listen_back(),
+    "sftp": open_sftp,
+}
+
+
+def assert_stays_lost(host):
+    for call in CALLS.values():
         with pytest.raises(ConnectionLost):
-            attempt()
+            call(host)
+
+
+def test_every_call_after_a_cut_link_raises_connection_lost(server: Sshd, host: SshHost) -> None:
+    listener = host.listen_back()
+    server.signal_sessions(signal.SIGKILL)
+    assert_stays_lost(host)
+    with pytest.raises(ConnectionLost):
+        listener.accept(0)
+
+
+@pytest.mark.parametrize("first", CALLS)
+def test_a_cut_link_is_lost_before_paramiko_has_marked_it(host, first, request):
+    """paramiko's thread closes the channels first, and may lose the processor before it marks the transport."""
+    preempted = threading.Event()
+    resumed = threading.Event()
+    request.addfinalizer(resumed.set)
+
+    def preempt():
+        if threading.current_thread() is host.link.transport:
+            preempted.set()
+            resumed.wait()
+
+    host.link.spares.give_up()
+    channel = host.link.session("cat")
+    channel._unlink = preempt
+    host.link.pulse.sock.shutdown(socket.SHUT_RDWR)
+    assert preempted.wait(PATIENCE)
+
+    with pytest.raises(ConnectionLost):
+        CALLS[first](host)
+    assert_stays_lost(host)
+
+
+def test_a_link_that_was_reported_lost_is_not_used_again_although_the_host_answers(host):
+    held = host.hold(replace(SLEEP, script="echo held; cat"))
+    stream = host.lines(replace(SLEEP, script=f"echo one; {SLEEP.script}"))
+    assert next(stream) == "one"
+    for channel in host.link.transport._channels.values():
+        if channel is not held.channel:
+            channel._unlink()
+    with pytest.raises(ConnectionLost):
+        next(stream)
+
+    assert "the SSH connection was lost" in held.ended()
+    assert_stays_lost(host)
 
 
 def test_cut_link_ends_a_stream(server: Sshd, host: SshHost) -> None:
     stream = host.lines(Command("echo one; sleep 600", root=False, writes=False))
     assert next(stream) == "one"
-    signal_sessions(server, signal.SIGKILL)
+    server.signal_sessions(signal.SIGKILL)
     with pytest.raises(ConnectionLost):
         next(stream)
 
