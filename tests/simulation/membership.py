@@ -7,8 +7,7 @@ linearizable reads; a removed member ends, and never comes back; nobody is added
 
 from __future__ import annotations
 
-import itertools
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -55,7 +54,8 @@ class MembershipWorld(ClusterWorld):
     """Whether a removal of the leader is lost in the election that it causes."""
     outages: list[str] = field(default_factory=list)
     """After which steps nobody could lead any more."""
-    numbers: itertools.count[int] = field(default_factory=lambda: itertools.count(0xABC0))
+    numbers: Iterator[int] = field(default_factory=lambda: iter(range(0xABC0, 0xFFFF)))
+    """No `itertools.count`: Python 3.14 cannot copy one."""
 
     # -- who there is --------------------------------------------------------------------------
 

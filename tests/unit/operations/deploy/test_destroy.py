@@ -21,6 +21,7 @@ from etcdctl_remote.plan.steps.data import MoveAside
 from etcdctl_remote.plan.steps.node import ForgetUnit, Remove, StopEtcd
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster, foreign_world
 from tests.simulation.cluster import IDENTITY, MARKER, ClusterWorld, Crash, Machine, run
+from tests.simulation.kills import killed_runs
 
 DATES = defaultdict(lambda: "20261121T050000")
 
@@ -126,11 +127,7 @@ def test_interrupted_after_every_step_the_rest_is_planned(
 
 def test_data_survives_every_interruption(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
-    for cut in range(planned(want, deployed_world(want)).changes):
-        world = deployed_world(want)
-        world.budget = cut
-        with pytest.raises(Crash):
-            run(planned(want, world), world)
+    for world in killed_runs(deployed_world(want), lambda world: planned(want, world)):
         assert all(["first"] in (machine.log, *machine.aside) for machine in world.machines.values())
         assert not any(machine.deleted for machine in world.machines.values())
 

@@ -29,6 +29,7 @@ from tests.simulation.cluster import Crash, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import SimulatedSession
 from tests.simulation.execution import NamedHost
+from tests.simulation.kills import killed_runs
 from tests.simulation.membership import MembershipWorld, lose_data, membership_world
 from tests.unit.operations.members.inventories import THREE_NODES
 from tests.unit.operations.members.replacement_plans import plan_replacement
@@ -101,13 +102,8 @@ def test_member_moves_from_an_ip_address_to_a_dns_name_and_back(tmp_path: Path) 
 
 
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
-    want, world = begun(tmp_path, **ALL)
-    for cut in range(plan(want, world.observe()).changes):
-        want, world = begun(tmp_path, **ALL)
-        world.budget = cut
-        with pytest.raises(Crash):
-            run(plan(want, world.observe()), world)
-        world.budget = None
+    want, start = begun(tmp_path, **ALL)
+    for cut, world in enumerate(killed_runs(start, lambda world: plan(want, world.observe()))):
         world.write("between")
         run(plan(want, world.observe()), world)
         assert not plan(want, world.observe()), f"not converged after a kill at step {cut}"

@@ -53,6 +53,7 @@ from tests.simulation.fake_hosts import (
     command_result,
     fake_session,
 )
+from tests.simulation.kills import killed_runs
 from tests.simulation.snapshots import SnapshotWorld
 from tests.unit.observed.wal_records import Log
 from tests.unit.operations.recovery.restore_plans import (
@@ -129,12 +130,7 @@ def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Pat
 
 def test_recover_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
-    for cut in range(recovering(want, struck(want)).changes):
-        world = struck(want)
-        world.budget = cut
-        with pytest.raises(Crash):
-            run(recovering(want, world), world)
-        world.budget = None
+    for cut, world in enumerate(killed_runs(struck(want), lambda world: recovering(want, world))):
         if not world.has_quorum():
             run(recovering(want, world, AT + timedelta(minutes=1)), world)
         assert world.holds() == [["first"]] * 3, f"killed at step {cut}"
@@ -151,19 +147,10 @@ def test_recover_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) ->
 @pytest.mark.long
 def test_killed_recover_keeps_the_newest_data_of_two_survivors(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path, 5)
-
-    def two() -> SnapshotWorld:
-        world = struck(want, gone=3)
-        world.stop("n2")
-        world.machines["n1"].log = ["first", "second"]
-        return world
-
-    for cut in range(recovering(want, two()).changes):
-        world = two()
-        world.budget = cut
-        with pytest.raises(Crash):
-            run(recovering(want, world), world)
-        world.budget = None
+    start = struck(want, gone=3)
+    start.stop("n2")
+    start.machines["n1"].log = ["first", "second"]
+    for cut, world in enumerate(killed_runs(start, lambda world: recovering(want, world))):
         if not world.has_quorum():
             run(recovering(want, world, AT + timedelta(minutes=1)), world)
         assert world.holds() == [["first", "second"]] * 5, f"killed at step {cut}"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -42,6 +42,7 @@ from tests.simulation.cluster import Crash, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import new_deployment
 from tests.simulation.fake_hosts import CannedHost, command_result, fake_session
+from tests.simulation.kills import killed_runs
 from tests.simulation.snapshots import SnapshotWorld, restored_revision
 from tests.unit.backups.manifests import manifest
 from tests.unit.operations.recovery.restore_plans import (
@@ -87,12 +88,8 @@ def test_restore_serves_the_backup_and_undo_brings_the_old_data_back(tmp_path: P
 @either
 def test_restore_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path, live: bool) -> None:
     want = desired_cluster(tmp_path)
-    for cut in range(restoring(want, world_with_backup(want, live=live)).changes):
-        world = world_with_backup(want, live=live)
-        world.budget = cut
-        with pytest.raises(Crash):
-            run(restoring(want, world), world)
-        world.budget = None
+    start = world_with_backup(want, live=live)
+    for cut, world in enumerate(killed_runs(start, lambda world: restoring(want, world))):
         past = read_note(want.cluster, observe_for_restore(want, world))
         if not (past and past.done):  # another one would keep what this one has brought
             run(restoring(want, world, AT + timedelta(minutes=1)), world)
@@ -110,17 +107,6 @@ def restored(want: DesiredState) -> SnapshotWorld:
     return world
 
 
-def cut(todo: Callable[[SnapshotWorld], Plan], make: Callable[[], SnapshotWorld]) -> Iterator[SnapshotWorld]:
-    """Give worlds in which the run of a plan was killed, after each number of steps."""
-    for steps in range(todo(make()).changes):
-        world = make()
-        world.budget = steps
-        with pytest.raises(Crash):
-            run(todo(world), world)
-        world.budget = None
-        yield world
-
-
 LATER, LAST = (AT + timedelta(hours=hours) for hours in (2, 3))
 
 
@@ -129,7 +115,7 @@ def test_undo_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> No
     want = desired_cluster(tmp_path)
 
     def killed() -> Iterator[SnapshotWorld]:
-        return cut(lambda world: plan_undo(want, world, LATER), lambda: restored(want))
+        return killed_runs(restored(want), lambda world: plan_undo(want, world, LATER))
 
     for world in killed():
         run_undo(want, world, LAST)
@@ -146,7 +132,7 @@ def test_undo_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> No
 
 def test_undo_of_a_killed_second_restore_returns_the_data_last_in_use(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
-    for world in cut(lambda world: restoring(want, world, LATER), lambda: restored(want)):
+    for world in killed_runs(restored(want), lambda world: restoring(want, world, LATER)):
         if all(machine.running for machine in world.machines.values()) and ["first"] not in world.holds():
             continue
         run_undo(want, world, LAST)
@@ -209,7 +195,7 @@ def test_rerun_of_an_almost_finished_undo_keeps_new_writes(tmp_path: Path) -> No
 
 def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) -> None:
     want, count = desired_cluster(tmp_path), 0
-    for world in cut(lambda world: plan_undo(want, world, LATER), lambda: restored(want)):
+    for world in killed_runs(restored(want), lambda world: plan_undo(want, world, LATER)):
         now = observe_for_restore(want, world)
         past = unfinished(want.cluster, now)
         if past and past.undone and not now.has_quorum:
@@ -222,11 +208,8 @@ def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) 
 
 def test_undo_gives_the_old_data_to_a_host_added_after_the_restore(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
-
-    def replaced() -> SnapshotWorld:
-        return without(restored(want), "n3")
-
-    for world in cut(lambda world: plan_undo(want, world, LATER), replaced):
+    replaced = without(restored(want), "n3")
+    for world in killed_runs(replaced, lambda world: plan_undo(want, world, LATER)):
         run_undo(want, world, LAST)
         assert world.holds() == [["first", "second"]] * 3
 
@@ -235,7 +218,7 @@ def test_half_finished_restore_is_refused_until_every_host_is_switched(tmp_path:
     """Some hosts have the backup, others what is newer: whichever are more would go on, and nobody had asked for it."""
     want = desired_cluster(tmp_path)
     refused = 0
-    for world in cut(lambda world: restoring(want, world), lambda: world_with_backup(want)):
+    for world in killed_runs(world_with_backup(want), lambda world: restoring(want, world)):
         now = observe_for_restore(want, world)
         if now.has_quorum or all(held == world.holds()[0] for held in world.holds()):
             refuse_half_swapped(want.cluster, now)

@@ -13,6 +13,7 @@ from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.plan.steps.membership import MoveMember
 from tests.simulation.builders import desired_cluster
 from tests.simulation.cluster import Crash, run
+from tests.simulation.kills import killed_runs
 from tests.simulation.membership import MembershipWorld, membership_world
 from tests.unit.operations.plan_steps import moves_and_restarts
 
@@ -43,13 +44,8 @@ def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, siz
 
 
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
-    want, world = begun(tmp_path, 3, peer=12380)
-    for cut in range(plan(want, world.observe()).changes):
-        want, world = begun(tmp_path, 3, peer=12380)
-        world.budget = cut
-        with pytest.raises(Crash):
-            run(plan(want, world.observe()), world)
-        world.budget = None
+    want, start = begun(tmp_path, 3, peer=12380)
+    for cut, world in enumerate(killed_runs(start, lambda world: plan(want, world.observe()))):
         world.write("between")
         run(plan(want, world.observe()), world)
         assert not plan(want, world.observe()), f"not converged after a kill at step {cut}"

@@ -33,6 +33,7 @@ from tests.simulation.builders import (
     first_stage_done,
 )
 from tests.simulation.cluster import MARKER, Crash, run
+from tests.simulation.kills import killed_runs
 from tests.unit.operations.plan_steps import restart_order
 
 
@@ -305,14 +306,9 @@ def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -
 def test_interrupted_rolling_restart_restarts_each_member_only_once(tmp_path: Path) -> None:
     changed = "heartbeat-interval: 200, election-timeout: 2000"
     first = deployed_world(desired_cluster(tmp_path))
-    total = plan(desired_cluster(tmp_path, settings=changed), first.observe()).changes
-    for cut in range(total):
-        world = deployed_world(desired_cluster(tmp_path))
-        want = desired_cluster(tmp_path, settings=changed)
-        world.forget(budget=cut)
-        with pytest.raises(Crash):
-            run(plan(want, world.observe()), world)
-        world.budget = None
+    first.forget()
+    want = desired_cluster(tmp_path, settings=changed)
+    for world in killed_runs(first, lambda world: plan(want, world.observe())):
         run(plan(want, world.observe()), world)
         assert world.lowest_alive == 2
         assert {machine.starts for machine in world.machines.values()} == {2}, "each restarted exactly once"

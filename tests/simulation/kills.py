@@ -1,0 +1,28 @@
+"""Kill the run of a plan at each of its steps."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from copy import deepcopy
+from typing import TypeVar
+
+import pytest
+
+from etcdctl_remote.plan.step import Plan
+from tests.simulation.cluster import ClusterWorld, Crash, run
+
+World = TypeVar("World", bound=ClusterWorld)
+
+
+def killed_runs(start: World, plan: Callable[[World], Plan]) -> Iterator[World]:
+    """Yield copies of a world in which the run was killed after no step, after one, and so on.
+
+    A copy is much cheaper than another deploy.
+    """
+    for steps in range(plan(deepcopy(start)).changes):
+        world = deepcopy(start)
+        world.budget = steps
+        with pytest.raises(Crash):
+            run(plan(world), world)
+        world.budget = None
+        yield world
