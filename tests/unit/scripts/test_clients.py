@@ -71,8 +71,11 @@ def test_nothing_is_read_below_a_directory_that_others_can_change(host, roots_fo
 
 
 def deliver(host, folder, number, *more):
-    """Write a set whose files hold its number."""
-    name = f"{number:016x}"
+    """Write a set whose files hold its number.
+
+    The script looks for the set's name in all mounts of this machine, so no other test may use the same name.
+    """
+    name = hashlib.sha256(f"{folder} {number}".encode()).hexdigest()[:16]
     specs = [
         FileSpec(f"{folder}/{name}/{file}", b"%d" % number, 0o640, "root", "daemon")
         for file in ("client.key", *more)
