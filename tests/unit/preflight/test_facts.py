@@ -191,8 +191,9 @@ def test_every_program_that_scripts_run_is_checked_for() -> None:
     names = {f"{path.parent.name}/{path.stem}" for path in scripts.FOLDER.glob("*/*.sh")}
     # These look for their programs themselves, and no change depends on them.
     text = "".join(map(scripts.load, names - {"preflight/firewall", "diagnose/log", "diagnose/sample"}))
-    starts = r"(^|[;|&({]|do|then|if|exec|!) *"
-    run = {name for name in PROGRAMS if re.search(starts + name + ' [-"]', text, re.M)}
+    starts = r"(?:^|[;|&({]|do|then|if|exec|!) *"
+    programs = "|".join(PROGRAMS)
+    run = set(re.findall(f'{starts}({programs}) [-"]', text, re.M))
     assert {"find", "rmdir", "mountpoint"} <= run
     assert run - asked == set()
 

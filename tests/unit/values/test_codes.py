@@ -7,6 +7,7 @@ import copy
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -63,6 +64,7 @@ open key, refused, retired, revoked, unreadable, wrong issuer, wrong key, wrong 
 """
 
 
+@cache
 def modules() -> list[ast.Module]:
     return [tree_of(path.read_text("utf-8")) for path in PACKAGE.rglob("*.py")]
 

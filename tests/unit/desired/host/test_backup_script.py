@@ -19,6 +19,7 @@ from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
 from tests.unit.desired.inventories import parse_inventory
 
+CLUSTER = parse_inventory()
 NOW = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
 KNOWN = (("dash",), ("bash", "--posix"), ("busybox", "sh"), ("mksh",))
 SHELLS = [shell for shell in KNOWN if shutil.which(shell[0])]
@@ -28,7 +29,7 @@ EVERY = pytest.mark.parametrize("shell", SHELLS, ids=lambda shell: shell[0])
 def functions(nodes: Sequence[str] = ("n1",), keep: int = 3, days: int = 30, max_size: int = 1 << 40) -> str:
     """The script without its last part, which asks etcd."""
     plan = Schedule(tuple(nodes), timedelta(hours=1), keep, days, max_size)
-    head, found, _ = schedule.files(parse_inventory(), plan, "n1")[0].data.decode().partition("\nnow=$(date")
+    head, found, _ = schedule.files(CLUSTER, plan, "n1")[0].data.decode().partition("\nnow=$(date")
     assert found
     return f"{head}\nnow={NOW.timestamp():.0f}\n"
 
@@ -273,9 +274,7 @@ def test_every_timer_run_prunes_old_and_oversized_backups(
     (bin / "etcdctl.sh").write_text(FIRING.format(leader=leader, status=status))
     (bin / "etcdctl.sh").chmod(0o755)
     df = f"df() {{ echo head; echo 0 $((50000 - $(cat {folder}/*.db | wc -c))); }}"
-    script = schedule.files(parse_inventory(), Schedule(("n1", "n2", "n3"), timedelta(hours=1)), "n1")[
-        0
-    ].data.decode()
+    script = schedule.files(CLUSTER, Schedule(("n1", "n2", "n3"), timedelta(hours=1)), "n1")[0].data.decode()
     for place, there in (("folder=/var/backups/etcd-demo", folder), ("bin=/usr/local/bin", bin)):
         assert place in script
         script = script.replace(place, f"{place.partition('=')[0]}={there}")

@@ -157,7 +157,8 @@ def test_root_owned_folders_in_the_data_directory_stay_unless_they_are_named(dat
     assert sorted(path.name for path in data.iterdir()) == ["backups", "moved-aside.2"]
 
 
-def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path) -> None:
+def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(disk, "WRITES", 2)  # each one starts three processes
     host = mounted(data.parent)
     (data.parent / "bin/dd").write_text("#!/bin/sh\nid -u\n")
     (data.parent / "bin/dd").chmod(0o755)

@@ -64,9 +64,7 @@ def texts(source):
     """Yield each string of a module with its line, an f-string as one text; no docstrings."""
     tree = tree_of(source)
     docstrings = {id(node.value) for node in find_all(tree, ast.Expr)}
-    skipped = docstrings | {
-        id(part) for node in find_all(tree, ast.JoinedStr) for part in node.values
-    }
+    skipped = docstrings | {id(part) for node in find_all(tree, ast.JoinedStr) for part in node.values}
     for node in find_all(tree, ast.JoinedStr, ast.Constant):
         if isinstance(node, ast.JoinedStr):
             yield node.lineno, "".join(p.value if isinstance(p, ast.Constant) else VALUE for p in node.values)
