@@ -9,7 +9,7 @@ from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.ssh_host import SshHost
 from etcdctl_remote.remote.wire import Timeouts
 from etcdctl_remote.values.secret import Secret
-from tests.contract.sshd import Sshd, signal_all
+from tests.contract.sshd import Sshd
 from tests.waiting import PATIENCE
 
 QUICK = Timeouts(connect=5.0, ask_after=0.5, lost_after=2.0)
@@ -21,8 +21,7 @@ Connect = Callable[..., Fleet]
 
 def freeze(server: Sshd, host: SshHost) -> None:
     """Have a peer say nothing any more, and soon lose patience with it; until now it could be as slow as it is."""
-    for session in server.sessions():
-        signal_all(session, signal.SIGSTOP)
+    server.signal_sessions(signal.SIGSTOP)
     host.link.patience = QUICK
 
 

@@ -56,4 +56,5 @@ def wait_for_leader(process: subprocess.Popen[bytes], client: str) -> bool:
             connection.request("GET", "/health")
             if b'"true"' in connection.getresponse().read():
                 return True
+        time.sleep(0.01)  # leave the processor to etcd
     return False

@@ -19,7 +19,7 @@ from etcdctl_remote.values.secret import Login, Secret
 from tests.contract.tls_member import LoopbackHost, running_member
 from tests.waiting import PATIENCE
 
-pytestmark = pytest.mark.contract
+pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 LOGIN = Login("app", Secret(b"its password"))
 ADMINS = [Account("root"), Account("etcdctl-n1")]

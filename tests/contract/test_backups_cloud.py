@@ -26,6 +26,8 @@ from .object_stores import KEYS, azurite, moto
 from .relay import Relay
 from .s3_server import LOCKED
 
+pytestmark = pytest.mark.slow
+
 NAME = "demo-20261220T101500Z.db"
 SIZE = 5 * PART + 12_345
 QUICK, PATIENT = timedelta(seconds=2), timedelta(seconds=PATIENCE)

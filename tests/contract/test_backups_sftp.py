@@ -21,6 +21,8 @@ from .connections import Start
 from .jump_hosts import jump_address, share_keys
 from .sshd import USER, Sshd, signal_all
 
+pytestmark = pytest.mark.slow
+
 NAME = "demo-20261220T101500Z.db"
 SIZE = 40_000_000
 SUBSYSTEM = "Subsystem sftp internal-sftp"

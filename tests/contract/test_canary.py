@@ -33,7 +33,7 @@ from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 
-pytestmark = pytest.mark.contract
+pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 RESTARTS = Plan("restart", (Stage("Restart n1", (RestartEtcd("n1"),)),))
 
@@ -44,13 +44,11 @@ def sung(canary: Canary, more: int = 5) -> None:
     until(lambda: canary.acknowledged >= wanted)
 
 
-@pytest.fixture(scope="module", params=FOR_TESTS)
-def etcd(
-    request: pytest.FixtureRequest, programs: Release, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[TlsMember]:
-    """One member of each release."""
+@pytest.fixture(params=FOR_TESTS)
+def etcd(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) -> Iterator[TlsMember]:
+    """A new member of each release: a canary that cannot reach it at the end leaves its keys there."""
     version = str(request.param)
-    with running_member(programs(version), tmp_path_factory.mktemp("etcd"), version) as found:
+    with running_member(programs(version), tmp_path, version) as found:
         yield found
 
 

@@ -72,9 +72,12 @@ def test_input_may_be_closed_once_run_returns(host: SshHost) -> None:
             time.sleep(0.01)
             return super().read(size)
 
+    of_other_tests = threading.enumerate()
     with Slow(b"x" * 50_000_000) as stream:
         host.run(command("exit 7"), stream, check=False)
-        assert not [thread for thread in threading.enumerate() if thread.name == "ssh-stdin"]
+        assert "ssh-stdin" not in [
+            thread.name for thread in threading.enumerate() if thread not in of_other_tests
+        ]
 
 
 def test_arguments_are_never_read_by_a_shell(host: SshHost) -> None:
@@ -85,7 +88,7 @@ def test_arguments_are_never_read_by_a_shell(host: SshHost) -> None:
 def test_command_runs_the_same_in_every_login_shell(start: Start, connect: Connect, shell: str) -> None:
     path = shutil.which(shell)
     if path is None:
-        pytest.skip(f"{shell} is not installed: `scripts/setup test` installs it")
+        pytest.skip(f"{shell} is not installed: `scripts/setup tools` installs it")
     server = start("shell", f'ForceCommand echo Welcome to this host; {path} -c "$SSH_ORIGINAL_COMMAND"')
     host = connect(server).hosts["n1"]
     result = host.run(command('printf %s "$1"; umask; exit 9', ODD), check=False)
@@ -126,7 +129,7 @@ def test_timeout_ends_the_remote_process_too(host: SshHost, monkeypatch: pytest.
 
 def test_background_child_with_open_output_does_not_block_the_command(host: SshHost) -> None:
     daemon = int(host.run(command(f"{long_sleep(2)} & echo $!")).text)
-    assert is_sleeping(long_sleep(2))
+    until(lambda: is_sleeping(long_sleep(2)))
     os.kill(daemon, signal.SIGKILL)
 
 
@@ -198,8 +201,7 @@ def test_ctrl_c_during_a_stream_ends_the_remote_command(host: SshHost, given: st
 
 def test_a_cut_link_ends_a_streamed_command(server: Sshd, host: SshHost) -> None:
     def cut(data: bytes) -> None:
-        for pid in server.sessions():
-            os.kill(pid, signal.SIGKILL)
+        server.signal_sessions(signal.SIGKILL)
 
     with pytest.raises(ConnectionLost):
         host.stream(command(f"trap '' TERM; echo going; {long_sleep(5)}"), io.BytesIO(), cut, cut)

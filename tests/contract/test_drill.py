@@ -22,7 +22,7 @@ from tests.contract.tls_member import running_member
 from tests.lab.fixture_types import NEWEST, Release
 from tests.waiting import PATIENCE, until
 
-pytestmark = pytest.mark.contract
+pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 
 @dataclass

@@ -226,11 +226,9 @@ def test_suspended_run_with_closed_connections_changes_no_host(
     laptop: Laptop, connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
     """As sshd does with ClientAliveInterval: the next run gets the lock, and the woken one reaches no host."""
-    ours = {host.port: set(host.sessions()) for host in hosts}
     laptop.process.send_signal(signal.SIGSTOP)
     for host in hosts:
-        for pid in ours[host.port]:
-            os.kill(pid, signal.SIGKILL)
+        host.signal_sessions(signal.SIGKILL)
         until(partial(is_free, host))
     with hold(connect(), "bob@desk", "upgrade", SINCE, "@/run.lock"):
         laptop.process.send_signal(signal.SIGCONT)

@@ -164,8 +164,7 @@ def test_interrupted_write_leaves_the_old_file(server: Sshd, host: SshHost, tmp_
         payload[: len(payload) // 2],
     )
     assert held.first_line == "started"
-    for pid in server.sessions():
-        os.kill(pid, signal.SIGKILL)
+    server.signal_sessions(signal.SIGKILL)
     await_cleaning(tmp_path)
     assert old.read_text() == "old"
     assert left_over(tmp_path) == []
@@ -213,8 +212,7 @@ def test_interrupted_upload_leaves_the_old_file(server: Sshd, host: SshHost, tmp
     sum_ = "0" * 64
 
     def cut(_: int) -> None:
-        for pid in server.sessions():
-            os.kill(pid, signal.SIGKILL)
+        server.signal_sessions(signal.SIGKILL)
 
     with pytest.raises(ConnectionLost):
         files.upload(host, local, str(remote), sum_, sent=cut)

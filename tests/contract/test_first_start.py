@@ -21,7 +21,7 @@ from tests.shells import sh
 from tests.simulation.fake_hosts import LocalHost
 from tests.unit.observed.bolt import database
 
-pytestmark = pytest.mark.contract
+pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 HEAD = 80
 """Bytes of the records that a log begins with."""

@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
@@ -51,36 +52,30 @@ def test_every_unreachable_host_is_named(server: Sshd) -> None:
 
 def test_silent_hosts_are_waited_for_all_at_once(server: Sshd, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(fleets, "SOON", 0.0)
-    assert any(dialled_at_the_first_end(server, connect) == 30 for connect in (3.0, 30.0)), (
-        "however busy we are"
-    )
-
-
-def dialled_at_the_first_end(server: Sshd, seconds: float) -> int:
-    """Connect to one host that answers, and to thirty that do not; how many of these were dialled by the first end."""
     silent = [socket.create_server((f"127.0.1.{number}", 0)) for number in range(1, 31)]
     nodes = tuple(
         NodeSpec(f"d{number}", one.getsockname()[0], ssh=server.ssh(port=one.getsockname()[1]))
         for number, one in enumerate(silent)
     )
-    cluster, dialled, said = server.cluster("n1"), list[int](), list[str]()
-
-    def tell(line: str) -> None:
-        said.append(line)
-        dialled.append(len(select.select(silent, [], [], 0)[0]))
-
-    fleet, lost = Fleet.connect(
-        replace(cluster, nodes=(*cluster.nodes, *nodes)),
-        patience=replace(PATIENT, connect=seconds),
-        require_all=False,
-        tell=tell,
-    )
+    cluster = server.cluster("n1")
+    said = []
+    with ThreadPoolExecutor() as pool:
+        connecting = pool.submit(
+            Fleet.connect,
+            replace(cluster, nodes=(*cluster.nodes, *nodes)),
+            patience=replace(PATIENT, connect=2 * PATIENCE),
+            require_all=False,
+            tell=said.append,
+        )
+        try:
+            until(lambda: said and len(select.select(silent, [], [], 0)[0]) == 30, "not all were dialled")
+        finally:
+            for one in silent:
+                one.close()
+    fleet, lost = connecting.result()
     fleet.close()
-    for one in silent:
-        one.close()
     assert (list(fleet.hosts), lost.keys()) == (["n1"], {node.name for node in nodes})
     assert sorted(said[1:]) == sorted(f"{node.name} is unreachable" for node in nodes)
-    return dialled[1]
 
 
 def test_each_returns_results_in_order(server: Sshd, connect: Connect) -> None:

@@ -23,7 +23,7 @@ from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 
-pytestmark = pytest.mark.contract
+pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 ADDRESS = "127.0.0.1"
 

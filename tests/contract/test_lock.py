@@ -113,8 +113,7 @@ def notices(lock: Lock) -> None:
 
 def test_lock_is_released_when_the_connection_is_cut(server: Sshd, connect: Connect) -> None:
     with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock:
-        for pid in server.sessions():
-            os.kill(pid, signal.SIGKILL)
+        server.signal_sessions(signal.SIGKILL)
         notices(lock)
         with pytest.raises(ConnectionLost, match="lock was lost"):
             lock.require()
@@ -128,16 +127,13 @@ def test_ctrl_c_waits_for_no_frozen_host(
     fleet = connect(server)
     holding = hold(fleet, "ann", "deploy", SINCE, each_own(server))
     holding.__enter__()
-    frozen = server.sessions()
-    for pid in frozen:
-        os.kill(pid, signal.SIGSTOP)
+    server.signal_sessions(signal.SIGSTOP)
     began = time.monotonic()
     assert not holding.__exit__(KeyboardInterrupt, KeyboardInterrupt(), None)
     assert time.monotonic() - began < PATIENCE / 2
     assert locks.QUICK_RELEASE < 0.9
     fleet.close()
-    for pid in frozen:
-        os.kill(pid, signal.SIGCONT)
+    server.signal_sessions(signal.SIGCONT)
     taken(server, connect)
 
 
@@ -280,8 +276,7 @@ def work(server: Sshd, connect: Connect) -> Iterator[tuple[Path, int]]:
         run = threading.Thread(target=dies, args=(host, Command(WORK, (str(pipe),), about="unpack etcd")))
         run.start()
         process = int(Path(f"{pipe}.process").read_text())
-        for pid in server.sessions():
-            os.kill(pid, signal.SIGKILL)
+        server.signal_sessions(signal.SIGKILL)
         run.join()
     yield pipe, process
     finish(pipe)

@@ -16,6 +16,8 @@ from .connections import PATIENT, freeze
 from .processes import is_sleeping, long_sleep
 from .sshd import USER, make_key, public
 
+pytestmark = pytest.mark.slow
+
 HELLO = Command("echo hello", root=False, writes=False)
 
 

@@ -18,7 +18,7 @@ from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 from tests.unit.operations.clients.patroni_keys import keys, member, scopes
 
-pytestmark = pytest.mark.contract
+pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 BOTH, ODD = {"a": member("primary"), "b": member()}, "/a \"b'/ü/0/".encode()
 OLD = [

@@ -18,7 +18,7 @@ from tests.lab.fixture_types import NEWEST, Release
 from tests.simulation.fake_hosts import cluster_spec
 from tests.waiting import PATIENCE
 
-pytestmark = pytest.mark.contract
+pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 KEYS = 300
 TORN = 50 * 4096

@@ -31,7 +31,7 @@ from tests.unit.memory_folders import in_memory
 from tests.unit.observed.wal_records import ENTRY, METADATA, SNAPSHOT, Log, records
 from tests.waiting import PATIENCE, until
 
-pytestmark = pytest.mark.contract
+pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 LAZY = ("--backend-batch-interval=1h", "--backend-batch-limit=100000")
 """Keeps etcd from writing to its database what is in its log: a crash leaves that to the log."""

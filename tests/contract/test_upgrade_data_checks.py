@@ -26,7 +26,7 @@ from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 from tests.waiting import PATIENCE, until
 
-pytestmark = pytest.mark.contract
+pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 
 @dataclass(frozen=True)
