@@ -38,7 +38,8 @@ CAPABILITIES = ["SYS_ADMIN", "NET_ADMIN", "NET_RAW", "SYS_NICE", "SYS_PTRACE", "
 _INIT_IN_OWN_CGROUP = "umount -R /sys/fs/cgroup && mount -t cgroup2 none /sys/fs/cgroup && exec /sbin/init"
 
 
-def start_all(name: str, shape: Shape, folder: Path, tag: str) -> None:
+def start_all(name: str, shape: Shape, folder: Path, images: Mapping[str, str]) -> None:
+    """Start the hosts on a new network. `images` has the tag of each system."""
     client = connect()
     labels = {LABEL: name, f"{LABEL}.os": shape.os, STATE: str(folder)}
     labels[f"{LABEL}.disks"] = ",".join(shape.disks)
@@ -52,14 +53,15 @@ def start_all(name: str, shape: Shape, folder: Path, tag: str) -> None:
     def start(index: int) -> None:
         address, address6 = str(subnet4[11 + index]), str(subnet6[0x11 + index]) if subnet6 else ""
         own = {f"{LABEL}.node": names[index], f"{LABEL}.address": address, f"{LABEL}.address6": address6}
+        system = shape.systems[index % len(shape.systems)]
         node = client.api.create_container(
-            tag,
+            images[system],
             command=["sh", "-c", _INIT_IN_OWN_CGROUP] if shape.own_cgroups else None,
             name=f"{name}-{token}-{names[index]}",  # other folders may have a lab of this name
             hostname=names[index],
             labels=labels | own,
             stop_signal="SIGRTMIN+3",
-            host_config=_host_config(client, shape),
+            host_config=_host_config(client, shape, system),
             networking_config=_endpoint(client, network, address, address6),
         )
         client.api.put_archive(node["Id"], "/", _authorized(public))
@@ -74,7 +76,7 @@ def _endpoint(client: DockerClient, network: str, address: str, address6: str) -
     return client.api.create_networking_config({network: endpoint})  # type: ignore[arg-type]
 
 
-def _host_config(client: DockerClient, shape: Shape) -> dict[str, Any]:
+def _host_config(client: DockerClient, shape: Shape, system: str) -> dict[str, Any]:
     """The proven recipe for a container that is a host, without --privileged."""
     tmpfs = {"/run": "", "/run/lock": "", "/tmp": "exec"}  # noqa: S108 - inside the node
     tmpfs |= {path: f"exec,mode=755,size={size}m" for path, size in shape.disks.items()}
@@ -85,7 +87,7 @@ def _host_config(client: DockerClient, shape: Shape) -> dict[str, Any]:
         restart_policy={"Name": "unless-stopped"},  # a reboot ends the container
         tmpfs=tmpfs,
         ulimits=[Ulimit(name="nofile", soft=files, hard=files)],
-        **({"cgroupns": "private"} if shape.own_cgroups else _cgroups(client, shape.os)),
+        **({"cgroupns": "private"} if shape.own_cgroups else _cgroups(client, system)),
     )
     return config
 

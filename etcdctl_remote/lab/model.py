@@ -22,6 +22,7 @@ class Shape:
 
     nodes: int = 3
     os: str = "debian12"
+    """One system, or several with commas between them, which the hosts take in turn."""
     jump: bool = False
     """Whether there is a jump host in front of the nodes."""
     disks: Mapping[str, int] = field(default_factory=dict)
@@ -30,6 +31,10 @@ class Shape:
     """`pid:start` of the test run it belongs to; empty for a lab that stays until `down`."""
     own_cgroups: bool = False
     """Whether a node sees only its own cgroup. A kubelet would change the machine's others."""
+
+    @property
+    def systems(self) -> list[str]:
+        return self.os.split(",")
 
 
 @dataclass(frozen=True)

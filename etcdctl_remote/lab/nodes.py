@@ -42,7 +42,7 @@ def up(
     """
     shape = shape or Shape()
     _check(name, shape)
-    tag = image.ensure(shape.os, say)
+    images = {system: image.ensure(system, say) for system in shape.systems}
     if present := find(name, state):
         return _again(present, shape, version, say)
     make_room(say)
@@ -50,7 +50,7 @@ def up(
     folder = (state / name).absolute()
     access.make_key(folder)
     try:
-        start_all(name, shape, folder, tag)
+        start_all(name, shape, folder, images)
         lab = _found(name, state)
         _settle(lab, version)
     except BaseException:
@@ -125,7 +125,8 @@ def _check(name: str, shape: Shape) -> None:
         raise UsageError(f"not a valid lab name: {name!r}", "use lower-case letters, digits and dashes")
     if not 1 <= shape.nodes <= 50:
         raise UsageError(f"a lab cannot have {shape.nodes} nodes", "use 1 to 50")
-    image.suite_of(shape.os)
+    for system in shape.systems:
+        image.suite_of(system)
 
 
 def _again(lab: Lab, shape: Shape, version: str, say: Say) -> Lab:

@@ -22,7 +22,8 @@ if TYPE_CHECKING:
 @changing_without_question
 @helps(
     nodes="how many nodes to start (default: 3)",
-    os="the nodes' operating system: debian12, debian13, debian13-uutils or debian14-uutils (default: debian12)",
+    os="the nodes' operating system: debian12, debian13, debian13-uutils or debian14-uutils; "
+    "separate several by commas to mix them (default: debian12)",
     name="the lab's name; its files are in .lab/NAME (default: lab)",
 )
 def lab_up(
