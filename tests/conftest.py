@@ -173,13 +173,22 @@ def lab_for_module(
 
 
 @pytest.fixture
-def lab_factory(lab_pool: Pool, release: Release, request: pytest.FixtureRequest) -> Iterator[LabFactory]:
+def lab_os() -> str:
+    """The system of a lab whose test names none. A folder of tests may override this."""
+    return "debian12"
+
+
+@pytest.fixture
+def lab_factory(
+    lab_pool: Pool, lab_os: str, release: Release, request: pytest.FixtureRequest
+) -> Iterator[LabFactory]:
     """Give labs of any shape, fresh, with an inventory for the wanted release."""
     taken = itertools.count()
     given: list[labs.Lab] = []
 
     def make(nodes: int = 3, *, version: str = NEWEST, **special: Unpack[LabOptions]) -> labs.Lab:
         release(version)
+        special.setdefault("os", lab_os)
         given.append(prepared(lab_pool(labs.Shape(nodes, **special), next(taken)), version, request.node))
         return given[-1]
 
@@ -204,7 +213,7 @@ def prepared(lab: labs.Lab, version: str, user: pytest.Item | pytest.Collector) 
 
 @pytest.fixture
 def lab3(lab_factory: LabFactory) -> labs.Lab:
-    """Three fresh Debian 12 nodes, with an inventory for the newest tested release."""
+    """Three fresh nodes, with an inventory for the newest tested release."""
     return lab_factory()
 
 

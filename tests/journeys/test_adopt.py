@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 import yaml
 
+from etcdctl_remote.lab.hosts import execute
 from tests.cluster import adopting, drive
 from tests.cluster.installers import INSTALLERS, installed
 
@@ -31,3 +32,18 @@ def test_a_cluster_from_kubespray_is_attached_and_then_adopted_under_traffic(lab
         assert adopting.managers(lab3, installer) == ["ours"] * 3
         assert adopting.member_list(lab3, installer) == members
         drive.assert_converged(lab3)
+
+
+def test_a_unit_of_another_name_is_adopted_and_given_back_on_both_systems(lab3, tmp_path):
+    """On Debian 13, systemd asks for a reload after any unit was enabled or disabled."""
+    assert {execute(node, "cut -d. -f1 /etc/debian_version").strip() for node in lab3.nodes} == {"12", "13"}
+    installer = INSTALLERS["how-to"]
+    with installed(lab3, installer, tmp_path):
+        adopting.written(lab3)
+        drive.must(lab3, "adopt", "-y")
+        assert adopting.managers(lab3, installer) == ["ours"] * 3
+
+        drive.must(lab3, "adopt", "--undo", "-y")
+        assert adopting.managers(lab3, installer) == ["theirs"] * 3
+        for node in lab3.nodes:
+            assert execute(node, 'systemctl show -P NeedDaemonReload "$1"', installer.unit).strip() == "no"

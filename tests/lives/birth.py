@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from etcdctl_remote.lab.image import UUTILS
 from tests import released
 from tests.cluster import adopting, compatibility, folders, installers
+from tests.lab.fixture_types import MIXED
 
 from . import access
 
@@ -46,7 +47,7 @@ class Birth:
 
     @property
     def os(self):
-        return next((name for name in self.options if name in UUTILS), "debian12")
+        return next((name for name in self.options if name in UUTILS), MIXED)
 
     @property
     def facts(self):

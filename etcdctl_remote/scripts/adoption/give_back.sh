@@ -21,7 +21,8 @@ put_back "$record/programs"
 put_back "$record/units"
 rm -rf -- "$record/units"
 [ ! -e "$record/adopted.service" ] || mv -T -- "$record/adopted.service" "$record/staged.service"
-systemctl daemon-reload
 [ ! -e "$record/enabled" ] || systemctl enable --quiet --no-reload -- "$old"
+# The reload comes last: after an `enable`, the systemd of Debian 13 reports every unit as changed.
+systemctl daemon-reload
 systemctl reset-failed -- "$old" 2>/dev/null || :
 systemctl restart --no-block -- "$old"

@@ -30,6 +30,7 @@ if [ -e "$record/staged.service" ]; then
   sync -f -- "$ours"
   mv -T -- "$record/staged.service" "$record/adopted.service"
 fi
-systemctl daemon-reload
 systemctl enable --quiet --no-reload etcd.service
+# The reload comes last: after an `enable`, the systemd of Debian 13 reports every unit as changed.
+systemctl daemon-reload
 systemctl restart --no-block etcd.service

@@ -1,0 +1,12 @@
+"""The journeys' clusters have hosts of both Debian versions, whose systemd, sshd and tools differ."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.lab.fixture_types import MIXED
+
+
+@pytest.fixture
+def lab_os():
+    return MIXED
