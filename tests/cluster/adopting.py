@@ -34,9 +34,9 @@ def written(lab):
     return found, done
 
 
-def attach(lab, *more):
+def attach(lab, *more, program=drive.PROGRAM):
     """Attach, and point the inventory to the lab's release archives."""
-    done = look(lab, *more, task="attach")
+    done = look(lab, *more, program=program, task="attach")
     assert done.code == 0, done
     edit(lab, release={"archive": releases.pattern()})
     return done

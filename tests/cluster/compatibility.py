@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import json
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 from etcdctl_remote.lab.model import Lab
 from tests.released import Installed
 
-from . import drive
+from . import drive, folders
 
 MAIN = drive.PROGRAM[1:]
 ETCD = "3.5.16"
@@ -31,6 +32,16 @@ def program(former: Installed) -> tuple[str, ...]:
     return *former.python, *MAIN
 
 
+def share_store(lab: Lab, folder: Path) -> None:
+    """Have the inventory share the certificate store in a folder."""
+    shared = {
+        "at": str(folder / "shared"),
+        "recipients": [folders.new_identity(folder)],
+        "identity": str(folder / "identity"),
+    }
+    drive.edit(lab, pki=json.dumps({"shared": shared}))
+
+
 def deploy_without_restart(lab: Lab, former: Installed, folder: Path) -> None:
     """Deploy with this checkout, through a copy of the released `tasks.py`: only `etcdctl.sh` and the record change."""
     shutil.copy(former.source / "tasks.py", folder)
@@ -39,9 +50,9 @@ def deploy_without_restart(lab: Lab, former: Installed, folder: Path) -> None:
         drive.assert_converged(lab)
 
 
-def documents(lab: Lab, former: Installed) -> dict[str, Any]:
+def documents(lab: Lab, former: Installed, tasks: Sequence[str] = READING) -> dict[str, Any]:
     """Return the JSON that a released version prints, by task."""
-    return {task: drive.must(lab, task, "-o", "json", program=program(former)).json() for task in READING}
+    return {task: drive.must(lab, task, "-o", "json", program=program(former)).json() for task in tasks}
 
 
 def assert_fields_remain(lab: Lab, before: dict[str, Any]) -> None:

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from tests import released
-from tests.cluster import compatibility, drive
+from tests.cluster import compatibility, drive, folders
 from tests.cluster.compatibility import MAIN
 
 pytestmark = pytest.mark.cluster
@@ -54,9 +54,17 @@ def test_cluster_deployed_by_the_released_commit_needs_no_restart(
     lab_factory: drive.Factory, former: released.Installed, tmp_path: Path
 ) -> None:
     lab3 = lab_factory(version=compatibility.ETCD)
+    compatibility.share_store(lab3, tmp_path)
     drive.must(lab3, "deploy", "-y", program=compatibility.program(former))
     drive.must(lab3, "backup", program=compatibility.program(former))
     documents = compatibility.documents(lab3, former)
+
+    # A new laptop has to fetch the shared store, which has the key that signed the backup.
+    laptop = folders.copy(lab3, tmp_path / "laptop", "certs", "*.jsonl")
+    assert drive.document(laptop, "status")["last_change"] == documents["status"]["last_change"]
+    (manifest,) = laptop.state.glob("backups/**/*.db.json")
+    assert json.loads(manifest.read_text())["format"] == 3
+    assert "cannot verify" not in drive.must(laptop, "backup.list", "--check").out
 
     compatibility.deploy_without_restart(lab3, former, tmp_path)
     compatibility.assert_fields_remain(lab3, documents)

@@ -8,13 +8,14 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests import released
-from tests.cluster import adopting, compatibility, drive
+from tests.cluster import adopting, attached, compatibility, drive, folders, installers
 from tests.cluster import declared_clients as clients
 from tests.cluster.installers import INSTALLERS, installed
 
 pytestmark = pytest.mark.cluster
 
 SINCE_0_3 = pytest.mark.parametrize("former", list(released.COMMITS)[2:], indirect=True)
+SINCE_0_4 = pytest.mark.parametrize("former", list(released.COMMITS)[3:], indirect=True)
 
 
 @pytest.mark.parametrize("former", released.COMMITS, indirect=True)
@@ -83,3 +84,57 @@ def test_cluster_adopted_by_a_released_version_needs_no_restart_and_can_be_given
         drive.must(lab3, "adopt", "--undo", "-y")
         assert adopting.managers(lab3, installer) == ["theirs"] * 3
         assert adopting.files(lab3) == before
+
+
+@SINCE_0_4
+def test_attached_cluster_restored_by_a_released_version_is_recognised_and_can_go_back(
+    lab3, former, tmp_path
+):
+    installer = INSTALLERS["kubespray"]
+    program = compatibility.program(former)
+
+    def values():
+        return {installers.etcdctl(node, installer, "get", "precious").split()[-1] for node in lab3.nodes}
+
+    with installed(lab3, installer, tmp_path):
+        adopting.attach(lab3, program=program)
+        drive.must(lab3, "backup", program=program)
+        colleague = folders.copy(lab3, tmp_path / "colleague")
+        installers.etcdctl(lab3.nodes[0], installer, "put", "precious", "later")
+        folders.confirmed(lab3, "restore", "--from", "latest", program=program)
+        assert values() == {"kept"}
+        tasks = [task for task in compatibility.READING if task != "plan"]
+        compatibility.assert_fields_remain(lab3, compatibility.documents(lab3, former, tasks))
+
+        # Only the hosts' record of the restore leads from the colleague's cluster ID to the new one.
+        assert colleague.inventory.read_text() != lab3.inventory.read_text()
+        attached.await_healthy(colleague)
+        folders.confirmed(lab3, "restore", "--undo")
+        assert values() == {"later"}
+        folders.confirmed(lab3, "restore", "--from", "latest")
+        assert values() == {"kept"}
+        attached.await_healthy(lab3)
+
+
+@pytest.mark.preinstalled
+@SINCE_0_4
+def test_store_shared_by_a_released_version_is_fetched_and_changed_from_a_new_laptop(
+    lab_factory, former, tmp_path
+):
+    lab = lab_factory(1, version=compatibility.ETCD)
+    program = compatibility.program(former)
+    compatibility.share_store(lab, tmp_path)
+    folders.confirmed(lab, "deploy", program=program)
+    drive.put(lab.nodes[0], "before", "kept")
+    drive.must(lab, "backup", program=program)
+    last_change = compatibility.documents(lab, former, ["status"])["status"]["last_change"]
+
+    laptop = folders.copy(lab, tmp_path / "laptop", "certs", "*.jsonl")
+    assert drive.document(laptop, "status")["last_change"] == last_change
+    folders.confirmed(laptop, "deploy")
+    drive.must(laptop, "rotate-certs", "--force", "-y")
+    drive.assert_converged(lab)
+
+    drive.put(lab.nodes[0], "before", "overwritten")
+    folders.confirmed(laptop, "restore", "--from", "latest")
+    assert drive.get(lab.nodes[0], "before") == "kept"
