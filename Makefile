@@ -1,4 +1,4 @@
-# make demo and make test do all their own set-up; a second run reuses it.
+# make demo, make test and make check do all their own set-up; a second run reuses it.
 # Tests run on WORKERS processes side by side, each with nodes of its own.
 SHELL := /bin/bash
 # Programs start as users have them: compiled once.
@@ -6,25 +6,30 @@ unexport PYTHONDONTWRITEBYTECODE
 BIN := .venv/bin
 WORKERS ?= 2
 PYTEST := $(BIN)/pytest -n $(WORKERS)
+QUICK := not slow and not long
 # The gate is changed word by word only where it is not what those trials have seen.
-MUTANTS := $(shell sha256sum --check --status tests/matrix/gate/noticed.sha256 2>/dev/null || echo tests/matrix/gate)
+GATE_CHANGED := $(shell sha256sum --check --status tests/matrix/gate/noticed.sha256 2>/dev/null || echo yes)
 # Those of lib/ are checked where they are included.
 SCRIPTS := $(filter-out etcdctl_remote/scripts/lib/%,$(wildcard etcdctl_remote/scripts/*/*.sh etcdctl_remote/lab/scripts/*.sh tests/lab/scripts/*.sh))
+FIRST_CLUSTER := tests/journeys/test_first_cluster.py
 # The longest go first, so that the workers end together.
 LONGEST := $(patsubst %,tests/journeys/test_%.py,life members adopt upgrade)
-JOURNEYS := $(LONGEST) $(filter-out $(LONGEST),$(sort $(wildcard tests/journeys/test_*.py)))
+JOURNEYS := $(LONGEST) $(filter-out $(LONGEST) $(FIRST_CLUSTER),$(sort $(wildcard tests/journeys/test_*.py)))
 PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)
 ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
 
-.PHONY: help demo test ready lint unit contract beside-unit journeys lives matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
+.PHONY: help demo test check lint unit contract first-cluster slow journeys stress lives matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
 help:
 	@echo "make demo      start three local nodes with an etcd cluster"
-	@echo "make test      run what every change must pass: lint and tests, about twelve minutes"
+	@echo "make test      run lint, the quick tests and one journey on lab nodes: after each edit"
+	@echo "make check     run the slow tests and the other journeys: before you send a change"
 	@echo "make lint      run ruff, shfmt, shellcheck, mypy --strict and the import rules"
-	@echo "make unit      run the tests that need neither sshd nor containers"
-	@echo "make contract  run the tests against a real sshd on loopback"
+	@echo "make unit      run the quick tests that need neither sshd nor containers"
+	@echo "make contract  run the quick tests against a real sshd on loopback"
+	@echo "make slow      run the other unit and contract tests"
 	@echo "make journeys  run the common tasks on lab nodes"
+	@echo "make stress    look for flaky tests: repeat those without nodes, in random order and under load"
 	@echo "make lives     run random tasks and mishaps on one cluster: SEED=7 STEPS=30 (see CONTRIBUTING.md)"
 	@echo "make matrix    run more tests: PART=certificates for one part (see CONTRIBUTING.md); all parts take hours"
 	@echo "make bench     measure the speed on lab nodes, compared with plain ssh"
@@ -37,38 +42,48 @@ demo:
 	@scripts/setup demo
 	@scripts/demo
 
-# Lint and unit tests use the processors while images and releases are made, and while the other tests wait.
 test:
 	@scripts/setup tools
-	@$(MAKE) --no-print-directory --jobs 3 lint unit beside-unit
+	@$(BIN)/python -m tests.parts lint unit contract --on-nodes first-cluster
 
-ready:
-	@scripts/setup test
-
-beside-unit: ready
-	$(PYTEST) --durations=10 $(JOURNEYS) $(MUTANTS)
-	$(PYTEST) -m "not long" tests/contract
+check:
+	@scripts/setup tools
+	@$(BIN)/python -m tests.parts slow $(if $(GATE_CHANGED),matrix-gate) --on-nodes journeys
 
 lint:
 	@scripts/setup tools
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	shfmt --indent 2 --case-indent --diff etcdctl_remote/scripts
-	shellcheck --check-sourced $(SCRIPTS)
+	@echo shellcheck
+	@shellcheck --check-sourced $(SCRIPTS)
 	$(BIN)/mypy
 	$(BIN)/lint-imports
 
 unit:
 	@scripts/setup tools
-	$(PYTEST) -m "not long" tests/unit
+	$(PYTEST) -q -m "$(QUICK)" tests/unit
 
-# Half of their time they wait.
 contract:
 	@scripts/setup tools
-	$(BIN)/pytest -n $$((2 * $(WORKERS))) -m "not long" tests/contract
+	$(PYTEST) -q -m "$(QUICK)" tests/contract
 
-journeys: ready
-	$(PYTEST) $(JOURNEYS)
+first-cluster:
+	@scripts/setup demo
+	$(BIN)/pytest -q $(FIRST_CLUSTER)
+
+slow:
+	@scripts/setup tools
+	$(PYTEST) -q -m "slow and not long" tests/contract tests/unit
+
+journeys:
+	@scripts/setup check
+	$(PYTEST) -q --durations=10 $(JOURNEYS)
+
+stress:
+	@scripts/setup tools
+	scripts/stress tests/contract 15
+	scripts/stress tests/unit 3
 
 # SEED, STEPS and REPLAY reach the test through the environment. Without a seed, the time is one.
 lives:
@@ -105,11 +120,11 @@ matrix-plans:
 	$(PYTEST) -m "long or hypothesis" --hypothesis-profile=unhurried tests/unit tests/contract
 
 bench:
-	@scripts/setup test
+	@scripts/setup check
 	$(BIN)/python -m bench
 
 pictures:
-	@scripts/setup test
+	@scripts/setup check
 	$(BIN)/python -m bench.pictures
 
 versions:

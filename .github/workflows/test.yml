@@ -17,7 +17,8 @@ jobs:
         with:
           fetch-depth: 0 # tests install the released commits
           persist-credentials: false
-      - run: sudo make test
+      - run: sudo CI=true make test
+      - run: sudo CI=true make check
 
   unit:
     runs-on: ubuntu-24.04
@@ -35,4 +36,4 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - run: python -m venv .venv
-      - run: sudo make unit
+      - run: sudo make unit slow

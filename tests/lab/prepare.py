@@ -1,6 +1,6 @@
 """Make this machine ready for the demo or the tests: engine, node images, etcd releases.
 
-`python -m tests.lab.prepare demo|test|matrix`; what is there already is only checked.
+`python -m tests.lab.prepare demo|check|matrix`; what is there already is only checked.
 """
 
 from __future__ import annotations
@@ -14,34 +14,33 @@ from etcdctl_remote.errors import Failed, Problem
 from etcdctl_remote.lab import engine, image, releases
 from etcdctl_remote.lab.machine import Say, arch, need
 from tests.lab.emulation import emulate
-from tests.lab.fixture_types import MATRIX_ONLY, UPGRADE
+from tests.lab.fixture_types import MATRIX_ONLY, MIXED, UPGRADE
 
 
 def demo(say: Say) -> None:
-    """Everything for three Debian 12 nodes with the current release."""
+    """Everything for three Debian 12 nodes with the current release. `make test` needs no more."""
     engine.connect(say)
     image.ensure("debian12", say)
     releases.ensure(releases.FOR_TESTS[0], say=say)
 
 
-def test(say: Say) -> None:
-    """Everything that `make test` uses; a release that no source gives is said, and its tests skip.
+def check(say: Say) -> None:
+    """Everything that `make check` uses; a release that no source gives is said, and its tests skip.
 
-    The image waits for a mirror, releases for the compiler: they are made side by side.
+    Images wait for a mirror, releases for the compiler: they are made side by side.
     """
-    need("ssh", "openssh-client", say=say)
-    need("sshd", "openssh-server", say=say)
     engine.connect(say)
     with ThreadPoolExecutor(1) as beside:
-        ready = beside.submit(image.ensure, "debian12", say)
+        images = [beside.submit(image.ensure, system, say) for system in MIXED.split(",")]
         for version in UPGRADE:
             _try(partial(releases.ensure, version, say=say), say)
-        ready.result()
+        for ready in images:
+            ready.result()
 
 
 def matrix(say: Say) -> None:
     """The same, the other releases, each Debian, a node of another architecture, and PostgreSQL as an application."""
-    test(say)
+    check(say)
     for version in MATRIX_ONLY:
         _try(partial(releases.ensure, version, say=say), say)
     _try(partial(need, "pg_ctlcluster", "postgresql", "python3-venv", say=say), say)
@@ -63,7 +62,7 @@ def _try(make: Callable[[], object], say: Say) -> None:
         say(str(error))
 
 
-TARGETS: dict[str, Callable[[Say], None]] = {"demo": demo, "test": test, "matrix": matrix}
+TARGETS: dict[str, Callable[[Say], None]] = {"demo": demo, "check": check, "matrix": matrix}
 
 
 def main(argv: list[str]) -> int:

@@ -1,6 +1,6 @@
 """The gate in clusters of six and seven; and with one word of it changed, hundreds of times: its trials notice.
 
-`make test` runs this only where `noticed.sha256` does not know the gate, or its trials, as they are now. A run that
+`make check` runs this only where `noticed.sha256` does not know the gate, or its trials, as they are now. A run that
 passes writes that file anew: it is committed with what was changed.
 """
 

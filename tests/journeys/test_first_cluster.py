@@ -1,0 +1,33 @@
+"""The README's first commands, then a backup and its restore. This is the journey of `make test`."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.cluster import drive
+
+pytestmark = pytest.mark.cluster
+
+
+def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_factory):
+    lab = lab_factory(os="debian12")  # the image of `make demo`
+    n1 = lab.nodes[0]
+    drive.deploy(lab)
+    assert drive.must(lab, "health").out.count("is healthy") == 3
+
+    processes = drive.pids(lab)
+    old_serials = served_serials(lab)
+    drive.must(lab, "rotate-certs", "--force", "-y")
+    assert served_serials(lab).isdisjoint(old_serials)
+    assert drive.pids(lab) == processes
+
+    drive.put(n1, "greeting", "saved")
+    assert "test restore passed" in drive.must(lab, "backup").out
+    drive.put(n1, "greeting", "overwritten")
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    assert [drive.get(node, "greeting") for node in lab.nodes] == ["saved"] * 3
+    drive.assert_converged(lab)
+
+
+def served_serials(lab):
+    return {drive.served(node, port).serial_number for node in lab.nodes for port in (2379, 2380)}

@@ -1,0 +1,64 @@
+"""The output and the exit code of `make test`, with a Makefile of small parts."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+
+import pytest
+
+from tests import parts
+from tests.unit.program import run
+
+# The first part cannot end before the second has written all its output.
+MAKEFILE = """
+first:
+\t@printf 'begin '; cat pipe; echo end; echo '== 2 passed, 1 skipped in 0.01s =='
+second:
+\t@echo meanwhile >&2; : >pipe
+broken:
+\t@echo '1 failed in 61.00s (0:01:01)'; false
+fine nodes:
+\t@touch $@.ran
+"""
+
+
+@pytest.fixture(autouse=True)
+def checkout(tmp_path, monkeypatch):
+    (tmp_path / "Makefile").write_text(MAKEFILE)
+    os.mkfifo(tmp_path / "pipe")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("MAKEFLAGS", raising=False)
+
+
+def summary(output):
+    lines = output.partition("=== summary\n")[2].splitlines()
+    return [" ".join(re.sub(r"\d+ s\b", "", line).split()) for line in lines]
+
+
+def test_parts_run_side_by_side_and_are_shown_one_after_the_other(capfd):
+    assert parts.main(["first", "second"]) == 0
+    output = capfd.readouterr().out
+    assert "=== make first\nbegin end\n" in output
+    assert "=== make second\nmeanwhile\n" in output
+    assert summary(output) == ["first ok 2 passed, 1 skipped", "second ok", "total ok"]
+
+
+def test_a_failed_part_fails_the_run_and_stops_no_other(capfd):
+    assert parts.main(["broken", "fine"]) == 1
+    assert summary(capfd.readouterr().out) == ["broken FAILED 1 failed", "fine ok", "total FAILED"]
+
+
+@pytest.mark.parametrize(("ci", "code"), [("", 0), ("true", 1)])
+def test_without_an_engine_the_rest_runs_and_only_ci_fails(tmp_path, ci, code):
+    socket = f"unix://{tmp_path}/absent"
+    program = (sys.executable, "-m", "tests.parts")
+    done = run(
+        "fine", "--on-nodes", "nodes", folder=tmp_path, env={"CI": ci, "DOCKER_HOST": socket}, program=program
+    )
+    assert done.returncode == code
+    assert [path.name for path in tmp_path.glob("*.ran")] == ["fine.ran"]
+    left_out = summary(done.stdout)[2]
+    assert left_out.startswith("Left out: nodes.")
+    assert socket in left_out
