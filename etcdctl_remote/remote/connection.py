@@ -68,10 +68,10 @@ class Link:
 
     @property
     def ending(self) -> str:
-        """Say why the connection ended, as far as we know."""
+        """Say why the connection ended; empty if we do not know."""
         seen = getattr(self.transport, "saved_exception", None)
-        if self.lost or seen is None:
-            return self.lost or "it was closed"
+        if self.lost or seen is None or self.alive:
+            return self.lost
         return "the host closed it" if isinstance(seen, EOFError) else f"{type(seen).__name__}: {seen}"
 
     def watch(self) -> None:
@@ -255,7 +255,7 @@ class Link:
 
     def give_up(self, seen: str = "") -> ConnectionLost:
         """Close the connection, and return the error to report. Every later call fails too, with the first reason."""
-        self.lost = self.lost or seen.strip(" .") or "the connection was closed"
+        self.lost = self.ending or seen.strip(" .") or "the connection was closed"
         self.close()
         return ConnectionLost(
             f"{self.host}: lost the SSH connection to {self.server}: {self.lost}",

@@ -59,8 +59,7 @@ class SshHost:
         feeding = feed(running.channel, stdin, sent)
         try:
             running.until(lambda: False)
-            if feeding.error:
-                raise Failed(f"{self.name}: {command.about}: cannot read the data to send: {feeding.error}")
+            self._require_input(command, feeding)
             return self._finish(running, check, time.monotonic() - began)
         except Late as late:
             raise self._late(running) from late
@@ -106,6 +105,7 @@ class SshHost:
                 )
                 if running.ready:
                     running.pass_output(out, err)
+            self._require_input(command, given)
             return self._finish(running, False, 0.0).exit
         finally:
             hang_up(running.channel)
@@ -260,6 +260,11 @@ class SshHost:
                 raise self._late(running) from error
             raise
 
+    def _require_input(self, command: Command, feeding: Feed) -> None:
+        """Fail if the input could not be read. We have then closed the channel ourselves, and the link is sound."""
+        if feeding.error:
+            raise Failed(f"{self.name}: {command.about}: cannot read the data to send: {feeding.error}")
+
     def _finish(self, running: RunningCommand, check: bool, took: float) -> Result:
         """Turn a finished command into a result, or raise the matching error."""
         status = self._status(running)
@@ -317,7 +322,7 @@ class SshHeld:
     def ended(self) -> str:
         """Say why it has ended; see `Held.ended`."""
         if not self.link.alive:
-            return f"the SSH connection was lost: {self.link.ending}"
+            return f"the SSH connection was lost: {self.link.ending or 'it was closed'}"
         if self.channel.status_event.is_set():
             if self.channel.recv_stderr_ready():
                 self.said += self.channel.recv_stderr(500).decode("utf-8", "replace")

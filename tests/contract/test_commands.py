@@ -14,7 +14,15 @@ from pathlib import Path
 import paramiko
 import pytest
 
-from etcdctl_remote.errors import CommandFailed, ConnectionLost, LoginFailed, Refused, TimedOut
+from etcdctl_remote.errors import (
+    CommandFailed,
+    ConnectionLost,
+    Failed,
+    LoginFailed,
+    Refused,
+    TimedOut,
+    Unreachable,
+)
 from etcdctl_remote.remote import ssh_host
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.ssh_host import SshHost
@@ -88,7 +96,7 @@ def test_arguments_are_never_read_by_a_shell(host: SshHost) -> None:
 def test_command_runs_the_same_in_every_login_shell(start: Start, connect: Connect, shell: str) -> None:
     path = shutil.which(shell)
     if path is None:
-        pytest.skip(f"{shell} is not installed: `scripts/setup tools` installs it")
+        pytest.skip(f"{shell} is not installed: `scripts/setup test` installs it")
     server = start("shell", f'ForceCommand echo Welcome to this host; {path} -c "$SSH_ORIGINAL_COMMAND"')
     host = connect(server).hosts["n1"]
     result = host.run(command('printf %s "$1"; umask; exit 9', ODD), check=False)
@@ -255,3 +263,25 @@ def test_parallel_commands_share_one_connection(host: SshHost) -> None:
 
     with ThreadPoolExecutor(8) as pool:
         assert all(pool.map(digest, range(32)))
+
+
+def test_unreadable_input_fails_the_command_and_keeps_the_connection(host):
+    class Unreadable(io.BytesIO):
+        def read(self, size=-1, /):
+            raise OSError("bad sector")
+
+    with pytest.raises(Failed, match="cannot read the data to send: bad sector"):
+        host.run(command("cat"), Unreadable())
+    with pytest.raises(Failed, match="cannot read the data to send: bad sector"):
+        host.stream(command("cat"), Unreadable(), print, print)
+    assert host.run(command("echo on")).text == "on\n"
+
+
+def test_a_refused_command_keeps_the_connection(host, monkeypatch):
+    """sshd refuses a second command in one session, as some SFTP servers refuse any."""
+    in_use = host.link.session("cat")
+    with monkeypatch.context() as patch:
+        patch.setattr(host.link, "_open_session", lambda: in_use)
+        with pytest.raises(Unreachable, match="refuses to start a command"):
+            host.link.session("true")
+    assert host.run(command("echo on")).text == "on\n"
