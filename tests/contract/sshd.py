@@ -96,17 +96,22 @@ class Sshd:
     def sessions(self) -> list[int]:
         """The processes that serve one connection each."""
         assert self.process is not None
-        return [pid for pid in pids() if parent(pid) == self.process.pid]
+        return children(self.process.pid)
+
+    def _serving(self) -> list[int]:
+        """The sessions, and the children to which they hand the connection of a user other than root."""
+        sessions = self.sessions()
+        return sessions + [pid for pid in children(*sessions) if command_line(pid).startswith(b"sshd")]
 
     def signal_sessions(self, number: int) -> None:
         """Signal those processes. One may end meanwhile."""
-        for pid in self.sessions():
+        for pid in self._serving():
             signal_all(pid, number)
 
     def stop(self) -> None:
         """Stop the listener and every session it still serves."""
         assert self.process is not None
-        sessions = self.sessions()
+        sessions = self._serving()
         self.process.terminate()
         self.process.wait(PATIENCE)
         for pid in sessions:
@@ -139,6 +144,18 @@ def parent(pid: int) -> int:
         return int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
     except OSError:
         return 0
+
+
+def children(*parents: int) -> list[int]:
+    return [pid for pid in pids() if parent(pid) in parents]
+
+
+def command_line(pid: int) -> bytes:
+    """Empty once the process is gone."""
+    try:
+        return Path(f"/proc/{pid}/cmdline").read_bytes()
+    except OSError:
+        return b""
 
 
 def signal_all(pid: int, number: int) -> None:

@@ -19,7 +19,7 @@ from tests.unit.backups.manifests import NOW, manifest, store
 
 from .connections import Start
 from .jump_hosts import jump_address, share_keys
-from .sshd import USER, Sshd, signal_all
+from .sshd import USER, Sshd
 
 pytestmark = pytest.mark.slow
 
@@ -107,8 +107,7 @@ class Cutting:
         self.count += count
         if self.at and self.count >= self.at[0]:
             self.at.pop(0)
-            for pid in self.server.sessions():
-                signal_all(pid, signal.SIGKILL)
+            self.server.signal_sessions(signal.SIGKILL)
 
 
 def test_transfers_resume_after_dropped_connections(

@@ -234,14 +234,16 @@ def test_connections_dropped_at_random_are_tried_again(start: Start) -> None:
 
 @pytest.mark.parametrize("late", ["end of input", "input"])
 def test_late_message_for_a_finished_command_keeps_the_connection_open(
-    host: SshHost, monkeypatch: pytest.MonkeyPatch, late: str
+    host: SshHost, monkeypatch: pytest.MonkeyPatch, tmp_path, late: str
 ) -> None:
     """A thread that loses the processor between making a message and sending it: OpenSSH would end the connection."""
-    transport, channel = host.link.transport, host.link.session("sleep 0.3")
+    transport = host.link.transport
+    channel = host.link.session(f"until [ -e {tmp_path}/end ]; do sleep 0.05; done")
     send = transport._send_user_message  # type: ignore[attr-defined]
 
     def preempted(message: object) -> None:
         while threading.current_thread() is threading.main_thread() and not channel.closed:
+            (tmp_path / "end").touch()
             time.sleep(0.01)
         send(message)
 

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import signal
-import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PortsSpec, Version
+from etcdctl_remote.etcd_api.gateway import Gateway
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.operations.rollout import canary as operation
 from etcdctl_remote.operations.rollout.canary import PREFIX, Canary, with_canary
@@ -176,32 +176,28 @@ def test_canary_works_with_auth_on(etcd: TlsMember) -> None:
     assert [key for key in etcd.left() if key not in before] == []
 
 
-def test_canary_does_not_delay_the_shutdown_of_a_member(
-    programs: Release, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.mark.usefixtures("long_timeouts")
+def test_canary_does_not_delay_the_shutdown_of_a_member(etcd, monkeypatch):
     """etcd waits five seconds for connections on which nothing was asked yet: the canary keeps none.
 
-    The reader's is such a one here; in a cluster it is every member's but the one that is asked. A busy machine may
-    hold up one stop for as long, not each of three.
+    The reader's would be such a one here; in a cluster it is every member's but the one that is asked.
     """
+    used = set()
+    ask = Gateway.ask
+
+    def noting(connection, path, body):
+        used.add(connection)
+        return ask(connection, path, body)
+
+    monkeypatch.setattr(Gateway, "ask", noting)
     monkeypatch.setattr(operation, "READ", 600.0)
     monkeypatch.setattr(operation, "END", 0.5)  # nobody is there any more who could be asked
-    version = FOR_TESTS[0]
-
-    def quickly(place: Path) -> bool:
-        place.mkdir()
-        with (
-            running_member(programs(version), place, version) as found,
-            with_canary(found.session([]), RESTARTS) as canary,
-            suppress(subprocess.TimeoutExpired),
-        ):
-            sung(canary, 20)
-            found.process.terminate()
-            found.process.wait(4)
-            return True
-        return False
-
-    assert any(quickly(tmp_path / attempt) for attempt in ("one", "two", "three"))
+    with with_canary(etcd.session([]), RESTARTS) as canary:
+        (member,) = canary._members
+        until(lambda: member.open("read"))
+        assert set(member._open.values()) <= used
+        etcd.process.terminate()
+        etcd.process.wait(PATIENCE)
 
 
 @pytest.mark.usefixtures("long_timeouts")

@@ -25,7 +25,7 @@ from etcdctl_remote.remote.lock import Lock, beside, hold
 from tests.waiting import PATIENCE, until
 
 from .connections import Connect
-from .sshd import Sshd
+from .sshd import Sshd, children, command_line
 
 SINCE = datetime(2026, 11, 5, 12, 30, tzinfo=UTC)
 
@@ -151,19 +151,20 @@ def test_lock_expires_without_heartbeats(
 
 
 def test_heartbeats_keep_the_lock(server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The lock ends when its holder's `timeout` runs out. Each heartbeat must replace that process."""
     monkeypatch.setattr(locks, "BEAT", 0.1)
+    with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock:
+        holder = int(Path(each_own(server)).read_text().splitlines()[1])
+        timers = set()
 
-    def outlasts(silence: float) -> bool:
-        monkeypatch.setattr(locks, "SILENCE", silence)
-        with hold(connect(server), "ann", "deploy", SINCE, each_own(server)) as lock:
-            time.sleep(1.25 * silence)
-            try:
-                with hold(connect(server), "bob", "deploy", SINCE, each_own(server)):
-                    return False
-            except Refused as refused:
-                return "ann has been running deploy" in refused.message and lock.alive()
+        def restarted_twice():
+            timers.update(pid for pid in children(holder) if command_line(pid).startswith(b"timeout\0"))
+            return len(timers) >= 3
 
-    assert outlasts(2.0) or outlasts(30.0), "a busy machine may miss many signs, not three hundred"
+        until(restarted_twice)
+        with pytest.raises(Refused, match="ann has been running deploy"):
+            hold(connect(server), "bob", "deploy", SINCE, each_own(server)).__enter__()
+        assert lock.alive()
 
 
 HOLDER = """

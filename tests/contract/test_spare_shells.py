@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import signal
 import threading
-from pathlib import Path
 
 import pytest
 
@@ -13,7 +12,7 @@ from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.spare_shells import SPARES
 from etcdctl_remote.remote.ssh_host import SshHost
 from tests.contract.connections import Connect, Start
-from tests.contract.sshd import Sshd, parent, pids, signal_all
+from tests.contract.sshd import Sshd, children, command_line, signal_all
 from tests.waiting import until
 
 ECHO = Command('echo "$1"; cat', ("word",), root=False)
@@ -23,7 +22,7 @@ def waiting(server: Sshd) -> list[int]:
     """Wait until all spare shells have started, and return their processes."""
 
     def below(above: list[int]) -> list[int]:
-        found = [pid for pid in pids() if parent(pid) in above]
+        found = children(*above)
         return found + below(found) if found else []
 
     def shells() -> list[int]:
@@ -31,13 +30,6 @@ def waiting(server: Sshd) -> list[int]:
 
     until(lambda: len(shells()) == SPARES, lambda: f"waiting shells: {shells()}")
     return shells()
-
-
-def command_line(pid: int) -> bytes:
-    try:
-        return Path(f"/proc/{pid}/cmdline").read_bytes()
-    except OSError:
-        return b""
 
 
 def test_commands_open_no_session_of_their_own(host: SshHost, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -134,7 +134,7 @@ def test_relay_carries_bytes_when_sshd_forbids_forwarding(
 ) -> None:
     path = shutil.which(shell)
     if path is None:
-        pytest.skip(f"{shell} is not installed: `scripts/setup tools` installs it")
+        pytest.skip(f"{shell} is not installed: `scripts/setup test` installs it")
     login = f'ForceCommand echo Welcome to this host; exec {path} -c "$SSH_ORIGINAL_COMMAND"'
     host = connect(start("strict", f"AllowTcpForwarding no\n{login}")).hosts["n1"]
     tunnel = host.relay("127.0.0.1", echo)

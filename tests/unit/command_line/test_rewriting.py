@@ -88,7 +88,7 @@ def test_completion_offers(folder, typed, offered):
 )
 def test_the_tab_key_completes_nodes_and_files(folder, shell, load):
     if not all(map(shutil.which, ("tmux", shell.split()[0]))):
-        pytest.skip("`scripts/setup tools` installs tmux and the shells")
+        pytest.skip("`scripts/setup test` installs tmux and the shells")
     with screen(folder, 200, shell=shell, HOME=str(folder)) as shown:
         shown.type(f"{load}; echo load''ed", "Enter")
         shown.wait_for("loaded")

@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdctl_remote.etcd_api.responses import LIMIT
+from etcdctl_remote.etcd_api.stream import Stream
 from etcdctl_remote.observed.certificates import wire
 from etcdctl_remote.observed.certificates.tls import contexts
 from etcdctl_remote.observed.certificates.wire import active_peers, look, shown
@@ -191,17 +192,19 @@ def test_non_http_response_gives_an_error_and_the_certificate() -> None:
     assert served.certificate
 
 
-@pytest.mark.parametrize("secure", [True, False])
-def test_silent_port_times_out(secure: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    def certificate(seconds: float) -> bool:
-        monkeypatch.setattr(wire, "DIAL_SECONDS", seconds)
-        served, _ = dialled(server() if secure else None, None)
-        assert (served.accepted, served.error) == (False, f"no response in {seconds:g} s")
-        return bool(served.certificate)
+def test_silent_port_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(wire, "DIAL_SECONDS", 0.2)
+    served, _ = dialled(None, None)
+    assert (served.accepted, served.error, served.certificate) == (False, "no response in 0.2 s", b"")
 
-    assert certificate(0.2) is secure or certificate(5.0) is secure, (
-        "a busy machine may need long for a handshake"
-    )
+
+def test_port_that_is_silent_after_the_handshake_times_out_with_its_certificate(monkeypatch):
+    """Only the wait for the response is cut short: a busy machine may need long for the handshake."""
+    monkeypatch.setattr(wire, "DIAL_SECONDS", 120.0)
+    monkeypatch.setattr(Stream, "begin", lambda stream: stream._plain.tunnel.settimeout(0.01))
+    served, _ = dialled(server(), None)
+    assert (served.accepted, served.error) == (False, "no response in 120 s")
+    assert served.certificate
 
 
 @pytest.mark.parametrize("chunked", [True, False])
