@@ -43,11 +43,11 @@ demo:
 	@scripts/demo
 
 test:
-	@scripts/setup tools
+	@scripts/setup test
 	@$(BIN)/python -m tests.parts lint unit contract --on-nodes first-cluster
 
 check:
-	@scripts/setup tools
+	@scripts/setup test
 	@$(BIN)/python -m tests.parts slow $(if $(GATE_CHANGED),matrix-gate) --on-nodes journeys
 
 lint:
@@ -65,7 +65,7 @@ unit:
 	$(PYTEST) -q -m "$(QUICK)" tests/unit
 
 contract:
-	@scripts/setup tools
+	@scripts/setup test
 	$(PYTEST) -q -m "$(QUICK)" tests/contract
 
 first-cluster:
@@ -73,7 +73,7 @@ first-cluster:
 	$(BIN)/pytest -q $(FIRST_CLUSTER)
 
 slow:
-	@scripts/setup tools
+	@scripts/setup test
 	$(PYTEST) -q -m "slow and not long" tests/contract tests/unit
 
 journeys:
@@ -81,7 +81,7 @@ journeys:
 	$(PYTEST) -q --durations=10 $(JOURNEYS)
 
 stress:
-	@scripts/setup tools
+	@scripts/setup test
 	scripts/stress tests/contract 15
 	scripts/stress tests/unit 3
 

@@ -17,8 +17,7 @@ jobs:
         with:
           fetch-depth: 0 # tests install the released commits
           persist-credentials: false
-      - run: sudo CI=true make test
-      - run: sudo CI=true make check
+      - run: sudo CI=true bash .ci/run
 
   unit:
     runs-on: ubuntu-24.04

@@ -68,7 +68,8 @@ def need(program: str, *packages: str, say: Say = quiet) -> str:
     say(f"installing {' '.join(packages)} with apt")
     quietly = {"DEBIAN_FRONTEND": "noninteractive"}
     sh(["apt-get", "update", "-q"], env=quietly)
-    sh(["apt-get", "install", "-q", "-y", "--no-install-recommends", *packages], env=quietly)
+    patiently = "-oDPkg::Lock::Timeout=300"  # a new machine may still be installing its updates
+    sh(["apt-get", "install", patiently, "-q", "-y", "--no-install-recommends", *packages], env=quietly)
     found = shutil.which(program, path=places)
     if not found:
         raise Failed(f"{program} is still missing after installing {' '.join(packages)}", by_hand)
