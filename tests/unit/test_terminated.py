@@ -22,6 +22,8 @@ from etcdctl_remote.tasks.runner.signals import AGAIN, SAME_SIGNAL, terminable
 from tests.unit.program import PROGRAM, finish, start
 from tests.waiting import PATIENCE
 
+pytestmark = pytest.mark.slow
+
 INVENTORY = """cluster: demo
 version: "3.6.14"
 nodes:

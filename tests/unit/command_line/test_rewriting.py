@@ -41,6 +41,7 @@ def test_a_repeatable_flag_without_a_value_does_not_select_everything(program, t
 
 
 @pytest.mark.parametrize("program", [LOADED, CHECKOUT])
+@pytest.mark.slow
 def test_both_programs_take_these_forms(program, tmp_path):
     (tmp_path / "a.yaml").write_text(INVENTORY)
     done = run("-i", "a.yaml", "backup", "list", folder=tmp_path, program=program)
@@ -86,6 +87,7 @@ def test_completion_offers(folder, typed, offered):
     ],
     ids=["bash", "zsh", "fish"],
 )
+@pytest.mark.slow
 def test_the_tab_key_completes_nodes_and_files(folder, shell, load):
     if not all(map(shutil.which, ("tmux", shell.split()[0]))):
         pytest.skip("`scripts/setup test` installs tmux and the shells")

@@ -12,6 +12,8 @@ import pytest
 from etcdctl_remote.console.std_streams import ensure_streams
 from tests.unit.program import CHECKOUT, PROGRAM, ROOT, environment
 
+pytestmark = pytest.mark.slow
+
 OWN = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
 WORDS = ["--help", "--list", "--version", "deploy --help", "init --schema", "audit", "audit -o json"]
 FULL = "error: cannot write to standard output: No space left on device\n"

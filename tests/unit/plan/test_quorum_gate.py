@@ -16,6 +16,7 @@ def test_gate_matches_the_specification_in_every_member_state(size: int) -> None
 
 
 @pytest.mark.parametrize("size", range(1, 6))
+@pytest.mark.slow
 def test_gate_matches_the_specification_with_broken_links(size: int) -> None:
     assert gate_model.agrees(UNCHANGED, gate_model.cut_link_cases(size))
 
@@ -23,11 +24,13 @@ def test_gate_matches_the_specification_with_broken_links(size: int) -> None:
 @pytest.mark.parametrize(
     ("size", "kinds"), [(3, ("steady", "behind", "silent", "dead", "learner")), (4, ("steady", "behind"))]
 )
+@pytest.mark.slow
 def test_gate_counts_broken_links_together_with_unhealthy_members(size: int, kinds: tuple[str, ...]) -> None:
     assert gate_model.agrees(UNCHANGED, gate_model.cut_link_cases(size, kinds))
 
 
 @pytest.mark.parametrize("size", range(2, 5))
+@pytest.mark.slow
 def test_gate_matches_the_specification_for_several_acts_at_once(size: int) -> None:
     assert gate_model.agrees(UNCHANGED, gate_model.multi_member_cases(size))
 

@@ -134,6 +134,7 @@ def test_printed_etcdctl_command_unsets_the_inventory_variable(
 SEALED = INVENTORY + "pki: {peer_ca: same, ca_key: {protect: passphrase, passphrase: 'SOURCE'}}\n"
 
 
+@pytest.mark.slow
 def test_passphrase_is_taken_from_environment_or_file_descriptor(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

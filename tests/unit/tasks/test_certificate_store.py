@@ -83,6 +83,7 @@ def test_lost_store_is_restored_from_its_backup(folder: Path) -> None:
     assert "PRIVATE KEY" not in "".join(path.read_text() for path in folder.glob("*.jsonl"))
 
 
+@pytest.mark.slow
 def test_a_passphrase_is_typed_once_a_run(folder: Path) -> None:
     inventory = folder / "inventory.yaml"
     inventory.write_text(HEAD + "pki: {ca_key: {protect: passphrase}}\n")

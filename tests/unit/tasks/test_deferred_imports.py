@@ -6,6 +6,8 @@ import sys
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 INVENTORY = """
 cluster: demo
 version: "3.6.18"

@@ -72,6 +72,7 @@ def former(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return released.sources("0.1.0", tmp_path_factory.mktemp("former"))
 
 
+@pytest.mark.slow
 def test_former_release_shares_certificates_but_rejects_signed_backups(laptop: Path, former: Path) -> None:
     def his(*words: str) -> Done:
         return run(*words, folder=laptop, program=PROGRAM, env={"PYTHONPATH": str(former)})
