@@ -49,9 +49,12 @@ def pytest_configure() -> None:
 
 
 def pytest_itemcollected(item: pytest.Function) -> None:
-    """Leave the cases with further versions of etcd to the matrix."""
-    if "programs" in item.fixturenames and any(version in item.name for version in releases.FOR_TESTS[1:]):
-        item.add_marker("long")
+    """Keep the cases with further versions of etcd out of `make test`, which has only the demo's."""
+    if "programs" not in item.fixturenames:
+        return
+    versions = set(re.findall(r"3\.\d+\.\d+", item.name)) - {NEWEST}
+    if versions:
+        item.add_marker("long" if versions & set(releases.FOR_TESTS) else "slow")
 
 
 def pytest_collection_finish() -> None:
