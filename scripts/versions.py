@@ -23,7 +23,7 @@ FLAG = re.compile(r'\bfs\.\w*Var\((?:(?!\bfs\.|\n}).)*?,\s*"([a-z][a-z0-9.-]*)",
 GATE = re.compile(r'featuregate\.Feature = "(\w+)"')
 NEXT = """Read the differences, then update in etcdctl_remote/:
   desired/etcd/flags.json     date, newest, flags, gates
-  desired/etcd/advisories.py  what the new releases fix; and SAFE in versions.py, for a vulnerability
+  desired/etcd/advisory_table.py  what the new releases fix; and SAFE in versions.py, for a vulnerability
   lab/releases.py             the releases that tests use"""
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from ..inventory.model import Version
-from .advisories import ADVISORIES
+from .advisory_table import ADVISORIES
 
 SAFE: dict[str, str] = {"3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.7.1"}
 """The first patch of each maintained minor version without a known vulnerability."""

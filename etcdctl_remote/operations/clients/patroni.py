@@ -28,7 +28,7 @@ Answer = TypeVar("Answer")
 _NEEDS_LOGIN = (Version(3, 4, 42), Version(3, 5, 28), Version(3, 6, 9))
 """From these etcd patches on, the member list and lease renewals need a login. These three demand the role root."""
 _LOGS_IN = (Version(3, 3, 9), Version(4, 0, 8), Version(4, 1, 1))
-_KEEPS_LEASE = (Version(4, 0, 9), Version(4, 1, 3))
+_KEEPS_LEASE = (Version(3, 3, 10), Version(4, 0, 9), Version(4, 1, 3))
 _RENEWS_TOKEN = Version(3, 2, 0)
 _STAYS_DENIED = (
     "is denied for up to 5 minutes after any change of etcd's users, as by `add-node`, and demotes its primary "
@@ -139,7 +139,10 @@ def weaknesses(patroni: Version, *, auth: bool) -> Iterator[str]:
     if auth and patroni < _RENEWS_TOKEN:
         yield _STAYS_DENIED
     if not _has(patroni, _KEEPS_LEASE):
-        yield "may demote its primary if etcd loses its leader during a lease renewal (#3407); 4.0.9 and 4.1.3 fix that"
+        yield (
+            "may demote its primary if etcd loses its leader during a lease renewal (#3407); "
+            "3.3.10, 4.0.9 and 4.1.3 fix that"
+        )
 
 
 def _has(version: Version, first: Sequence[Version]) -> bool:

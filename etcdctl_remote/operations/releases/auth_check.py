@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ... import scripts
-from ...desired.etcd import advisories, versions
+from ...desired.etcd import advisories, advisory_table, versions
 from ...desired.inventory.model import Version
 from ...errors import CommandFailed, Refused
 from ...etcd_api.denial import DENIAL
@@ -44,7 +44,7 @@ def refuse_status_denied(session: Session, now: ClusterState, stops: Collection[
         )
         raise Refused(
             f"etcd's authentication is enabled, and etcd {hiding[0]} denies `endpoint status` to users without the root "
-            f"role ({advisories.HIDDEN}), so the health of its members could not be checked; nothing was changed",
+            f"role ({advisory_table.HIDDEN}), so the health of its members could not be checked; nothing was changed",
             f"{auth.advise_users(denied, session.cluster.paths.etcdctl)}{other}",
             {name: f"{auth.user(name)} does not have the root role ({why})" for name, why in denied.items()},
         )

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import replace
 
-from ...desired.etcd import advisories
+from ...desired.etcd import advisories, advisory_table
 from ...desired.inventory.model import Version
 from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, unchanged
 from ...observed.state import ClusterState
@@ -24,9 +24,9 @@ from .steps import RERUN, ReleaseChange, newest_etcdctl
 
 def needed(release: Version, running: Collection[Version]) -> bool:
     """Whether a checkpoint comes before `release`; Refused if it does, but members run two minor versions."""
-    if not advisories.has(advisories.OLD_LOG, release):
+    if not advisories.has(advisory_table.OLD_LOG, release):
         return False
-    if any(advisories.has(advisories.OLD_LOG, version) for version in running):
+    if any(advisories.has(advisory_table.OLD_LOG, version) for version in running):
         return False  # it was made before that member started
     if min(running).line != max(running).line:
         raise unchanged(

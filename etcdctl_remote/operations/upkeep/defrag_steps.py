@@ -10,7 +10,7 @@ import math
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from ...desired.etcd import advisories
+from ...desired.etcd import advisories, advisory_table
 from ...desired.inventory.model import Version
 from ...errors import Failed, Problem, Refused, gather
 from ...observed.database_copies import DatabaseCopies, look
@@ -129,7 +129,7 @@ def step(host: HostState, known: DefragLimits) -> Defragment:
     size, used = host.endpoint.db_size, host.endpoint.db_in_use
     stalls = defrag_time.estimate(host.node, used, known.seen).seconds
     version = host.endpoint.version
-    sync = not version or advisories.has(advisories.UNSYNCED, Version.leading(version))
+    sync = not version or advisories.has(advisory_table.UNSYNCED, Version.leading(version))
     return Defragment(host.node, host.installed.client, host.installed.data, size, used, stalls, sync)
 
 
@@ -157,7 +157,7 @@ def refuse_risky_release(now: ClusterState, *, managed: bool = True) -> None:
     if bad := [name for name, version in running.items() if advisories.diverges_when_killed(version)]:
         raise Refused(
             "in this etcd version, a member that is killed during a defragmentation may end up with wrong data "
-            f"({advisories.KILLED}); nothing was changed",
+            f"({advisory_table.KILLED}); nothing was changed",
             "first run `upgrade --to 3.5.6`, or upgrade to a newer version"
             if managed
             else f"upgrade to 3.5.6 or newer with {OWNER}. If the database is full, first double --quota-backend-bytes "

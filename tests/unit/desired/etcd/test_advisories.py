@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.desired.etcd import advisories, versions
-from etcdctl_remote.desired.etcd.advisories import ADVISORIES, Advisory
+from etcdctl_remote.desired.etcd import advisories, advisory_table, versions
+from etcdctl_remote.desired.etcd.advisory_table import ADVISORIES, Advisory
 from etcdctl_remote.desired.inventory.model import Version
 
 
@@ -38,12 +38,19 @@ def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
 @pytest.mark.parametrize(
     ("name", "affected", "sound"),
     [
-        (advisories.UNSYNCED, "3.4.45 3.5.36 3.6.17 3.7.4", "3.5.37 3.6.18 3.7.5"),
+        (advisory_table.UNSYNCED, "3.4.45 3.5.36 3.6.17 3.7.4", "3.5.37 3.6.18 3.7.5"),
         ("empty range_end", "3.4.45 3.5.36 3.6.17", "3.5.37 3.6.18 3.7.0"),
         ("auth under NOSPACE", "3.4.45 3.5.35", "3.5.36 3.6.0"),
         ("snapshot rename", "3.4.45 3.5.34 3.6.14 3.7.1", "3.5.35 3.6.15 3.7.2"),
+        ("#17425", "3.4.30 3.5.12", "3.4.31 3.5.13 3.6.0"),
+        ("#20615", "3.4.37 3.5.22 3.6.4", "3.4.38 3.5.23 3.6.5"),
+        ("#17612", "3.4.30 3.5.12", "3.4.31 3.5.13 3.6.0"),
+        ("#19249", "3.4.35 3.5.17", "3.4.36 3.5.18 3.6.0"),
+        ("#20286", "3.4.37 3.5.21 3.6.1", "3.4.38 3.5.22 3.6.2"),
+        ("#18842", "3.4.34 3.5.16", "3.4.35 3.5.17 3.6.0"),
+        ("#21736", "3.4.45 3.5.30 3.6.11", "3.5.31 3.6.12 3.7.0"),
         ("message order", "3.7.0 3.7.2", "3.6.18 3.7.3"),
-        (advisories.OLD_LOG, "3.7.0 3.7.3", "3.6.18 3.7.4"),
+        (advisory_table.OLD_LOG, "3.7.0 3.7.3", "3.6.18 3.7.4"),
     ],
 )
 def test_advisory_matches_exactly_the_affected_releases(name: str, affected: str, sound: str) -> None:
