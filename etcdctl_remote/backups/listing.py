@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 import tempfile
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -58,6 +58,17 @@ def look(store: BackupStore, cluster: str, by: Provenance | None = None) -> List
     found.sort(key=lambda each: (each.taken_at, each.name), reverse=True)
     doubts = {each.name: why for each in found if (why := by.doubt(each))}
     return Listing(tuple(found), files, unknown, doubts)
+
+
+def read_backwards(store: BackupStore, cluster: str, by: Provenance) -> Iterator[Manifest]:
+    """Read a cluster's manifests one at a time, the newest first. Leave out those that are invalid or may be forged."""
+    for backup, files in sorted(_by_backup(store.sizes(), cluster).items(), reverse=True):
+        try:
+            manifest = known(store, backup, files, by)
+        except NoManifest:
+            continue
+        if manifest and not _other(manifest, backup, cluster) and not (by.has_key and by.doubt(manifest)):
+            yield manifest
 
 
 def _other(found: Manifest, backup: str, cluster: str) -> str:

@@ -3,8 +3,9 @@
 A file without its manifest is a snapshot, not yet a backup: its cluster is unknown, and so is whether it can be restored.
 
 Any user with write access to a store can put a manifest there. So each value is validated. Format 2 is format 1 with
-a signature (`provenance`). Format 3 adds `agreement` and `last_change`, and is signed if there is a key. A manifest keeps
-its format, so that its signature stays valid; an older one is read as not compared.
+a signature (`provenance`). Format 3 adds `agreement` and `last_change`, and is signed if there is a key. Format 4 adds
+`counted` and `fell_from`, and is written only where one of them is set. A manifest keeps its format, so that its signature
+stays valid; one without `agreement` is read as not compared.
 """
 
 from __future__ import annotations
@@ -39,7 +40,10 @@ from .fields import (
     written,
 )
 
-PLAIN, WITH_SIGNATURE, FORMAT = 1, 2, 3
+PLAIN = 1
+WITH_SIGNATURE = 2
+WITH_AGREEMENT = 3
+FORMAT = 4
 LARGEST = 1 << 20
 """Bytes; a manifest has a few thousand."""
 SUFFIX = ".json"
@@ -83,6 +87,14 @@ class Content:
     hash: Annotated[Hex, Field(lt=1 << 32)]
 
 
+@dataclass(frozen=True)
+class KeyCount:
+    """How many keys a cluster had, and its revision."""
+
+    revision: Count
+    keys: Count
+
+
 @with_config(extra="forbid")
 @dataclass(frozen=True)
 class Manifest:
@@ -120,6 +132,20 @@ class Manifest:
     """None before format 3, and for the backups that hosts take on their own."""
     last_change: Annotated[str, matching("[ -~]*")] = ""
     """The hosts' record at that time, as `observed/change_record.py` writes and validates it; empty if they had none."""
+    counted: KeyCount | None = None
+    """What its member reported, for a backup that was stored without `content`."""
+    fell_from: Count = 0
+    """The revision that the cluster had reached before it lost its history; 0 if it has lost none."""
+
+    @property
+    def key_count(self) -> KeyCount | None:
+        """What it holds, by its drill or else by its member; None if that is unknown."""
+        return KeyCount(self.content.revision, self.content.keys) if self.content else self.counted
+
+    @property
+    def failed(self) -> bool:
+        """Whether its last drill failed."""
+        return bool(self.drills) and not self.drilled
 
     @property
     def drilled(self) -> bool:
@@ -129,6 +155,8 @@ class Manifest:
     @property
     def objection(self) -> str:
         """Why its data may not be the cluster's, whatever a drill says; empty if nothing speaks against it."""
+        if self.fell_from:
+            return f"it was taken after the cluster's revision had fallen from {self.fell_from}"
         return self.agreement.objection if self.agreement else ""
 
     @property
@@ -155,12 +183,21 @@ class Manifest:
         return replace(self, drills=(*self.drills, drill)[-DRILLS:])
 
     @property
+    def format(self) -> int:
+        """The oldest format that has its fields, so that as many releases as possible can read it."""
+        if self.counted or self.fell_from:
+            return FORMAT
+        if self.agreement:
+            return WITH_AGREEMENT
+        return WITH_SIGNATURE if self.signature else PLAIN
+
+    @property
     def text(self) -> bytes:
         """The bytes that are signed: everything except the signature.
 
         Every release must produce the same bytes for the same values, so never add a field to a released format.
         """
-        document = {"format": FORMAT if self.agreement else WITH_SIGNATURE, **_document(self)}
+        document = {"format": max(self.format, WITH_SIGNATURE), **_document(self)}
         del document["signature"]
         return json.dumps(document, sort_keys=True, separators=(",", ":")).encode()
 
@@ -174,8 +211,7 @@ class Manifest:
         document = _document(self)
         if not self.signature:
             del document["pki_sha256"], document["signature"]
-        older = WITH_SIGNATURE if self.signature else PLAIN
-        document = {"format": FORMAT if self.agreement else older, **document}
+        document = {"format": self.format, **document}
         return json.dumps(document, indent=1).encode() + b"\n"
 
     @classmethod
@@ -231,8 +267,9 @@ def _document(found: Manifest) -> dict[str, Any]:
         "seconds": float(found.seconds),
     }
     del document["agreement"]
-    if not found.last_change:
-        del document["last_change"]
+    for optional in ("last_change", "counted", "fell_from"):
+        if not document[optional]:
+            del document[optional]
     return {**document, "agreement": found.agreement.document()} if found.agreement else document
 
 

@@ -6,6 +6,8 @@ the cluster was rebuilt with another id in that period, one is kept for each id.
 The policy is also applied without the disputed and unconfirmed backups, so that a long outage pushes out no good one.
 After a downgrade, it is also applied to those that the cluster's version can restore.
 
+The backups on both sides of a recent loss of data stay, whatever the policy says: see `losses`.
+
 A backup dated in the future is always kept, and does not count for any period.
 
 Any user with write access to a store can add any number of newer backups. So the policy is also applied to the proven
@@ -19,6 +21,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from ..desired.inventory.model import KeepSpec, Version
+from .losses import recent_losses
 from .manifest import Manifest
 from .order import newest_first
 
@@ -27,6 +30,8 @@ PERIODS = {"hourly": "%Y-%m-%d %H", "daily": "%Y-%m-%d", "weekly": "%G-%V", "mon
 NEWEST, DRILLED, CERTIFICATES = "newest", "newest drilled", "newest certificates"
 ALWAYS = frozenset({NEWEST, DRILLED, CERTIFICATES})
 """The reasons that keep a backup whatever the policy says."""
+BEFORE_LOSS = "last before a loss"
+AFTER_LOSS = "first after a loss"
 
 
 @dataclass(frozen=True)
@@ -60,15 +65,38 @@ def judge(
         Decision(each, ("its age is not known",), why) for each in everything if (why := each.ahead(now))
     ]
     known = everything[len(ahead) :]
-    found, other = (newest_first(known, unproven, made, by_revision=by) for by in (False, True))
-    kept = [*_staying(found, keep, unproven), *(_staying(other, keep, unproven) if other != found else ())]
+    by_date = newest_first(known, unproven, made)
+    by_revision = newest_first(known, unproven, made, by_revision=True)
+    passes = list(_staying(by_date, keep, unproven))
+    if by_revision != by_date:
+        passes += _staying(by_revision, keep, unproven)
     if version:
-        kept += _staying([each for each in found if not each.too_new_for(version)], keep, unproven)
-    judged = (
-        Decision(each, tuple(why for why in kept[0] if any(each in one[why] for one in kept)))
-        for each in found
-    )
-    return (*ahead, *judged)
+        passes += _staying([each for each in by_date if not each.too_new_for(version)], keep, unproven)
+    passes.append(_around_losses(by_date, now))
+    passes.append(_around_losses([each for each in by_date if each.name not in unproven], now))
+    return (*ahead, *_decide(by_date, passes))
+
+
+def _decide(backups: list[Manifest], passes: list[dict[str, list[Manifest]]]) -> Iterator[Decision]:
+    """Keep a backup for every reason that any pass gives."""
+    names_by_reason: dict[str, set[str]] = {}
+    for kept in passes:
+        for reason, staying in kept.items():
+            names_by_reason.setdefault(reason, set()).update(backup.name for backup in staying)
+    for backup in backups:
+        reasons = (reason for reason, names in names_by_reason.items() if backup.name in names)
+        yield Decision(backup, tuple(reasons))
+
+
+def _around_losses(newest_first: list[Manifest], now: datetime) -> dict[str, list[Manifest]]:
+    """Keep the last backup before each loss, and the last that counts. The one after it shows the loss to the next run."""
+    kept: dict[str, list[Manifest]] = {BEFORE_LOSS: [], AFTER_LOSS: []}
+    for loss in recent_losses(newest_first, now):
+        earlier = newest_first[newest_first.index(loss.before) :]
+        counting = [backup for backup in earlier if backup.counts]
+        kept[BEFORE_LOSS] += [loss.before, *counting[:1]]
+        kept[AFTER_LOSS].append(loss.after)
+    return kept
 
 
 def _staying(

@@ -52,8 +52,8 @@ def _facts(verdict: Decision, now: datetime) -> tuple[Cell | str, ...]:
         found.name,
         Cell("?", "yellow") if verdict.ahead else age(now - found.taken_at),
         size(found.stored_size),
-        str(found.content.revision) if found.content else "-",
-        str(found.content.keys) if found.content else "-",
+        str(found.key_count.revision) if found.key_count else "-",
+        str(found.key_count.keys) if found.key_count else "-",
         _drilled(found),
     )
 
@@ -67,6 +67,8 @@ def _kept(verdict: Decision) -> Cell:
 
 
 def _drilled(found: Manifest) -> Cell:
+    if found.drilled and found.fell_from:
+        return Cell("yes, but the revision fell", "yellow")
     if found.drilled and found.agreement and found.objection:
         return Cell(f"yes, but {found.agreement.verdict}", "yellow")
     if found.drilled:
@@ -91,6 +93,8 @@ def _said(report: Listings, place: StoreListing) -> Iterator[Cell]:
     for each in place.verdicts:
         if why := each.ahead or each.manifest.objection:
             yield Cell(f"does not count: {each.manifest.name}: {why}", "yellow")
+    for warning in place.fewer_keys(report.taken).values():
+        yield Cell(warning, "yellow")
     yield Cell(verdict(report, place), "red" if report.late(place) else "green")
 
 
@@ -150,6 +154,7 @@ def document(report: Listings) -> dict[str, object]:
                 "late": report.late(place),
                 "verdict": verdict(report, place),
                 "backups": [_document(each, place) for each in place.verdicts],
+                "fewer_keys": place.fewer_keys(report.taken),
                 "unknown": dict(place.listing.unknown),
                 "hidden": [
                     {"name": each.name, "size": each.size, "undelete": each.command} for each in place.hidden
@@ -166,11 +171,12 @@ def _document(verdict: Decision, place: StoreListing) -> dict[str, object]:
         "name": found.name,
         "taken_at": found.taken_at.isoformat(),
         "size": found.stored_size,
-        "revision": found.content.revision if found.content else None,
-        "keys": found.content.keys if found.content else None,
+        "revision": found.key_count.revision if found.key_count else None,
+        "keys": found.key_count.keys if found.key_count else None,
         "version": found.version,
         "drilled": found.drilled if found.drills else None,
         "agreement": found.agreement and found.agreement.document(),
+        "fell_from": found.fell_from or None,
         "kept_for": list(verdict.why),
         "ahead": verdict.ahead or None,
         "doubt": place.listing.doubts.get(found.name),

@@ -30,6 +30,8 @@ def saved(found: Saved) -> str:
         lines.append(describe(one.content))
     if one.agreement:
         lines.append(_agreed(one.agreement))
+    if one.fell_from:
+        lines.append(f"{one.objection}, and does not count")
     if drill and drill.ok and drill.said:
         lines.append(drill.said)
     if one.pki:
@@ -58,6 +60,8 @@ def saved_document(found: Saved) -> dict[str, object]:
         "new_folders": list(found.made),
         "problems": list(found.problems),
         "problem_codes": [problem.code for problem in found.problems],
+        "warnings": list(found.warnings),
+        "warning_codes": [warning.code for warning in found.warnings],
     }
 
 

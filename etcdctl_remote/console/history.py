@@ -178,7 +178,7 @@ def _row(entry: Entry) -> tuple[Cell | str, ...]:
         case "defragmented":
             freed = f"{size(entry.get('before') or 0)} → {size(entry.get('after') or 0)}"
             return when, host, f"{freed}, unavailable for {seconds(float(entry.get('seconds') or 0))}"
-        case "revision":
+        case "revision" | "baseline":
             return when, "", f"the cluster is at revision {entry.get('revision')}"
         case "end":
             message = f": {entry['message']}" if entry.get("message") else ""

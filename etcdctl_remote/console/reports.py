@@ -63,6 +63,8 @@ def _state(status: Status) -> str:
         return f"{status.cluster} cannot be checked: it may be healthy or down"
     if status.tolerates == -1:
         return f"{status.cluster} is down"
+    if status.revision_fell:
+        return f"{status.cluster} is {status.state}: its revision has fallen, so data is missing"
     if status.alarms:
         return f"{status.cluster} is {status.state}: writes are refused"
     needs = f": see {', '.join(status.unhealthy)} below" if status.unhealthy else ""

@@ -48,12 +48,14 @@ class Status:
     alarms: tuple[str, ...] = ()
     """The kinds of the active alarms. Under any of them, etcd refuses writes."""
     last_change: Record | None = None
+    revision_fell: bool = False
+    """Whether the members serve older data than the cluster once had."""
 
     @property
     def state(self) -> State:
         """The cluster in one word."""
         has_quorum = None if self.tolerates is None else self.tolerates >= 0
-        return cluster_state(has_quorum, self.alarms, all_healthy=not self.unhealthy)
+        return cluster_state(has_quorum, self.alarms, all_healthy=not (self.unhealthy or self.revision_fell))
 
 
 @dataclass(frozen=True)

@@ -20,7 +20,8 @@ Tell = Callable[[str], None]
 _KINDS: dict[type | tuple[type, ...], str] = {
     str: "run at event task cluster who boot host step title text error message release cluster_id name sha256 manifest why "
     "kind code",
-    int: "pid exit changes number total revision before after acknowledged lost",
+    int: "pid exit changes number total revision before after acknowledged lost fell_from",
+    bool: "accepted",
     (int, float): "clock seconds longest_gap",
     dict: "arguments",
     list: "stages hosts runs",
@@ -29,6 +30,7 @@ _KINDS: dict[type | tuple[type, ...], str] = {
 _FIELDS = {name: kind for kind, names in _KINDS.items() for name in names.split()}
 _NEEDED = {
     "revision": ("at", "cluster_id", "revision"),
+    "baseline": ("at", "cluster_id", "revision", "name", "accepted", "fell_from"),
     "reached": ("at", "release"),
     "defragmented": ("host", "before", "after", "seconds"),
     "backup": ("manifest",),

@@ -148,6 +148,8 @@ class Journal:
                 self._write("revision", cluster_id=f"{cluster_id:x}", revision=revision)
             case events.BackedUp():
                 self._write("backup", **asdict(event))
+            case events.Baseline(cluster_id):
+                self._write("baseline", **{**asdict(event), "cluster_id": f"{cluster_id:x}"})
 
     def end(self, status: int, message: str = "", code: str = "") -> None:
         """Record how the run ended, with the message and code of its error; a run without this line was killed."""

@@ -22,6 +22,7 @@ from .schedule import backup_schedule
     drill="skip the drill, which restores the backup as a test and compares it with the member's data",
     with_pki="also save all certificates and keys, encrypted for `backup.encrypt`; "
     "a restore on blank hosts then needs the backup, the inventory and the key in `backup.identity`",
+    accept="accept the cluster's present data although its revision has fallen, as after a restore by hand",
 )
 def backup_save(
     context: Context,
@@ -30,6 +31,7 @@ def backup_save(
     with_pki: bool = False,
     inventory: str = "",
     output: str = "text",
+    accept: bool = False,
 ) -> None:
     """Take a backup of the cluster's data.
 
@@ -37,6 +39,7 @@ def backup_save(
     stores the snapshot with its manifest in every backup location (`backup.to`
     in the inventory). Exits 1 if any step fails, or a member holds other data.
     Without a quorum, it saves the best member as unconfirmed, and exits 1.
+    If the cluster's revision has fallen, the backup does not count either.
 
     Example: `etcdctl-remote backup`
     """
@@ -57,15 +60,15 @@ def backup_save(
     if with_pki:
         catch_up(path, user_interface(out))
     pki = sealed_pki(cluster) if with_pki else b""
-    noted = {"node": node, "drill": drill, "with_pki": with_pki}
+    noted = {"node": node, "drill": drill, "with_pki": with_pki, "accept": accept}
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
         with session(path, looking("backup", "command"), ui=ui, arguments=noted) as opened:
-            found = operation(opened, stores, folder, drill=drill, node=node, pki=pki)
+            found = operation(opened, stores, folder, drill=drill, node=node, pki=pki, accept=accept)
             if found.problems and opened.journal:
                 opened.journal.exit = 1
-    for problem in found.problems:
-        out.warn(problem)
+    for warning in (*found.problems, *found.warnings):
+        out.warn(warning)
     out.result(saved(found), saved_document(found))
     if found.problems:
         raise Exit(code=1)
@@ -151,7 +154,8 @@ def backup_prune(
     Deletes the backups that `backup.keep` in the inventory does not keep. This
     cannot be undone, except in a bucket that keeps old versions. Always keeps
     the newest backup, the newest that passed a drill (a test restore), and the
-    newest that includes certificates.
+    newest that includes certificates. Keeps the last backup from before a loss
+    of data for 30 days.
 
     Example: `etcdctl-remote backup.prune --dry-run`
     """

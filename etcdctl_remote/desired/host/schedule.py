@@ -20,6 +20,10 @@ UNITS = tuple(f"{Layout.UNITS}/{name}" for name in (SERVICE, TIMER))
 
 DAY, HOUR = timedelta(days=1), timedelta(hours=1)
 SHORTEST = timedelta(minutes=5)
+LOSS_DAYS = 30
+"""For how long the last backup from before a loss of data is kept, on the hosts and in every backup location."""
+LOSS_FLOOR = 20
+"""The fewest keys of which more than half count as a loss. Below that, leased keys that come and go could be the half."""
 
 _RUNNING = (
     "IOSchedulingClass IOSchedulingPriority LimitNOFILE Nice OOMScoreAdjust Restart RestartSec TimeoutStartSec "
@@ -75,6 +79,8 @@ def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec
         keep=schedule.keep,
         days=schedule.days,
         max_size=schedule.max_size,
+        loss_days=LOSS_DAYS,
+        loss_floor=LOSS_FLOOR,
     )
     unit = render.backup(
         "service",

@@ -22,6 +22,8 @@ from ...desired.inventory.model import AttachSpec, ClusterSpec, Version
 from ...errors import Refused
 from ...observed.runners import Unit
 from ...observed.state import ClusterState
+from ...plan.events import Baseline
+from ...plan.journal import Journal, beside
 from ...remote.fleet import Fleet
 from ...remote.host import Command
 from ...values import untrusted
@@ -82,7 +84,17 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> 
     )
     cluster = parsed(text, path)
     write_new(path, text)
+    _record_revision(cluster, now, ui)
     return Attached(cluster, members, now, tuple(_notes(cluster, now, peers)))
+
+
+def _record_revision(cluster: ClusterSpec, state: ClusterState, ui: UserInterface) -> None:
+    """Begin the journal with the members' revisions, so that `status` notices if etcd starts again without its data."""
+    journal = Journal(beside(cluster.source), warn=ui.tell)
+    journal.start("attach", cluster.name, {})
+    for baseline in {Baseline(answer.cluster_id, answer.revision) for answer in state.endpoints.values()}:
+        journal(baseline)
+    journal.end(0)
 
 
 def _given(**values: Any) -> dict[str, Any]:

@@ -14,6 +14,7 @@ from functools import cached_property
 
 from ...backups.cloud import Bucket
 from ...backups.listing import known, look, manifest_files
+from ...backups.losses import describe_fewer_keys, recent_losses
 from ...backups.manifest import Manifest, NoManifest
 from ...backups.old_versions import hidden_backup, hidden_backups
 from ...backups.order import newest_first
@@ -205,8 +206,18 @@ def latest(stores: Sequence[BackupStore], cluster: str, now: datetime, by: Prove
             f"{newest} changed while it was being read; {CHANGED}",
             "run `backup.list`, and check what else writes to that backup location",
         )
-    passed = (*_passed_over(seen, newest), *copies.passed)
+    passed = (*_fuller(seen, newest, now), *_passed_over(seen, newest), *copies.passed)
     return replace(copies, silent={**seen.silent, **copies.silent}, passed=passed)
+
+
+def _fuller(seen: Catalog, newest: str, now: datetime) -> Iterator[str]:
+    """Name the last backup from before a recent loss, if the one that is taken still lacks most of its keys."""
+    names = seen.order[seen.order.index(newest) :]
+    trusted = [seen.known[name] for name in names if name in seen.ours or not seen.ours]
+    for loss in recent_losses(trusted, now):
+        if fewer := describe_fewer_keys(loss.before, seen.known[newest]):
+            yield f"{fewer}. To restore that one instead, use `--from {loss.before.name}`"
+            return
 
 
 def _passed_over(seen: Catalog, newest: str) -> Iterator[str]:

@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 from ...backups.listing import Listing, look
+from ...backups.losses import describe_fewer_keys, recent_losses
 from ...backups.manifest import Manifest
 from ...backups.old_versions import Hidden, hidden_backups, keeps_deleted
 from ...backups.provenance import read_provenance
@@ -65,6 +66,13 @@ class StoreListing:
         for each in self.verdicts:
             if not each.ahead and each.manifest.name not in self.unproven:
                 yield each.manifest
+
+    def fewer_keys(self, now: datetime) -> dict[str, str]:
+        """Describe the recent backups that have less than half the keys of the one before, by name."""
+        losses = recent_losses(list(self._counting()), now)
+        return {
+            loss.after.name: text for loss in losses if (text := describe_fewer_keys(loss.before, loss.after))
+        }
 
     @property
     def going(self) -> tuple[Manifest, ...]:

@@ -6,6 +6,7 @@ Dangers, and what is done about them:
   it came from.
 - A member may hold wrong data. The members are compared, and the snapshot comes from their majority.
 - Without a quorum, no member is sure to have every write. The best one is saved, but that backup does not count.
+- The cluster may have lost its data, and serve on. If its revision has fallen, the backup does not count.
 - A member that is behind gives an old snapshot. A linearizable read through that member comes first.
 - A partial file could get the final name. Stores take a file completely or not at all, and the manifest comes last.
 - CA keys could leak from a store. They are stored encrypted, or not at all.
@@ -46,7 +47,9 @@ from ...values.secret import Secret
 from ..progress import StageReporter
 from ..rollout.stability import settled
 from ..session import Session
+from .baselines import baseline_of, newest_backups
 from .drill import DrillSite, compared
+from .loss_check import check_keys, check_revision, count_keys
 from .signing import sign_and_record
 from .source import choose_member, from_majority, from_member
 from .without_quorum import from_best_member
@@ -63,6 +66,8 @@ class Saved:
     """What is wrong with the backup or with a store: it is not tested, or not stored everywhere."""
     made: tuple[str, ...] = ()
     """Newly created folders, except those beside the inventory. A disk that should be mounted there may be missing."""
+    warnings: tuple[Coded, ...] = ()
+    """What the operator should know of a backup that may well be right."""
 
 
 def backup(
@@ -73,10 +78,11 @@ def backup(
     drill: bool = True,
     node: str = "",
     pki: bytes = b"",
+    accept: bool = False,
 ) -> Saved:
     """Save, test-restore, compare and store. `pki` is the encrypted certificate store to keep with the backup.
 
-    `folder` is a private folder that holds the snapshot meanwhile.
+    `folder` is a private folder that holds the snapshot meanwhile. With `accept`, a fallen revision is no objection.
     """
     now, cluster = settled(session), session.cluster
     apart = clock_offset_note(now, datetime.now(UTC))
@@ -89,6 +95,11 @@ def backup(
     problems: tuple[Coded, ...] = ()
     if drill:
         found, problems = _drill(doing, now, found, path)
+    found = count_keys(session, now, found)
+    earlier = newest_backups(cluster, stores)
+    if not accept and (fall := check_revision(session, now, earlier)):
+        found = replace(found, fell_from=fall.reached)
+        problems = (fall.advice(cluster.name), *problems)
     if cluster.backup.encrypt:
         found, path = _sealed(found, path, cluster.backup.encrypt)
     if pki and _encrypts_for_former_operator(session):
@@ -100,12 +111,14 @@ def backup(
         found = replace(found, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())
     found = sign_and_record(session, found)
     stored, refused = _store(doing, stores, _files(found, path, pki))
+    if stored and (baseline := baseline_of(cluster, found)):
+        session.announce(baseline)
     if not cluster.managed:
         _mention_kubernetes(session, now)
     home = cluster.source.parent.absolute()
     made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
     problems = (*_disagreement(found), *problems, *coded("backup-not-stored", refused))
-    return Saved(found, stored, problems, tuple(made))
+    return Saved(found, stored, problems, tuple(made), check_keys(found, earlier))
 
 
 def _mention_kubernetes(session: Session, now: ClusterState) -> None:

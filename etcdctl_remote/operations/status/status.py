@@ -28,6 +28,7 @@ from ...pki.rotation import title, waits
 from ...plan import fault_tolerance
 from ...preflight import client_port
 from ...values.codes import Coded, coded
+from ..backups.baselines import local_baselines, observed_fall
 from ..deploy.destroyed import destroyed_note
 from ..deploy.former_backups import backups_note
 from ..records import inventory_check, store_check
@@ -51,6 +52,7 @@ def status(session: Session) -> Status:
     held = session.certs.readable()
     dials = tuple(session.fleet.hosts) if held or not cluster.managed else ()
     slow, on_disk = started(_slow_members, session), started(session.observer.certificates)
+    baselines = started(local_baselines, cluster)
     suspects = started(client_port.suspects, cluster, session.fleet)
     now = session.observer.examined(settled(session, paths, dials, within=SHORT_SETTLE))
     certificates = on_disk.result()
@@ -73,19 +75,23 @@ def status(session: Session) -> Status:
     closed = coded(
         "client-port-closed", client_port.unreached(cluster, session.fleet, now, suspects.result())
     )
-    if not cluster.managed:
+    if cluster.managed:
+        usual = (
+            *network.advice,
+            *dict.fromkeys(pending.values()),
+            *_applicable(session, now, found.advice),
+            *closed,
+        )
+        found = replace(
+            found, advice=_with_own_advice(session, held, now, usual), last_change=session.records.last
+        )
+    else:
         dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
         usual = _after_restore(session, now, (*network.advice, *found.advice, *closed))
-        return replace(found, advice=(*dates, *usual))
-    advice = (
-        *network.advice,
-        *dict.fromkeys(pending.values()),
-        *_applicable(session, now, found.advice),
-        *closed,
-    )
-    return replace(
-        found, advice=_with_own_advice(session, held, now, advice), last_change=session.records.last
-    )
+        found = replace(found, advice=(*dates, *usual))
+    if fall := observed_fall(baselines.result(), now):
+        return replace(found, advice=(fall.advice(cluster.name), *found.advice), revision_fell=True)
+    return found
 
 
 def _after_restore(session: Session, now: ClusterState, advice: tuple[Coded, ...]) -> tuple[Coded, ...]:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import hashlib
-from datetime import UTC, datetime
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from etcdctl_remote.backups.folder import Folder
@@ -49,3 +50,8 @@ def store(folder: Folder, found: Manifest) -> None:
     folder.path.mkdir(exist_ok=True)
     (folder.path / found.name).write_text(found.name)
     note(folder, found)
+
+
+def holding(keys, revision, *, hours_ago, **more):
+    """Describe a drilled backup with so many keys."""
+    return replace(manifest(NOW - timedelta(hours=hours_ago)), content=Content(revision, 0, keys, 1), **more)

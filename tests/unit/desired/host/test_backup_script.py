@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import itertools
+import os
 import shutil
 import subprocess
 from collections import Counter
@@ -243,6 +244,40 @@ def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
         if len(kept) < keep and total <= room and hours <= days * 24:
             kept.add(path)
     assert left(folder) == strangers | {path.name + end for path in kept for end in ("", ".json")}
+
+
+@EVERY
+@pytest.mark.parametrize(
+    ("had", "present", "lost"),
+    [
+        (200, "a1 301 100", False),
+        (200, "a1 301 99", True),
+        (19, "a1 301 0", False),
+        (5, "a1 299 5", True),
+        (5, "b2 299 5", False),
+        (200, "a1 '' ''", True),
+        (None, "a1 301 200", True),
+        (None, "a1 '' ''", False),
+    ],
+)
+def test_a_loss_is_a_lower_revision_or_half_the_keys_or_a_count_on_one_side_only(
+    shell, tmp_path, had, present, lost
+):
+    counted = f'{{"revision": 300, "keys": {had}}}' if had else "null"
+    (tmp_path / "db.json").write_text(f' "cluster_id": "a1",\n "counted": {counted},\n')
+    script = f"{functions()}if lost_since {tmp_path}/db {present}; then echo True; else echo False; fi"
+    assert sh(shell, script) == [str(lost)]
+
+
+@pytest.mark.parametrize(("days", "stays"), [(30, True), (31, False)])
+def test_the_last_backup_before_a_loss_outlives_every_limit_for_30_days(tmp_path, days, stays):
+    newest = backup(tmp_path, 0)
+    full = backup(tmp_path, 1000)
+    mark = Path(f"{full}.keep")
+    mark.touch()
+    os.utime(mark, (0, (NOW - timedelta(days=days)).timestamp()))
+    sh(SHELLS[0], f"{functions(keep=1, days=1, max_size=1)}folder={tmp_path}\nprune {newest} 120")
+    assert (full.exists(), mark.exists()) == (stays, stays)
 
 
 FIRING = """#!/bin/sh

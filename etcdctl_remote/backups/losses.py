@@ -1,0 +1,51 @@
+"""Find where a cluster has lost data between two backups: its revision fell, or most of its keys went. Pure.
+
+The hosts' timers apply the same rule in `templates/etcd-backup.sh.j2`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from itertools import pairwise
+
+from ..desired.host.schedule import LOSS_DAYS, LOSS_FLOOR
+from ..values.quantities import counted
+from .manifest import Manifest
+
+
+@dataclass(frozen=True)
+class Loss:
+    """Two backups in a row, between which data was lost."""
+
+    before: Manifest
+    after: Manifest
+
+
+def recent_losses(newest_first: Sequence[Manifest], now: datetime) -> Iterator[Loss]:
+    """Yield the losses of the last `LOSS_DAYS`, the newest first."""
+    comparable = (backup for backup in newest_first if backup.key_count and not backup.failed)
+    for after, before in pairwise(comparable):
+        recent = now - after.taken_at <= timedelta(days=LOSS_DAYS)
+        if recent and (_revision_fell(before, after) or describe_fewer_keys(before, after)):
+            yield Loss(before, after)
+
+
+def describe_fewer_keys(before: Manifest, after: Manifest) -> str:
+    """Say that a backup has less than half the keys of an earlier one; empty if it has more."""
+    if not (before.key_count and after.key_count):
+        return ""
+    had = before.key_count.keys
+    has = after.key_count.keys
+    if had < LOSS_FLOOR or 2 * has >= had:
+        return ""
+    return f"{after.name} has {counted(has, 'key')}, less than half of the {had} in {before.name}"
+
+
+def _revision_fell(before: Manifest, after: Manifest) -> bool:
+    if after.fell_from and not before.fell_from:
+        return True
+    if before.cluster_id != after.cluster_id or not (before.key_count and after.key_count):
+        return False
+    return after.key_count.revision < before.key_count.revision

@@ -1,0 +1,147 @@
+"""Notice that a cluster has lost its history: under one cluster ID, etcd's revision never falls.
+
+A member that starts again without its data keeps its ID, and so may a restore by hand. Our own restores, and a deploy
+after `destroy`, make a new ID. What the cluster had reached is known from the journal and from the newest manifests.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from heapq import merge
+from operator import itemgetter
+
+from ...backups.agreement import Confirmation
+from ...backups.folder import folder_of
+from ...backups.listing import backup_pattern, read_backwards
+from ...backups.manifest import Manifest
+from ...backups.provenance import read_provenance
+from ...backups.store import BackupStore
+from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.places import is_address
+from ...errors import Problem, UsageError
+from ...observed.state import ClusterState
+from ...plan.entries import entries
+from ...plan.events import Baseline
+from ...plan.journal import beside, lines
+from ...values.codes import Coded
+from ...values.untrusted import HEX
+
+
+@dataclass(frozen=True)
+class Fall:
+    """A cluster's revision has fallen. It may have risen again since."""
+
+    reached: int
+    present: int
+    backup: str
+    """The last backup from before; empty if none is known."""
+
+    def advice(self, cluster: str) -> Coded:
+        seen = f"has fallen from {self.reached} to {self.present}"
+        if self.present >= self.reached:
+            seen = f"has fallen from {self.reached}, and has since risen to {self.present}"
+        repair = "No backup from before is known here, so keep any old data directory"
+        if self.backup:
+            repair = f"To get the data back, run `restore --from {self.backup} --confirm {cluster}`"
+        return Coded(
+            "revision-fell",
+            f"the revision of {cluster} {seen}: etcd has started without its data, or with older data. {repair}. "
+            "If the present data is right, as after a restore by hand, run `backup --accept`",
+        )
+
+
+def find_fall(baselines: Sequence[Baseline], cluster_id: int, revision: int) -> Fall | None:
+    """Compare a revision with the baselines, which come oldest first.
+
+    Once a backup has recorded a fall, only an accepted backup ends it: new writes bring no lost key back.
+    """
+    reached = 0
+    recorded = False
+    backup = ""
+    for baseline in baselines:
+        if baseline.accepted:
+            backup = baseline.name
+        if baseline.cluster_id != cluster_id:
+            continue
+        if baseline.accepted or baseline.fell_from:
+            reached = baseline.fell_from or baseline.revision
+            recorded = bool(baseline.fell_from)
+        elif not recorded and baseline.revision >= reached:
+            reached = baseline.revision
+            backup = baseline.name or backup
+    return Fall(reached, revision, backup) if recorded or revision < reached else None
+
+
+def observed_fall(baselines: Sequence[Baseline], state: ClusterState) -> Fall | None:
+    """Judge by the furthest member that serves. Any other may only be behind."""
+    answers = [host.endpoint for host in state.serving.values() if host.endpoint]
+    furthest = max(answers, key=lambda answer: answer.revision, default=None)
+    return find_fall(baselines, furthest.cluster_id, furthest.revision) if furthest else None
+
+
+def baseline_of(cluster: ClusterSpec, backup: Manifest) -> Baseline | None:
+    """Return the revision that a backup proves; None if it proves none."""
+    if backup.key_count is None or backup.failed:
+        return None
+    verdict = backup.agreement.verdict if backup.agreement else None
+    # Without a quorum, our own members are saved with their whole log, whose end may never be committed.
+    if verdict is Confirmation.DISPUTED or (verdict is Confirmation.UNCONFIRMED and cluster.managed):
+        return None
+    return Baseline(
+        backup.cluster_id,
+        backup.key_count.revision,
+        backup.name,
+        accepted=not backup.objection,
+        fell_from=backup.fell_from,
+    )
+
+
+def newest_backups(cluster: ClusterSpec, stores: Iterable[BackupStore]) -> list[Manifest]:
+    """Read each store back to its last accepted backup, and return them oldest first. Skip a store that fails."""
+    provenance = read_provenance(cluster)
+    backups = {}
+    for store in stores:
+        with suppress(Problem):
+            for backup in read_backwards(store, cluster.name, provenance):
+                baseline = baseline_of(cluster, backup)
+                if baseline is None or backup.ahead(datetime.now(UTC)):
+                    continue
+                backups[backup.name] = backup
+                if baseline.accepted:
+                    break
+    return sorted(backups.values(), key=lambda backup: backup.taken_at)
+
+
+def read_baselines(cluster: ClusterSpec, backups: Sequence[Manifest]) -> list[Baseline]:
+    """Return the journal's baselines in its own order. Those of other folders' backups are placed by their dates."""
+    own = list(_in_journal(cluster))
+    names = {baseline.name for _, baseline in own}
+    others = [
+        (backup.taken_at, baseline_of(cluster, backup)) for backup in backups if backup.name not in names
+    ]
+    return [baseline for _, baseline in merge(own, others, key=itemgetter(0)) if baseline]
+
+
+def local_baselines(cluster: ClusterSpec) -> list[Baseline]:
+    """Read what this computer knows, without asking a remote location."""
+    folders = (folder_of(place, cluster.source) for place in cluster.backup.to if not is_address(place))
+    return read_baselines(cluster, newest_backups(cluster, folders))
+
+
+def _in_journal(cluster: ClusterSpec) -> Iterator[tuple[datetime, Baseline]]:
+    backup_name = backup_pattern(cluster.name)
+    with suppress(UsageError):  # tasks that write report a journal that cannot be read
+        for entry in entries(line for line in lines(beside(cluster.source)) if '"baseline"' in line):
+            if entry["event"] == "baseline" and HEX.fullmatch(entry["cluster_id"]):
+                baseline = Baseline(
+                    int(entry["cluster_id"], 16),
+                    entry["revision"],
+                    entry["name"] if backup_name.fullmatch(entry["name"]) else "",
+                    accepted=entry["accepted"],
+                    fell_from=entry["fell_from"],
+                )
+                # Manifests have whole seconds.
+                yield datetime.fromisoformat(entry["at"]).replace(microsecond=0), baseline

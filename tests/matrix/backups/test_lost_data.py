@@ -1,0 +1,81 @@
+"""A cluster serves on after it has lost its data, and cron goes on taking and pruning backups."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached, drive, folders, installers
+from tests.cluster.installers import INSTALLERS, installed
+
+pytestmark = pytest.mark.cluster
+
+ONLY_ONE = {"keep": {"last": 1, "hourly": 0, "daily": 0, "weekly": 0, "monthly": 0}}
+START_EMPTY = (
+    'systemctl stop etcd; mv /var/lib/etcd/member "$(mktemp -d /var/lib/etcd/old.XXXX)"; systemctl start etcd'
+)
+RUN_TIMER = "sleep 1; systemctl start etcd-backup; ls /var/backups/etcd-*/*.db"
+"""Backups are named by the second."""
+
+
+def stored(lab):
+    return {path.name for path in lab.state.glob("backups/*.db")}
+
+
+def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_or_accepted(
+    lab_factory, tmp_path
+):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    installer = replace(INSTALLERS["percona"], version="3.6.18")
+    with installed(lab, installer, tmp_path):
+        adopting.attach(lab)
+        adopting.edit(lab, backup=ONLY_ONE)
+        only_attached = folders.copy(lab, tmp_path / "only-attached")
+        good = drive.document(lab, "backup")["name"]
+        execute(node, START_EMPTY)
+
+        status = attached.status(lab)
+        assert (status["state"], status["advice_codes"]) == ("degraded", ["revision-fell"])
+        assert attached.status(only_attached)["advice_codes"] == ["revision-fell"]
+        for number in range(3):  # the last one is past the old revision
+            assert attached.run(lab, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
+            installers.etcdctl(node, installer, "put", "new", str(number))
+        attached.run(lab, "backup.prune --yes")
+        assert good in attached.run(lab, "restore --from latest -n -o json").json()["title"]
+
+        restore, accept = re.findall("`(.+?)`", status["advice"][0])
+        attached.run(lab, accept)
+        attached.await_healthy(lab)
+        attached.run(lab, "backup.prune --yes")
+        assert good in stored(lab)
+        attached.run(lab, restore)
+        assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "kept"]
+        attached.await_healthy(lab)
+
+
+@pytest.mark.preinstalled
+@pytest.mark.parametrize("version", ["3.6.18", "3.4.23"])
+def test_deleted_keys_stay_in_a_backup_here_and_on_the_host(lab_factory, version):
+    lab = lab_factory(1, version=version)
+    (node,) = lab.nodes
+    adopting.edit(lab, backup=ONLY_ONE)
+    drive.deploy(lab)
+    execute(node, 'for n in $(seq 30); do etcdctl.sh put "/app/$n" value; done')
+    full = drive.document(lab, "backup", "--no-drill")["name"]
+    drive.must(lab, "backup.schedule", "--every", "1d", "--keep", "1", "-y")
+    (full_on_host,) = execute(node, RUN_TIMER).split()
+    execute(node, "etcdctl.sh del --prefix /app/")
+
+    first, second, third = (drive.document(lab, "backup") for _ in range(3))
+    drive.must(lab, "backup.prune", "--yes")
+    assert stored(lab) == {full, first["name"], third["name"]}
+    assert (first["warning_codes"], second["warning_codes"]) == (["fewer-keys"], [])
+    assert f"less than half of the 30 in {full}" in drive.must(lab, "backup.list", "--check").out
+    assert f"--from {full}" in drive.must(lab, "restore", "--from", "latest", "-n").out
+    for _ in range(2):
+        assert execute(node, RUN_TIMER).split()[:-1] == [full_on_host]
+    assert drive.document(lab, "status")["advice"] == []

@@ -1,0 +1,91 @@
+"""The last backup from before a loss of data outlives the retention policy."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.losses import recent_losses
+from etcdctl_remote.backups.manifest import KeyCount, Manifest
+from etcdctl_remote.backups.provenance import Provenance
+from etcdctl_remote.backups.retention import judge
+from etcdctl_remote.desired.inventory.model import KeepSpec
+from etcdctl_remote.operations.backups.copies import latest
+
+from .manifests import NOW, holding, store
+
+ONLY_ONE = KeepSpec(last=1, hourly=0, daily=0, weekly=0, monthly=0)
+
+
+def prune(backups, now=NOW, unproven=()):
+    return [decision.manifest for decision in judge(backups, ONLY_ONE, now, unproven) if decision.why]
+
+
+def without_drill(backup):
+    return replace(backup, content=None, drills=(), counted=backup.key_count)
+
+
+@pytest.mark.parametrize(
+    ("had", "has", "lost"), [(200, 99, True), (200, 100, False), (20, 0, True), (19, 0, False)]
+)
+def test_a_loss_is_more_than_half_of_at_least_twenty_keys(had, has, lost):
+    backups = [holding(has, 301, hours_ago=0), holding(had, 300, hours_ago=1)]
+    assert any(recent_losses(backups, NOW)) is lost
+
+
+def test_a_lower_revision_is_a_loss_only_under_the_same_cluster_id():
+    before = holding(5, 300, hours_ago=1)
+    assert any(recent_losses([holding(5, 299, hours_ago=0), before], NOW))
+    assert not any(recent_losses([holding(5, 299, hours_ago=0, cluster_id=1), before], NOW))
+
+
+@pytest.mark.parametrize("taken", [replace, without_drill], ids=["drilled", "not drilled"])
+@pytest.mark.parametrize(("keys", "revision"), [(4, 289), (195, 7)], ids=["keys deleted", "revision fell"])
+def test_daily_pruning_keeps_the_last_good_backup_for_30_days_while_the_cluster_fills_again(
+    taken, keys, revision
+):
+    good = taken(holding(195, 288, hours_ago=24))
+    backups = [good]
+    for day in range(32):
+        new = taken(holding(keys + 100 * day, revision + 500 * day, hours_ago=-24 * day))
+        backups = prune([new, *backups], NOW + timedelta(days=day))
+        assert (good in backups) is (day <= 30), day
+    assert backups == [new]
+
+
+def test_the_last_drilled_backup_stays_beside_a_later_one_without_a_drill():
+    drilled = holding(195, 288, hours_ago=3)
+    undrilled = without_drill(holding(195, 290, hours_ago=2))
+    assert {drilled, undrilled} < set(prune([drilled, undrilled, holding(0, 291, hours_ago=1)]))
+
+
+def test_a_forged_backup_does_not_take_the_place_of_the_last_good_one():
+    good = holding(195, 288, hours_ago=3)
+    forged = holding(195, 288, hours_ago=2)
+    assert good in prune([good, forged, holding(0, 289, hours_ago=1)], unproven={forged.name})
+
+
+@pytest.mark.parametrize(("keys", "named"), [(4, True), (150, False)])
+def test_latest_names_the_fuller_backup_while_most_of_its_keys_are_missing(tmp_path, keys, named):
+    folder = Folder(tmp_path / "backups")
+    full = holding(195, 288, hours_ago=3)
+    newest = holding(keys, 500, hours_ago=1)
+    for backup in (full, holding(0, 289, hours_ago=2), newest):
+        store(folder, backup)
+    copies = latest([folder], "demo", NOW, Provenance())
+    assert copies.found[0].name == newest.name
+    assert any(f"`--from {full.name}`" in note for note in copies.passed) is named
+
+
+@pytest.mark.parametrize("field", [{"fell_from": 288}, {"counted": KeyCount(7, 4)}])
+def test_only_a_manifest_with_a_new_field_has_format_4_and_its_signature_covers_that(field):
+    usual = holding(4, 7, hours_ago=0)
+    special = replace(usual, **field)
+    assert field.keys().isdisjoint(json.loads(usual.text))
+    assert field.keys() < json.loads(special.text).keys()
+    assert json.loads(special.encode())["format"] == 4
+    assert Manifest.decode(special.encode(), "here") == special

@@ -1,0 +1,72 @@
+"""When a revision counts as fallen, and which backup is then named."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from etcdctl_remote.backups.agreement import Agreement, Confirmation
+from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.desired.inventory.model import BackupSpec
+from etcdctl_remote.operations.backups.baselines import Fall, baseline_of, find_fall, local_baselines
+from etcdctl_remote.plan.events import Baseline
+from etcdctl_remote.plan.journal import Journal, beside
+from tests.simulation.fake_hosts import cluster_spec
+from tests.unit.backups.manifests import NOW, holding, store, with_signing_key
+
+GOOD = Baseline(1, 288, "good", accepted=True)
+EMPTY = Baseline(1, 7, "empty", fell_from=288)
+CASES = {
+    "nothing is known": ([], 1, None),
+    "an idle cluster": ([GOOD], 288, None),
+    "below a backup": ([GOOD], 287, Fall(288, 287, "good")),
+    "below the attach": ([Baseline(1, 288)], 7, Fall(288, 7, "")),
+    "another cluster ID": ([replace(GOOD, cluster_id=2)], 7, None),
+    "risen again": ([GOOD, EMPTY], 500, Fall(288, 500, "good")),
+    "attached again": ([GOOD, Baseline(1, 7)], 7, Fall(288, 7, "good")),
+    "accepted": ([GOOD, EMPTY, Baseline(1, 8, "new", accepted=True)], 8, None),
+    "saved while it was down": ([GOOD, Baseline(1, 300, "file")], 7, Fall(300, 7, "file")),
+    "its first ID again": ([GOOD, Baseline(2, 900, "restored", accepted=True)], 7, Fall(288, 7, "restored")),
+}
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    return replace(cluster_spec(), source=tmp_path / "inventory.yaml", backup=BackupSpec(to=("backups",)))
+
+
+@pytest.mark.parametrize(("baselines", "revision", "fall"), CASES.values(), ids=CASES)
+def test_a_revision_is_judged_by_the_baselines_since_the_last_accepted_one(baselines, revision, fall):
+    assert find_fall(baselines, 1, revision) == fall
+
+
+def test_a_folder_without_a_journal_learns_of_a_fall_from_the_manifests(cluster, tmp_path):
+    good = holding(195, 288, hours_ago=2)
+    for backup in (good, holding(4, 7, hours_ago=1, fell_from=288)):
+        store(Folder(tmp_path / "backups"), backup)
+    assert find_fall(local_baselines(cluster), good.cluster_id, 500) == Fall(288, 500, good.name)
+
+
+@pytest.mark.parametrize("forged", [False, True])
+def test_a_colleagues_later_backup_ends_the_fall_unless_it_may_be_forged(cluster, tmp_path, forged):
+    Journal(beside(cluster.source), lambda: NOW - timedelta(hours=2))(EMPTY)
+    store(Folder(tmp_path / "backups"), holding(4, 8, hours_ago=1, cluster_id=1))
+    if forged:
+        with_signing_key(tmp_path / "certs/demo")
+    assert bool(find_fall(local_baselines(cluster), 1, 8)) is forged
+
+
+def test_the_journals_order_counts_when_the_clock_was_set_back(cluster):
+    Journal(beside(cluster.source), lambda: NOW)(EMPTY)
+    Journal(beside(cluster.source), lambda: NOW - timedelta(days=1))(Baseline(1, 8, accepted=True))
+    assert find_fall(local_baselines(cluster), 1, 8) is None
+
+
+def test_a_backup_without_a_quorum_proves_its_revision_only_if_it_is_a_database_file(cluster):
+    backup = holding(195, 288, hours_ago=1, agreement=Agreement(Confirmation.UNCONFIRMED, ("n1",)))
+    assert baseline_of(cluster, backup) is None
+    assert baseline_of(replace(cluster, managed=False), backup) == Baseline(
+        backup.cluster_id, 288, backup.name
+    )
