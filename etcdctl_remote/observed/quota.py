@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 from ..desired.inventory.model import NodeSpec
+from . import metrics
 from .state import HostState
 
 FLAG = "quota-backend-bytes"
@@ -29,6 +31,22 @@ def quota_of(node: NodeSpec, host: HostState) -> int | None:
     """Return the quota that a member runs with; where its command line is not seen, the inventory's."""
     flags = dict(flag.lstrip("-").partition("=")[::2] for flag in host.unit.flags or ())
     return quota(flags.get(FLAG, "0") if flags else node.settings.get(FLAG, "0"))
+
+
+def with_reported(host: HostState, page: str) -> HostState:
+    """Put the quota that a member's metrics report in the place of the one in its settings."""
+    in_force = int(metrics.total(page, "etcd_server_quota_backend_bytes"))
+    if not in_force:
+        return host
+    others = (flag for flag in host.unit.flags or () if flag.partition("=")[0] != f"--{FLAG}")
+    return replace(host, unit=replace(host.unit, flags=(*others, f"--{FLAG}={in_force}")))
+
+
+def advise_raising(host: HostState) -> str:
+    """Say how a member gets a higher quota."""
+    if host.installed and host.installed.quota_source:
+        return f"raise `{FLAG}` in {host.installed.quota_source} and restart the members one at a time"
+    return f"raise `settings.{FLAG}` and run `deploy`"
 
 
 def filled(node: NodeSpec, host: HostState) -> float:

@@ -92,6 +92,8 @@ class UnitConfig:
     runner: Runner = OUR_UNIT
     connect: Connect | None = field(default=None, compare=False, repr=False)
     """Set for a member that we do not manage. Its host has no `config` or `etcdctl` of ours, and `wal` is its `wal-dir`."""
+    quota_source: str = ""
+    """For such a member: where its owner has to set the quota."""
 
     @property
     def client(self) -> Client:

@@ -17,7 +17,7 @@ SOON = timedelta(days=30)
 def rows(survey: Survey) -> Iterator[Row]:
     """List them for `certs`."""
     for node, seen in survey.nodes.items():
-        for each in seen.owners:
+        for each in (*seen.owners, *seen.other_clients):
             left = each.leaf.not_after - survey.now if each.leaf else None
             yield Row(
                 node, each.role, DISK, each.leaf, left, tuple(_flaws(survey, node, each)), renew_by=each.renew
@@ -29,7 +29,7 @@ def rows(survey: Survey) -> Iterator[Row]:
 def advice(survey: Survey) -> Iterator[Coded]:
     """Yield a line of `status` for each file that needs attention."""
     for node, seen in survey.nodes.items():
-        for each in {each.path: each for each in seen.owners}.values():
+        for each in {each.path: each for each in (*seen.owners, *seen.other_clients)}.values():
             for flaw in _flaws(survey, node, each):
                 said = f"{node}: {each.path}: {flaw.seen}; {flaw.do}"
                 if flaw.verdict is Validity.EXPIRED:
@@ -45,4 +45,6 @@ def _flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]
         yield Flaw(Validity.UNREADABLE, "it is missing, or etcd cannot read it", f"put {file.path} back")
         return
     fix = f"run `{file.renew}` on {node}" if file.renew else f"renew {file.path} with the tool that issued it"
+    if file in survey.nodes[node].other_clients:
+        fix += ", or move it away if no client uses it"
     yield from dates(survey, node, file.leaf, None, survey.within or SOON, fix)

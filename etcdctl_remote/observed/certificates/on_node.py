@@ -67,6 +67,8 @@ class NodeCertificates:
     wire: Wire | None = None
     owners: tuple[OwnersCertificate, ...] = ()
     """Instead of `files`, on a node that we do not manage."""
+    other_clients: tuple[OwnersCertificate, ...] = ()
+    """Those of the same CA beside the `owners`. The member does not need them, but an application may."""
 
     def pem(self, name: str) -> bytes | None:
         """The content of a certificate or a bundle; None if it is not there."""

@@ -7,10 +7,11 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from ...desired.etcd.versions import newest
 from ...desired.inventory.model import ClusterSpec, Version
 from ...values.codes import Coded, coded
+from ...values.quantities import size
 from .. import auth
 from ..alarms import NOSPACE, standing
 from ..health import StatusRow
-from ..quota import NEARLY, quota_of
+from ..quota import NEARLY, advise_raising, quota_of
 from ..state import ClusterState, quorum
 from ..v2_store import leaving_v2
 from . import attached, data_loss
@@ -227,7 +228,8 @@ def _room(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
             fix = (
                 "run `defrag`"
                 if host.endpoint.db_in_use < NEARLY * limit
-                else "delete keys, or raise the quota. If `usage` shows that old history fills it, discard that with "
+                else f"delete keys, or raise the quota. It runs with {size(limit)}: {advise_raising(host)}. "
+                "If `usage` shows that old history fills it, discard that with "
                 f"`compact --revision {host.endpoint.revision}`, then run `defrag`"
             )
             yield f"the database of {node.name} fills {share} % of its quota ({inside} % in use): {fix}"

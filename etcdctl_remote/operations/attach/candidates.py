@@ -54,6 +54,16 @@ class FoundEtcd:
     ours: bool = False
     undeclared: tuple[str, ...] = ()
     """Flags that decide on its data, and that its unit gives differently, or through a script."""
+    config_file: str = ""
+    """The host's path of its `--config-file`, once `flags` are those of that file."""
+    environment_files: Mapping[str, str] = field(default_factory=dict)
+    """The `EnvironmentFile=` of each flag that one sets."""
+
+    def source_of(self, flag: str) -> str:
+        """Say what decides a setting."""
+        if self.config_file:
+            return f"{self.config_file} (with a config file, etcd ignores its flags and its environment)"
+        return self.environment_files.get(flag) or str(self.runner)
 
     def on_host(self, path: str) -> str:
         """Translate a path that etcd sees. A file in no volume can be reached only while it runs."""
@@ -117,7 +127,8 @@ def _unit(name: str, facts: Facts, processes: Sequence[EtcdProcess]) -> FoundEtc
         for key, text in facts.items()
     ]
     start = launch([loaded], files)
-    words = [f"--{flag}={given.value}" for flag, given in {**start.variables, **start.flags}.items()]
+    settings = {**start.variables, **start.flags}
+    words = [f"--{flag}={given.value}" for flag, given in settings.items()]
     program = re.search(r"/[\w./-]*/etcd(?= )", shown["ExecStart"], re.ASCII)
     declared = FoundEtcd(
         Unit(name),
@@ -126,6 +137,9 @@ def _unit(name: str, facts: Facts, processes: Sequence[EtcdProcess]) -> FoundEtc
         cwd=untrusted.clean(shown.get("WorkingDirectory", "").lstrip("!-") or "/"),
         program=program[0] if program else "",
         ours=_OURS in facts["show"],
+        environment_files={
+            flag: untrusted.line(given.source.named) for flag, given in settings.items() if given.source.named
+        },
     )
     for process in processes:
         if shown["MainPID"] in (str(process.pid), process.status("PPid")) and name in process.facts["cgroup"]:

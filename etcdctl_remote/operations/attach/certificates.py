@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import posixpath
 import shlex
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from ssl import SSLContext
 
+from ... import scripts
 from ...desired.inventory.model import AttachSpec
 from ...errors import Failed
 from ...observed.certificates import tls
@@ -19,7 +20,7 @@ from ...observed.runners import StaticPod
 from ...pki import chain
 from ...pki.authority import Credential
 from ...pki.inspect import Leaf, is_ca
-from ...remote.host import Host
+from ...remote.host import Command, Host
 from ...values.secret import Secret
 from ..adoption.certificate_files import key_names
 from .candidates import FoundEtcd
@@ -95,8 +96,12 @@ def _pairs(flags: Mapping[str, str]) -> dict[str, str]:
 
 
 def _accepted(file: tuple[Leaf, ...], trusted: bytes) -> bool:
+    return file[0].not_after > datetime.now(UTC) and _is_for_clients(file, trusted)
+
+
+def _is_for_clients(file: tuple[Leaf, ...], trusted: bytes) -> bool:
     leaf, *above = file
-    if is_ca(leaf.certificate) or leaf.usages == ("server",) or leaf.not_after <= datetime.now(UTC):
+    if is_ca(leaf.certificate) or leaf.usages == ("server",):
         return False
     return chain.leads_to(leaf.certificate, [each.certificate for each in above], chain.load(trusted))
 
@@ -125,6 +130,30 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
         return OwnersCertificate(role, path, leaves[0], renew)
 
     return tuple(described(role, path) for role, path in paths.items())
+
+
+def read_other_clients(
+    host: Host, user: str, own: Sequence[OwnersCertificate]
+) -> tuple[OwnersCertificate, ...]:
+    """Find the client certificates of the member's CA that lie beside its own. Their role is their file's name."""
+    authority = next((file.path for file in own if file.role == CLIENT_CA), "")
+    if not authority:
+        return ()
+    own_paths = {file.path for file in own}
+    folders = sorted(set(map(posixpath.dirname, own_paths)))
+    listing = Command(
+        scripts.load("attach/list_certificates"), (user, *folders), "look for certificates", writes=False
+    )
+    paths = [
+        path for path in host.run(listing).text.splitlines() if path.isprintable() and path not in own_paths
+    ]
+    files = read_files(host, user, "certificates", [authority, *paths]) if paths else {}
+    trusted = chain.pem(leaf.certificate for leaf in bundle(files.pop(authority, None)))
+    return tuple(
+        OwnersCertificate(posixpath.basename(path), path, leaves[0])
+        for path, pem in files.items()
+        if trusted and (leaves := bundle(pem)) and _is_for_clients(leaves, trusted)
+    )
 
 
 def _issued_alone(file: tuple[Leaf, ...], ca: tuple[Leaf, ...]) -> bool:

@@ -110,6 +110,7 @@ def _with_settings(host: Host, etcd: FoundEtcd) -> FoundEtcd:
         except ValueError as error:
             why = error if text else "its config file cannot be read"
             raise Failed(f"{host.name}: {etcd.runner}: {why}", f"correct {path} on that host") from None
+        etcd = replace(etcd, config_file=path)
     flags = config.absolute(flags, etcd.cwd)
     paths = {name: etcd.on_host(path) for name, path in flags.items() if name.endswith(("-file", "-dir"))}
     return replace(etcd, flags=flags | paths)

@@ -14,7 +14,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import NotOurs, Problem, TimedOut, answered, bare, in_full
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...local.background import result_within, started
-from ...observed import answers
+from ...observed import answers, quota
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.wire import LINK_SECONDS, active_peers
 from ...observed.diagnosis.examine import LINES, failure_in
@@ -28,7 +28,7 @@ from ...observed.state import ClusterState, HostState, clock
 from ...observed.unit_state import UnitConfig
 from ...remote.host import Command, Host
 from ..observer import Observer, Placement
-from .certificates import read_certificates
+from .certificates import read_certificates, read_other_clients
 from .connections import AttachedConnections
 from .locate import Located
 
@@ -78,9 +78,9 @@ class AttachedObserver(Observer):
         return TimedOut(reason, "`status` says why, and what to do")
 
     def certificates_of(self, host: Host) -> NodeCertificates:
-        return NodeCertificates(
-            host.name, owners=read_certificates(host, self.connections.members[host.name].etcd)
-        )
+        etcd = self.connections.members[host.name].etcd
+        own = read_certificates(host, etcd)
+        return NodeCertificates(host.name, owners=own, other_clients=read_other_clients(host, etcd.user, own))
 
     def placement(self, node: str) -> Placement:
         member = self.connections.members[node]
@@ -108,6 +108,7 @@ class AttachedObserver(Observer):
             member.endpoint.geturl(),
             runner=member.etcd.runner,
             connect=self.connections.open,
+            quota_source=member.etcd.source_of(quota.FLAG),
         )
         seen = replace(read_host(self.cluster, member, host), installed=config)
         if not seen.unit.running or seen.unit.frozen:
@@ -120,6 +121,8 @@ class AttachedObserver(Observer):
         except ERRORS as error:
             return replace(seen, endpoint_error=in_full(host.name, error)), None
         _refuse_other_cluster(self.cluster, host, found.endpoint.cluster_id)
+        if member.etcd.config_file:  # it may have been edited since etcd read it
+            seen = quota.with_reported(seen, self.connections.metrics(host, *member.place) or "")
         return replace(seen, endpoint=found.endpoint, own_members=found.members or ()), etcd
 
     def _ask(self, dials: Collection[str], opened: Opened) -> HostState:

@@ -25,7 +25,7 @@ from ...etcd_files.revisions import Revisions
 from ...observed import keys, patroni
 from ...observed.keys import KeyValue, Selection
 from ...observed.patroni import Scopes
-from ...observed.quota import quota_of
+from ...observed.quota import advise_raising, quota_of
 from ...observed.state import ClusterState
 from ...plan.step import Fact, PlainLines, Plan, Stage
 from ...plan.steps.keys import WriteKeys
@@ -243,8 +243,7 @@ def _refuse_without_room(cluster: ClusterSpec, now: ClusterState, weight: int) -
         quota = quota_of(cluster.node(name), now.hosts[name])
         if quota and max(end.db_size, end.db_in_use + 2 * weight) >= quota:
             said = f"{size(weight)} more may fill the database of {name}, whose quota is {size(quota)}"
-            where = "under `settings`" if cluster.managed else f"in {now.installed[name].runner}"
-            raise unchanged(Refused(said, f"see `usage`, or raise `quota-backend-bytes` {where}"))
+            raise unchanged(Refused(said, f"see `usage`, or {advise_raising(now.hosts[name])}"))
 
 
 def _verify(written: Iterable[KeyValue], present: Keys) -> None:

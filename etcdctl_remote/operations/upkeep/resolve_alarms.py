@@ -21,10 +21,9 @@ from functools import partial
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.alarms import NOSPACE
-from ...observed.diagnosis.attached import OWNER
 from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member_state import CORRUPT
-from ...observed.quota import NEARLY, filled, full, quota_of
+from ...observed.quota import NEARLY, advise_raising, filled, full, quota_of
 from ...observed.rows import raised
 from ...observed.state import ClusterState, Data
 from ...plan.permit import Permit, risks
@@ -191,9 +190,9 @@ def refuse_full(cluster: ClusterSpec, now: ClusterState, nodes: Collection[str])
         if node.name in nodes and (host := now.hosts.get(node.name)) and host.endpoint and full(node, host)
     }
     if over:
-        fix = "delete keys (`etcdctl -c 'del …'` still works), or raise `settings.quota-backend-bytes` and run `deploy`"
-        if not cluster.managed:
-            fix = f"delete keys (see `usage`), or raise etcd's --quota-backend-bytes with {OWNER}"
+        how = "`etcdctl -c 'del …'` still works" if cluster.managed else "see `usage`"
+        raising = dict.fromkeys(advise_raising(now.hosts[name]) for name in over)
+        fix = f"delete keys ({how}), or {'; '.join(raising)}"
         raise Failed(
             "the keys fill the whole quota even after compaction and defragmentation, so the alarm stays active",
             f"{fix}; then run `alarms.resolve` again",

@@ -38,6 +38,15 @@ def test_only_the_certificates_of_a_file_leave_the_host(tmp_path):
     assert [base64.b64decode(line).decode() for line in lines] == ["", PUBLIC]
 
 
+@runs("attach/list_certificates")
+def test_certificates_are_listed_without_keys_links_and_old_copies(tmp_path):
+    for name in ("app.crt", "app.key", "app.crt.old", "node.pem", "node-key.pem"):
+        (tmp_path / name).touch()
+    (tmp_path / "link.pem").symlink_to("node.pem")
+    listed = printed("attach/list_certificates", os.getuid(), tmp_path, tmp_path / "absent")
+    assert listed.split() == [f"{tmp_path}/app.crt", f"{tmp_path}/node.pem"]
+
+
 @runs("attach/find")
 def test_a_stopped_unit_is_found_and_a_stopped_docker_is_not_asked(tmp_path):
     (tmp_path / "store.service").write_text("ExecStart=/opt/etcd --name a\n")

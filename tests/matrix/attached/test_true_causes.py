@@ -1,0 +1,59 @@
+"""Faults whose cause is not where their owner looks first."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached, drive
+from tests.cluster.installers import INSTALLERS, installed
+
+pytestmark = pytest.mark.cluster
+
+FILL = "for n in $(seq 40); do head -c 200000 /dev/zero | etcdctl put $n >/dev/null 2>&1 || break; sleep 0.1; done"
+RAISE_IN_ENVIRONMENT = "Type=notify\nEnvironment=ETCD_QUOTA_BACKEND_BYTES=8000000000"
+ISSUE = """cd "$1"; new='openssl req -newkey ed25519 -nodes -keyout /dev/null'
+$new -subj /CN=calico | openssl x509 -req -CA ca.pem -CAkey ca-key.pem -days 0 -out calico.pem
+$new -subj /CN=web -x509 -addext basicConstraints=CA:FALSE -out other-ca.pem"""
+
+
+@pytest.mark.parametrize(
+    ("style", "service"),
+    [("file", RAISE_IN_ENVIRONMENT), ("environment", "Type=notify")],
+    ids=["file", "environment"],
+)
+def test_a_full_database_is_reported_with_the_quota_in_force_and_its_file(
+    lab_factory, tmp_path, style, service
+):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    installer = replace(
+        INSTALLERS["percona"], style=style, service=service, settings={"quota-backend-bytes": 2097152}
+    )
+    with installed(lab, installer, tmp_path):
+        execute(node, FILL)
+        execute(node, 'sed -i s/2097152/4000000000/ "$1"', installer.config)  # and no restart
+        adopting.attach(lab)
+        error = attached.run(lab, f"alarms.resolve --confirm {lab.name} -o json", 1).json()
+        assert error["hosts"]["n1"].endswith("of 2 MiB")
+        assert f"raise `quota-backend-bytes` in {installer.config}" in error["hint"]
+
+        execute(node, "systemctl restart etcd")
+        attached.run(lab, f"alarms.resolve --confirm {lab.name}")
+        attached.await_healthy(lab)
+
+
+def test_an_expired_client_certificate_beside_the_members_is_listed(lab_factory, tmp_path):
+    lab = lab_factory(1)
+    installer = INSTALLERS["kubespray"]
+    with installed(lab, installer, tmp_path):
+        execute(lab.nodes[0], ISSUE, installer.leaves)
+        adopting.attach(lab)
+        listed = drive.run(lab, "certs").out
+        assert list(drive.lines_with(listed, "calico.pem", "expired"))
+        assert "other-ca.pem" not in listed
+        status = attached.status(lab)
+        assert (status["state"], status["advice_codes"]) == ("healthy", ["certificate-expired"])
+        assert f"{installer.leaves}/calico.pem" in status["advice"][0]
