@@ -35,13 +35,14 @@ class Folder:
 
     def sizes(self) -> dict[str, int]:
         """List the files. A missing folder counts as empty, but its parent must exist."""
-        if not self.path.parent.is_dir():
-            raise Failed(
-                f"{self.url}: {self.path.parent} does not exist", "if it is on a disk or a share, mount it"
-            )
         with explain_errors(
             f"{self.url}: cannot be listed", "check that it is a folder and that you can read it"
         ):
+            if not self.path.parent.is_dir():
+                raise Failed(
+                    f"{self.url}: {self.path.parent} does not exist",
+                    "if it is on a disk or a share, mount it",
+                )
             entries = list(os.scandir(self.path)) if self.path.exists() else []
             regular = [each for each in entries if each.is_file(follow_symlinks=False)]
             return listed({each.name: each.stat(follow_symlinks=False).st_size for each in regular})

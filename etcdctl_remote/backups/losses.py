@@ -27,9 +27,12 @@ def recent_losses(newest_first: Sequence[Manifest], now: datetime) -> Iterator[L
     """Yield the losses of the last `LOSS_DAYS`, the newest first."""
     comparable = (backup for backup in newest_first if backup.key_count and not backup.failed)
     for after, before in pairwise(comparable):
-        recent = now - after.taken_at <= timedelta(days=LOSS_DAYS)
-        if recent and (_revision_fell(before, after) or describe_fewer_keys(before, after)):
+        if is_recent(after, now) and (_revision_fell(before, after) or describe_fewer_keys(before, after)):
             yield Loss(before, after)
+
+
+def is_recent(backup: Manifest, now: datetime) -> bool:
+    return now - backup.taken_at <= timedelta(days=LOSS_DAYS)
 
 
 def describe_fewer_keys(before: Manifest, after: Manifest) -> str:

@@ -133,13 +133,13 @@ class Manifest:
     last_change: Annotated[str, matching("[ -~]*")] = ""
     """The hosts' record at that time, as `observed/change_record.py` writes and validates it; empty if they had none."""
     counted: KeyCount | None = None
-    """What its member reported, for a backup that was stored without `content`."""
+    """For a backup that was stored without `content`: read from its file or, by a host's timer, from its member."""
     fell_from: Count = 0
     """The revision that the cluster had reached before it lost its history; 0 if it has lost none."""
 
     @property
     def key_count(self) -> KeyCount | None:
-        """What it holds, by its drill or else by its member; None if that is unknown."""
+        """What it holds, with or without a drill; None if that is unknown."""
         return KeyCount(self.content.revision, self.content.keys) if self.content else self.counted
 
     @property

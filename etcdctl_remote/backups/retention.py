@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from ..desired.inventory.model import KeepSpec, Version
-from .losses import recent_losses
+from .losses import is_recent, recent_losses
 from .manifest import Manifest
 from .order import newest_first
 
@@ -32,6 +32,7 @@ ALWAYS = frozenset({NEWEST, DRILLED, CERTIFICATES})
 """The reasons that keep a backup whatever the policy says."""
 BEFORE_LOSS = "last before a loss"
 AFTER_LOSS = "first after a loss"
+UNCOUNTED = "last without a key count"
 
 
 @dataclass(frozen=True)
@@ -96,6 +97,9 @@ def _around_losses(newest_first: list[Manifest], now: datetime) -> dict[str, lis
         counting = [backup for backup in earlier if backup.counts]
         kept[BEFORE_LOSS] += [loss.before, *counting[:1]]
         kept[AFTER_LOSS].append(loss.after)
+    # Releases before 0.5.0 counted keys only in a drill, so a loss after such a backup would not show.
+    uncounted = [backup for backup in newest_first if not (backup.key_count or backup.failed)]
+    kept[UNCOUNTED] = [backup for backup in uncounted[:1] if is_recent(backup, now)]
     return kept
 
 

@@ -66,6 +66,16 @@ class Revisions:
             said = f"{self._path.name} is not a sound database of etcd: {error}"
             raise unchanged(Damaged(said, _ANOTHER)) from error
 
+    def count_keys(self) -> int:
+        """Read all revisions, and count the keys that exist at the last."""
+        existing: set[int] = set()  # hashes, because millions of names would fill the memory
+        for revision in self:
+            if revision.deleted:
+                existing.discard(hash(revision.key))
+            else:
+                existing.add(hash(revision.key))
+        return len(existing)
+
     def _read(self, database: Database) -> Iterator[Revision]:
         has_keys = False
         for name, entries in database.buckets():

@@ -19,7 +19,7 @@ import yaml
 from ... import scripts
 from ...desired.inventory import words
 from ...desired.inventory.model import AttachSpec, ClusterSpec, Version
-from ...errors import Refused
+from ...errors import Problem, Refused
 from ...observed.runners import Unit
 from ...observed.state import ClusterState
 from ...plan.events import Baseline
@@ -91,7 +91,11 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> 
 def _record_revision(cluster: ClusterSpec, state: ClusterState, ui: UserInterface) -> None:
     """Begin the journal with the members' revisions, so that `status` notices if etcd starts again without its data."""
     journal = Journal(beside(cluster.source), warn=ui.tell)
-    journal.start("attach", cluster.name, {})
+    try:
+        journal.start("attach", cluster.name, {})
+    except Problem as problem:
+        ui.warn(problem.message)
+        return
     for baseline in {Baseline(answer.cluster_id, answer.revision) for answer in state.endpoints.values()}:
         journal(baseline)
     journal.end(0)

@@ -22,12 +22,16 @@ from ...backups.store import BackupStore
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Problem, UsageError
+from ...local.background import result_within, started
 from ...observed.state import ClusterState
 from ...plan.entries import entries
 from ...plan.events import Baseline
 from ...plan.journal import beside, lines
 from ...values.codes import Coded
 from ...values.untrusted import HEX
+
+FOLDER_SECONDS = 10.0
+"""For reading the local folders. One may be on a share that hangs; the journal is then used alone."""
 
 
 @dataclass(frozen=True)
@@ -45,7 +49,10 @@ class Fall:
             seen = f"has fallen from {self.reached}, and has since risen to {self.present}"
         repair = "No backup from before is known here, so keep any old data directory"
         if self.backup:
-            repair = f"To get the data back, run `restore --from {self.backup} --confirm {cluster}`"
+            repair = (
+                f"To get the data back, run `restore --from {self.backup} --confirm {cluster}`, unless `backup.list` "
+                "shows a newer backup that counts"
+            )
         return Coded(
             "revision-fell",
             f"the revision of {cluster} {seen}: etcd has started without its data, or with older data. {repair}. "
@@ -91,7 +98,7 @@ def baseline_of(cluster: ClusterSpec, backup: Manifest) -> Baseline | None:
     if verdict is Confirmation.DISPUTED or (verdict is Confirmation.UNCONFIRMED and cluster.managed):
         return None
     return Baseline(
-        backup.cluster_id,
+        backup.cluster_id or cluster.cluster_id or 0,  # a stopped member's ID is lost with its log
         backup.key_count.revision,
         backup.name,
         accepted=not backup.objection,
@@ -128,7 +135,8 @@ def read_baselines(cluster: ClusterSpec, backups: Sequence[Manifest]) -> list[Ba
 def local_baselines(cluster: ClusterSpec) -> list[Baseline]:
     """Read what this computer knows, without asking a remote location."""
     folders = (folder_of(place, cluster.source) for place in cluster.backup.to if not is_address(place))
-    return read_baselines(cluster, newest_backups(cluster, folders))
+    backups = result_within(FOLDER_SECONDS, started(newest_backups, cluster, folders))
+    return read_baselines(cluster, backups or ())
 
 
 def _in_journal(cluster: ClusterSpec) -> Iterator[tuple[datetime, Baseline]]:

@@ -27,13 +27,16 @@ from statistics import median
 from ...backups import store as backups
 from ...backups.agreement import Agreement, Confirmation
 from ...backups.drill import Unrestorable
-from ...backups.manifest import APART, SUFFIX, Drill, Manifest, name_of, pki_of
+from ...backups.losses import describe_fewer_keys
+from ...backups.manifest import APART, SUFFIX, Drill, KeyCount, Manifest, name_of, pki_of
 from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import seal
 from ...backups.spool import write
+from ...desired.host.schedule import LOSS_DAYS
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.inventory.summary import recipient_key
-from ...errors import Problem, Refused, UsageError
+from ...errors import Damaged, Problem, Refused, UsageError
+from ...etcd_files.revisions import Revisions
 from ...local.disk import exclusive
 from ...observed.runners import StaticPod
 from ...observed.state import ClusterState
@@ -47,9 +50,8 @@ from ...values.secret import Secret
 from ..progress import StageReporter
 from ..rollout.stability import settled
 from ..session import Session
-from .baselines import baseline_of, newest_backups
+from .baselines import baseline_of, newest_backups, observed_fall, read_baselines
 from .drill import DrillSite, compared
-from .loss_check import check_keys, check_revision, count_keys
 from .signing import sign_and_record
 from .source import choose_member, from_majority, from_member
 from .without_quorum import from_best_member
@@ -84,7 +86,11 @@ def backup(
 
     `folder` is a private folder that holds the snapshot meanwhile. With `accept`, a fallen revision is no objection.
     """
-    now, cluster = settled(session), session.cluster
+    cluster = session.cluster
+    # Before the observation, so that a backup which another run takes meanwhile does not look like a fall.
+    earlier = newest_backups(cluster, stores)
+    baselines = read_baselines(cluster, earlier)
+    now = settled(session)
     apart = clock_offset_note(now, datetime.now(UTC))
     if apart:
         session.ui.tell(_misdated(apart))
@@ -95,9 +101,9 @@ def backup(
     problems: tuple[Coded, ...] = ()
     if drill:
         found, problems = _drill(doing, now, found, path)
-    found = count_keys(session, now, found)
-    earlier = newest_backups(cluster, stores)
-    if not accept and (fall := check_revision(session, now, earlier)):
+    if not (found.content or found.failed):
+        found = replace(found, counted=_count_keys(session, path))
+    if not accept and (fall := observed_fall(baselines, now)):
         found = replace(found, fell_from=fall.reached)
         problems = (fall.advice(cluster.name), *problems)
     if cluster.backup.encrypt:
@@ -118,7 +124,24 @@ def backup(
     home = cluster.source.parent.absolute()
     made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
     problems = (*_disagreement(found), *problems, *coded("backup-not-stored", refused))
-    return Saved(found, stored, problems, tuple(made), check_keys(found, earlier))
+    return Saved(found, stored, problems, tuple(made), tuple(_fewer_keys(found, earlier)))
+
+
+def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
+    """Read what a snapshot holds, where no drill has shown that."""
+    revisions = Revisions(snapshot)
+    try:
+        keys = revisions.count_keys()
+    except Damaged as problem:
+        session.ui.warn(f"the keys of this backup cannot be counted: {problem.what}")
+        return None
+    return KeyCount(revisions.current, keys)
+
+
+def _fewer_keys(found: Manifest, earlier: Sequence[Manifest]) -> Iterator[Coded]:
+    """Warn if most keys have gone since the backup before."""
+    if earlier and (fewer := describe_fewer_keys(earlier[-1], found)):
+        yield Coded("fewer-keys", f"{fewer}. `backup.prune` keeps that one for {LOSS_DAYS} days")
 
 
 def _mention_kubernetes(session: Session, now: ClusterState) -> None:
@@ -266,7 +289,8 @@ def _take(doing: StageReporter, now: ClusterState, node: str, path: Path, taken_
 def _disagreement(found: Manifest) -> Iterator[Coded]:
     """Say why the backup does not count, or which member differs from it."""
     repair = "Run `compare`: it shows the keys that differ, and the command that repairs them"
-    by_name = f"the snapshot does not count as a backup, and is restored only by its name; {found.objection}"
+    objection = found.agreement.objection if found.agreement else ""
+    by_name = f"the snapshot does not count as a backup, and is restored only by its name; {objection}"
     match found.agreement:
         case Agreement(Confirmation.UNCONFIRMED):
             yield Coded("backup-unconfirmed", f"{by_name}. `status` shows what brings the quorum back")

@@ -45,9 +45,9 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
             assert attached.run(lab, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
             installers.etcdctl(node, installer, "put", "new", str(number))
         attached.run(lab, "backup.prune --yes")
-        assert good in attached.run(lab, "restore --from latest -n -o json").json()["title"]
+        assert f"{lab.name} from {good}" in attached.run(lab, "restore --from latest -n").out
 
-        restore, accept = re.findall("`(.+?)`", status["advice"][0])
+        restore, _, accept = re.findall("`(.+?)`", status["advice"][0])
         attached.run(lab, accept)
         attached.await_healthy(lab)
         attached.run(lab, "backup.prune --yes")
@@ -64,7 +64,7 @@ def test_deleted_keys_stay_in_a_backup_here_and_on_the_host(lab_factory, version
     (node,) = lab.nodes
     adopting.edit(lab, backup=ONLY_ONE)
     drive.deploy(lab)
-    execute(node, 'for n in $(seq 30); do etcdctl.sh put "/app/$n" value; done')
+    execute(node, 'for n in 1 $(seq 31); do etcdctl.sh put "/app/$n" value; done; etcdctl.sh del /app/31')
     full = drive.document(lab, "backup", "--no-drill")["name"]
     drive.must(lab, "backup.schedule", "--every", "1d", "--keep", "1", "-y")
     (full_on_host,) = execute(node, RUN_TIMER).split()

@@ -89,3 +89,10 @@ def test_only_a_manifest_with_a_new_field_has_format_4_and_its_signature_covers_
     assert field.keys() < json.loads(special.text).keys()
     assert json.loads(special.encode())["format"] == 4
     assert Manifest.decode(special.encode(), "here") == special
+
+
+def test_the_last_uncounted_backup_of_an_older_release_stays_for_30_days():
+    old = replace(holding(195, 288, hours_ago=2), content=None, drills=())
+    backups = [old, holding(4, 7, hours_ago=1)]
+    assert old in prune(backups)
+    assert old not in prune(backups, NOW + timedelta(days=30))

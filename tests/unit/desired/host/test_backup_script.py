@@ -265,7 +265,8 @@ def test_a_loss_is_a_lower_revision_or_half_the_keys_or_a_count_on_one_side_only
 ):
     counted = f'{{"revision": 300, "keys": {had}}}' if had else "null"
     (tmp_path / "db.json").write_text(f' "cluster_id": "a1",\n "counted": {counted},\n')
-    script = f"{functions()}if lost_since {tmp_path}/db {present}; then echo True; else echo False; fi"
+    script = f"{functions()}folder={tmp_path}\nneed=0\nroom() {{ echo 0; }}\n"
+    script += f"if lost_since {tmp_path}/db {present}; then echo True; else echo False; fi"
     assert sh(shell, script) == [str(lost)]
 
 

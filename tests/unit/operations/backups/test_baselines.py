@@ -70,3 +70,9 @@ def test_a_backup_without_a_quorum_proves_its_revision_only_if_it_is_a_database_
     assert baseline_of(replace(cluster, managed=False), backup) == Baseline(
         backup.cluster_id, 288, backup.name
     )
+
+
+def test_a_folder_that_cannot_be_looked_up_is_skipped(cluster, tmp_path):
+    store(Folder(tmp_path / "backups"), holding(195, 288, hours_ago=1))
+    cluster = replace(cluster, backup=BackupSpec(to=(f"{'x' * 300}/etcd", "backups")))
+    assert [baseline.revision for baseline in local_baselines(cluster)] == [288]
