@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.backups.agreement import Agreement, Confirmation
-from etcdctl_remote.backups.manifest import Content, Drill, Manifest, pki_of
+from etcdctl_remote.backups.manifest import Content, Drill, KeyCount, Manifest, pki_of
 from etcdctl_remote.backups.provenance import Provenance, read_provenance, signed
 from etcdctl_remote.pki import backup_key
 from etcdctl_remote.pki.backup_key import Signer
@@ -40,6 +40,8 @@ OTHERS: dict[str, Any] = {
     "pki_sha256": "0" * 64,
     "signature": "0" * 128,
     "last_change": "{}",
+    "counted": KeyCount(7, 4),
+    "fell_from": 288,
     "agreement": Agreement(Confirmation.DISPUTED, ("n1",), ("n2",), "a long\nreason " * 100),
 }
 
