@@ -51,7 +51,10 @@ def start(say: Say = quiet) -> None:
     if os.environ.get("DOCKER_HOST"):
         raise Failed(f"no container engine responds at DOCKER_HOST={os.environ['DOCKER_HOST']}")
     if os.geteuid() != 0:
-        raise Failed("no container engine responds", "start docker, or run this as root")
+        raise Failed(
+            "no container engine responds to this user",
+            "start docker and join its group, or run this as root",
+        )
     daemon = need("dockerd", "docker.io", "iptables", say=say)
     need("iptables", "iptables", say=say)
     _iptables_work()

@@ -30,6 +30,8 @@ from tests.waiting import PATIENCE, until
 from .connections import Start
 from .sshd import Sshd
 
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root takes the lock")
+
 NAMES = ("n1", "n2", "n3")
 RUNS = 20
 SINCE = datetime(2026, 11, 5, 12, 30, tzinfo=UTC)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from dataclasses import replace
 from pathlib import Path
 
@@ -28,6 +29,7 @@ def found(data: Path, wanted: Path) -> Foreign | None:
     return next((each for each in parse("n1", said).foreign if each.data == str(data)), None)
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can ask for the version as `nobody`")
 def test_foreign_etcd_is_detected_while_it_runs(programs: Release, tmp_path: Path) -> None:
     data, wanted = tmp_path / "theirs" / "kv", tmp_path / "theirs"
     wanted.mkdir()

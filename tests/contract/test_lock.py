@@ -27,6 +27,8 @@ from tests.waiting import PATIENCE, until
 from .connections import Connect
 from .sshd import Sshd, children, command_line
 
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root takes the lock")
+
 SINCE = datetime(2026, 11, 5, 12, 30, tzinfo=UTC)
 
 

@@ -18,6 +18,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.operations.certificates.issue import issue
@@ -254,7 +255,7 @@ dd if=/dev/zero of="$file" bs=4096 seek=2 count=9 conv=notrunc status=none
 
 
 def test_snapshot_is_verified_before_download(member: Member, tmp_path: Path) -> None:
-    host: Any = LocalHost("n1")
+    host: Any = LocalHost("n1", rename=lambda word: word.replace(Layout.OWN, f"{tmp_path}/own"))
     flags = (
         f"--endpoints=https://localhost:{member.client_port}",
         f"--cacert={member.pki}/ca.crt",

@@ -165,6 +165,7 @@ def test_new_output_folder_replaces_a_folder_owned_by_another_user(
     assert ca_state(deployment) is None
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")
 def test_refusal_lists_every_output_folder_owned_by_another_user(
     make_deployment: DeploymentFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
