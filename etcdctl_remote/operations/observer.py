@@ -18,6 +18,7 @@ from ..observed.certificates.wire import LINK_SECONDS, active_peers, links, look
 from ..observed.diagnosis.copied_data import without_copies
 from ..observed.diagnosis.examine import examine
 from ..observed.diagnosis.other_clusters import inventory_cluster_id
+from ..observed.diagnosis.split import several_serve_alone, without_answers
 from ..observed.links import LinkProbe, LinkTrial, PeerLink
 from ..observed.matching import case_matched
 from ..observed.observe import Question, observe, same_activity
@@ -174,6 +175,8 @@ class Observer:
         now = without_copies(self.cluster, now)
         if len(now.cluster_ids) > 1:
             now = replace(now, own=inventory_cluster_id(now, len(self.cluster.nodes)))
+        if several_serve_alone(now):
+            return without_answers(now)
         if not any(host.written_by for host in now.hosts.values()):
             return now
         return with_lost_markers(self.cluster, now, self.certs.held())

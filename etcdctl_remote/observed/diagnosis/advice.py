@@ -43,6 +43,8 @@ def advise(
     `pending` are the nodes of an unfinished removal or replacement. Any other task for them could undo it.
     `explained` are the nodes whose connections fail for a cause that the caller names. Its effects are left out.
     """
+    if split := describe_split(now):
+        return (Coded("several-clusters", split),)
     if not cluster.managed:
         return tuple(_for_attached(cluster, now, rows))
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
@@ -73,9 +75,6 @@ def advise(
 
 def _for_attached(cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Coded]:
     """Versions, addresses and the number of voters are the owner's choice. The caller advises on certificates."""
-    if split := describe_split(now):
-        yield Coded("several-clusters", split)
-        return
     expired = {row.node for row in rows if (row.cert_days or 0) < 0} & {*now.stalled}
     found = [each for each in diagnose(cluster, now) if each.row.node not in expired]
     yield from _advice_for(found, Fault.DOWN)

@@ -240,8 +240,10 @@ def _put_back(cluster: ClusterSpec, now: ClusterState, lacking: list[str]) -> st
 
 def advise_start_or_replace(cluster: ClusterSpec, now: ClusterState) -> str:
     """Like `advise_start`, and add what to do if a required host never comes back."""
+    if split := describe_split(now):
+        return split
     if not cluster.managed:
-        return describe_split(now) or attached.QUORUM
+        return attached.QUORUM
     fix = advise_start(cluster, now)
     if quorum_has_data(cluster, now) or not now.unreachable:
         return fix

@@ -19,6 +19,7 @@ from ..member_state import Member
 from ..state import ClusterState, HostState
 from ..unit_state import YOUNG
 from .log_reader import Failure, find_failure
+from .split import describe_split
 
 LINES = 400
 """How far back the journal is read: etcd logs about 60 lines until it is ready, and a panic adds 60."""
@@ -27,7 +28,7 @@ LINES = 400
 def examine(cluster: ClusterSpec, held: Generation | None, now: ClusterState, host: Host) -> HostState:
     """Return what `now` has of the host, with what the deeper look adds. Never raises."""
     seen = now.hosts[host.name]
-    asks = held and seen.unit.running and not (now.has_quorum or seen.unit.frozen)
+    asks = held and seen.unit.running and not (now.has_quorum or seen.unit.frozen or describe_split(now))
     members = _own_members(cluster, held, host) if asks else ()
     return replace(seen, failure=read_failure(seen, host), own_members=members)
 

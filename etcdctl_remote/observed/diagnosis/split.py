@@ -1,59 +1,74 @@
-"""Recognise members of an attached cluster that no longer form one cluster. Pure.
+"""Recognise members that no longer form one cluster, although their IDs may say so. Pure.
 
-Our own unit prevents this. kubeadm's first member lists only itself, so without its data it starts again as an empty
-cluster of one, with its old ids. `--force-new-cluster` keeps the ids, too. After a restore, the old and the new id both
-count as the cluster's.
+A plain `etcdutl snapshot restore` gives every host a cluster of one, all with the same IDs. `--force-new-cluster` keeps the
+IDs too. kubeadm's first member lists only itself, so without its data it starts again as an empty cluster of one. After
+our restore of an attached cluster, the old and the new ID both count as the cluster's.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import replace
-from itertools import permutations
+from itertools import combinations, permutations
 
-from ...values.codes import Coded
+from ...values.codes import Coded, code_of
 from ..state import ClusterState, HostState
 
+_CODE = "several-clusters"
 
-def without_split(now: ClusterState) -> ClusterState:
-    """Drop all answers of a split cluster. We cannot know which side is right, so no task may act on either."""
-    if not (seen := next(_signs(now), "")):
-        return now
-    said = Coded("several-clusters", f"the cluster is split: {seen}")
+
+def several_serve_alone(state: ClusterState) -> bool:
+    """Whether two hosts each serve a cluster of one, and their IDs do not tell which is the inventory's."""
+    if any(host.cluster_id == state.own for host in state.serving.values()):
+        return False
+    alone = [host for host in state.serving.values() if len(host.members or ()) == 1]
+    # Two nodes with one marker lead to one machine.
+    return any(one.marker != other.marker for one, other in combinations(alone, 2))
+
+
+def _is_split(state: ClusterState) -> bool:
+    """Judge members that no unit of ours keeps from starting empty, or with `--force-new-cluster`."""
+    nodes = len(state.hosts) + len(state.unreachable)
+    # This sign needs no answer from the other side.
+    minority_serves = any(2 * len(host.members) < nodes for host in state.hosts.values() if host.members)
+    one_has_left = any(_has_left(one, other) for one, other in permutations(state.hosts.values(), 2))
+    return minority_serves or one_has_left or several_serve_alone(state)
+
+
+def without_answers(state: ClusterState) -> ClusterState:
+    """Replace each answer by a description of its side. We cannot know which is right, so no task may act on any."""
     hosts = {
-        name: replace(host, endpoint=None, members=None, own_members=(), endpoint_error=said)
-        for name, host in now.hosts.items()
+        name: replace(
+            host,
+            endpoint=None,
+            members=None,
+            listed_by=None,
+            own_members=(),
+            endpoint_error=Coded(_CODE, _describe_side(host)),
+        )
+        for name, host in state.hosts.items()
     }
-    return replace(now, hosts=hosts)
+    return replace(state, hosts=hosts)
 
 
-def describe_split(now: ClusterState) -> str:
-    """Say what `without_split` has found, and what to do; empty if nothing."""
-    for error in (host.endpoint_error for host in now.hosts.values()):
-        if isinstance(error, Coded) and error.code == "several-clusters":
-            return (
-                f"{error}. A member was started without its data, or with --force-new-cluster. Delete no data. "
-                "`recover --node NODE` gives all members the data of one. If members were removed on purpose, delete "
-                "them from the inventory instead"
-            )
-    return ""
+def describe_split(state: ClusterState) -> str:
+    """Name the sides that `without_answers` has described, and say what to do; empty if there is no split."""
+    errors = (host.endpoint_error for host in state.hosts.values())
+    sides = [error for error in errors if code_of(error) == _CODE]
+    if not sides:
+        return ""
+    return (
+        f"the cluster is split: {'; '.join(sides)}. A member was restored on its own, or started without its data or "
+        "with --force-new-cluster. Delete no data. `recover --node NODE` gives all members the data of one, and saves "
+        "the other sides as backups. If members were removed on purpose, delete them from the inventory instead"
+    )
 
 
-def _signs(now: ClusterState) -> Iterator[str]:
-    """The second sign needs no answer from the other side."""
-    for one, other in permutations(now.hosts.values(), 2):
-        if one.endpoint and other.endpoint and _has_left(one, other):
-            yield (
-                f"{one.node} serves at revision {one.endpoint.revision} without {other.node}, "
-                f"which is at revision {other.endpoint.revision}"
-            )
-    nodes = len(now.hosts) + len(now.unreachable)
-    for one in now.hosts.values():
-        if one.endpoint and one.members and 2 * len(one.members) < nodes:
-            yield (
-                f"{one.node} serves at revision {one.endpoint.revision} in a cluster of {len(one.members)}, but the "
-                f"inventory has {nodes} nodes"
-            )
+def _describe_side(host: HostState) -> str:
+    if host.endpoint is None:
+        return f"{host.node} does not respond"
+    if host.members is None:
+        return f"{host.node} is at revision {host.endpoint.revision}, without a quorum"
+    return f"{host.node} serves at revision {host.endpoint.revision} in a cluster of {len(host.members)}"
 
 
 def _has_left(one: HostState, other: HostState) -> bool:
@@ -64,3 +79,8 @@ def _has_left(one: HostState, other: HostState) -> bool:
         return True
     dropped = all(member.id != other.member_id for member in one.members)
     return dropped and any(member.id == one.member_id for member in other.own_members)
+
+
+def without_split(state: ClusterState) -> ClusterState:
+    """Drop the answers of another tool's members if they are split."""
+    return without_answers(state) if _is_split(state) else state

@@ -1,0 +1,31 @@
+"""Members that serve apart from each other."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdctl_remote.observed.diagnosis.split import several_serve_alone, without_split
+from etcdctl_remote.observed.state import ClusterState
+from tests.unit.observed.host_states import IDS, member, serving_host, status_of, stopped_host
+
+
+def alone(name, revision):
+    """A host after a plain restore: all such hosts have the same IDs."""
+    host = serving_host(name, (member("n1"),), member_id=IDS["n1"], revision=revision)
+    return replace(host, marker=stopped_host(name).marker)
+
+
+def test_each_row_shows_its_own_side():
+    state = without_split(ClusterState({"n1": alone("n1", 5), "n2": alone("n2", 9)}))
+    status = status_of(state.hosts)
+    assert [row.error for row in status.members[:2]] == [
+        "n1 serves at revision 5 in a cluster of 1",
+        "n2 serves at revision 9 in a cluster of 1",
+    ]
+    assert [advice.code for advice in status.advice] == ["several-clusters"]
+    assert not state.has_quorum
+
+
+def test_two_nodes_that_lead_to_one_machine_are_no_split():
+    host = alone("n1", 5)
+    assert not several_serve_alone(ClusterState({"n1": host, "n2": replace(host, node="n2")}))
