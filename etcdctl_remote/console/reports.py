@@ -65,6 +65,8 @@ def _state(status: Status) -> str:
         return f"{status.cluster} is down"
     if status.revision_fell:
         return f"{status.cluster} is {status.state}: its revision has fallen, so data is missing"
+    if status.writes_fail:
+        return f"{status.cluster} is down: it answers reads, but takes no writes"
     if status.alarms:
         return f"{status.cluster} is {status.state}: writes are refused"
     needs = f": see {', '.join(status.unhealthy)} below" if status.unhealthy else ""
@@ -120,6 +122,8 @@ def _tolerance(status: Status) -> Cell:
         return Cell(
             f"the cluster accepts no writes while the alarm {' and '.join(status.alarms)} is active", "red"
         )
+    if status.writes_fail:
+        return Cell("the cluster has a quorum, but writes time out", "red")
     if tolerates == 0:
         return Cell("no spare member: one more failure stops the cluster", "yellow")
     return Cell(f"tolerates the loss of {counted(tolerates, 'more member')}", "green")
@@ -168,6 +172,8 @@ def health_table(health: HealthReport) -> Table:
 def _health_line(endpoint: EndpointHealth) -> Cell:
     if not endpoint.healthy:
         seen = endpoint.error or "no reason given"
+        if code_of(endpoint.error) == "revision-fell":
+            return Cell(f"{endpoint.endpoint} is unhealthy: {seen}", "red")
         tried = "failed to commit proposal" if endpoint.asked else "could not be checked"
         return Cell(f"{endpoint.endpoint} is unhealthy: {tried}: {seen}", "red")
     took = "unknown" if endpoint.took_ms is None else go_duration(endpoint.took_ms)

@@ -17,6 +17,7 @@ from typing import Any
 
 from ..desired.inventory.model import ClusterSpec
 from ..etcd_api.gateway import (
+    ALARM,
     ERRORS,
     STATUS,
     WAIT,
@@ -138,6 +139,12 @@ class MemberConnections:
         return self._for_requests.use(
             (host.name, address, port), partial(self.connect, host, address, port, TIMEOUT), asked
         )
+
+    def passes_through_log(self, host: Host, address: str, port: int) -> bool:
+        """Whether the member lists the alarms, which takes a log entry as a write does."""
+        connect = partial(self.connect, host, address, port, TIMEOUT)
+        answer = self._for_requests.use((host.name, address, port), connect, lambda etcd: etcd.ask(ALARM, {}))
+        return answer is not None
 
     def metrics(self, host: Host, address: str, port: int) -> str | None:
         """Fetch a member's metrics, which need no login; None if that fails."""

@@ -50,10 +50,14 @@ class Status:
     last_change: Record | None = None
     revision_fell: bool = False
     """Whether the members serve older data than the cluster once had."""
+    writes_fail: bool = False
+    """Whether members answer reads, but none of them answers a test write."""
 
     @property
     def state(self) -> State:
         """The cluster in one word."""
+        if self.writes_fail:
+            return "down"
         has_quorum = None if self.tolerates is None else self.tolerates >= 0
         return cluster_state(has_quorum, self.alarms, all_healthy=not (self.unhealthy or self.revision_fell))
 

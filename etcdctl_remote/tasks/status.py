@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 def health(context: Context, inventory: str = "", output: str = "text") -> None:
     """Check whether every member is healthy.
 
-    Runs a linearizable read on each node; such a read needs a quorum. Changes
-    nothing. Exits 1 if any member is unhealthy, and 3 if no host is reachable.
+    Tests a read and a write on each node; both need a quorum. Changes
+    no key. Exits 1 if any member is unhealthy, and 3 if no host is reachable.
 
     Example: `etcdctl-remote health`
     """

@@ -23,6 +23,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Problem, UsageError
 from ...local.background import result_within, started
+from ...observed.member_state import Endpoint
 from ...observed.state import ClusterState
 from ...plan.entries import entries
 from ...plan.events import Baseline
@@ -84,7 +85,11 @@ def find_fall(baselines: Sequence[Baseline], cluster_id: int, revision: int) -> 
 
 def observed_fall(baselines: Sequence[Baseline], state: ClusterState) -> Fall | None:
     """Judge by the furthest member that serves. Any other may only be behind."""
-    answers = [host.endpoint for host in state.serving.values() if host.endpoint]
+    return reported_fall(baselines, (host.endpoint for host in state.serving.values() if host.endpoint))
+
+
+def reported_fall(baselines: Sequence[Baseline], answers: Iterable[Endpoint]) -> Fall | None:
+    """Judge by the highest revision in the answers of members that serve."""
     furthest = max(answers, key=lambda answer: answer.revision, default=None)
     return find_fall(baselines, furthest.cluster_id, furthest.revision) if furthest else None
 

@@ -25,9 +25,10 @@ from ...remote.host import Command, Host
 from ...values import untrusted
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
+from ..status.write_trial import write_faults
 from .evidence import Evidence, MemberEvidence, Samples
 from .outages import with_outages
-from .rules import FoundCause, causes
+from .rules import CauseKind, FoundCause, Sign, causes
 from .timeline import Moment, timeline
 
 T = TypeVar("T")
@@ -38,6 +39,7 @@ DEADLINE = 10.0
 """Seconds for all answers. What comes later is reported as not seen."""
 SKEW = 2.0
 """Seconds by which a host's clock must differ from ours before the times in its log are corrected."""
+NO_WRITES = CauseKind("no-writes", "a member that takes no writes")
 _METRICS: dict[str, tuple[str, ...]] = {
     "sync_seconds": ("etcd_disk_wal_fsync_duration_seconds_sum",),
     "syncs": ("etcd_disk_wal_fsync_duration_seconds_count",),
@@ -105,8 +107,14 @@ def diagnose(session: Session, since: int) -> Findings:
         (gap, member.node) for member in members if member.node not in down for gap in _gaps(evidence, member)
     ]
     gaps += (f"{' '.join(node for same, node in own if same == gap)}: {gap}" for gap in dict(own))
-    found = with_outages(session.cluster, now, causes(evidence))
+    found = with_outages(session.cluster, now, [*_failed_writes(session, now), *causes(evidence)])
     return Findings(evidence, tuple(timeline(evidence)), tuple(found), tuple(gaps), down)
+
+
+def _failed_writes(session: Session, state: ClusterState) -> Iterator[FoundCause]:
+    """Call this after the samples, which would otherwise measure our own test writes."""
+    for fault in write_faults(session, state):
+        yield FoundCause(NO_WRITES, fault.node, Sign(fault.seen, fault.fix))
 
 
 def _host_samples(session: Session, host: Host) -> Samples:

@@ -1,4 +1,4 @@
-"""Ask each member, on its own node, to do a linearizable read. Only observes."""
+"""Ask each member, on its own node, for a linearizable read and a test write. No key changes."""
 
 from __future__ import annotations
 
@@ -18,9 +18,12 @@ from ...observed.etcdctl import argv
 from ...observed.health import EndpointHealth
 from ...observed.member_state import Endpoint
 from ...observed.report import HealthReport
+from ...observed.state import ClusterState
 from ...remote.host import Command, Host
 from ...values.codes import Coded
+from ..backups.baselines import local_baselines, reported_fall
 from ..session import Session
+from .write_trial import write_faults
 
 TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
@@ -31,6 +34,8 @@ _STATUS = "\n@@status\n"
 def health(session: Session) -> HealthReport:
     """Check every member of the inventory; an unreachable node is unhealthy, never left out."""
     session.require_a_host()
+    # Before the members are asked, so that a backup which ends meanwhile does not look like a fall.
+    baselines = local_baselines(session.cluster)
     ask = _ask if session.cluster.managed else _ask_directly
     asked, silent = answered(session.fleet.spread(session.fleet.hosts, partial(ask, session)), "health")
     lost = {**session.unreachable, **silent}
@@ -38,14 +43,31 @@ def health(session: Session) -> HealthReport:
         none = none_reached(lost)
         raise Unreachable("the health check could not run on any host", none.hint, none.hosts)
     said = {name: status for name, (_, status) in asked.items() if status}
-    different = _clusters(said) or ("" if session.cluster.managed else describe_split(session.observe()))
+    proven = session.cluster.managed and all(_proves_writes(*answer) for answer in asked.values())
+    reached = session.without(silent)
+    state = ClusterState({}) if proven else reached.observe()
+    different = _clusters(said) or ("" if session.cluster.managed else describe_split(state))
     endpoints = tuple(
         asked[node.name][0].with_status(said.get(node.name), different or _twice(said, node.name))
         if node.name in asked
         else _lost(session, node, lost.get(node.name))
         for node in session.cluster.nodes
     )
-    return HealthReport(session.cluster.name, endpoints)
+    faults = {fault.node: fault.advice for fault in write_faults(reached, state)}
+    serving = {each.node: said[each.node] for each in endpoints if each.healthy and each.node in said}
+    if fall := reported_fall(baselines, serving.values()):
+        faults |= dict.fromkeys(serving, fall.advice(session.cluster.name))
+    return HealthReport(session.cluster.name, tuple(_with_fault(each, faults) for each in endpoints))
+
+
+def _proves_writes(read: EndpointHealth, status: Endpoint | None) -> bool:
+    """Whether `etcdctl endpoint health` has passed our test write too: from 3.5 on, it lists the alarms."""
+    return read.healthy and not (status and status.version.startswith("3.4."))
+
+
+def _with_fault(endpoint: EndpointHealth, faults: Mapping[str, Coded]) -> EndpointHealth:
+    fault = faults.get(endpoint.node)
+    return replace(endpoint, healthy=False, error=fault) if fault else endpoint
 
 
 def _clusters(said: Mapping[str, Endpoint]) -> str:

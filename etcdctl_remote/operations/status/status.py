@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -17,6 +17,7 @@ from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.unusable import with_unusable
 from ...observed.certificates.verdicts import Survey
 from ...observed.diagnosis.data_loss import never_deployed
+from ...observed.diagnosis.failed_writes import WriteFault
 from ...observed.diagnosis.other_clusters import describe_clone
 from ...observed.log_events import SLOW, Log
 from ...observed.report import Status
@@ -39,6 +40,7 @@ from ..rollout.checks.member_list import misnamed
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..rollout.trials.connection_faults import connection_faults
 from ..session import Session
+from .write_trial import write_faults
 
 SLOW_EVENTS = 10
 """In a minute. A few are normal, for example after a start."""
@@ -55,6 +57,7 @@ def status(session: Session) -> Status:
     baselines = started(local_baselines, cluster)
     suspects = started(client_port.suspects, cluster, session.fleet)
     now = session.observer.examined(settled(session, paths, dials, within=SHORT_SETTLE))
+    faults = started(write_faults, session, now)
     certificates = on_disk.result()
     now = with_unusable(now, held, certificates)
     days = {name: days_left(seen, session.observer.running(name).tls) for name, seen in certificates.items()}
@@ -89,9 +92,21 @@ def status(session: Session) -> Status:
         dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
         usual = _after_restore(session, now, (*network.advice, *found.advice, *closed))
         found = replace(found, advice=(*dates, *usual))
+    found = _with_write_faults(found, now, faults.result())
     if fall := observed_fall(baselines.result(), now):
         return replace(found, advice=(fall.advice(cluster.name), *found.advice), revision_fell=True)
     return found
+
+
+def _with_write_faults(found: Status, state: ClusterState, faults: Sequence[WriteFault]) -> Status:
+    """Put the members that take no writes first."""
+    names = [fault.node for fault in faults]
+    return replace(
+        found,
+        advice=(*(fault.advice for fault in faults), *found.advice),
+        unhealthy=tuple(dict.fromkeys((*names, *found.unhealthy))),
+        writes_fail=state.has_quorum and state.serving.keys() <= set(names),
+    )
 
 
 def _after_restore(session: Session, now: ClusterState, advice: tuple[Coded, ...]) -> tuple[Coded, ...]:

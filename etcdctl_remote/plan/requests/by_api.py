@@ -92,6 +92,10 @@ class ByApi:
         with self._changing() as etcd:
             etcd.ask("/v3/kv/txn", {"compare": [_KEY | _NEVER_TRUE], "success": [{"request_put": _KEY}]})
 
+    def pass_through_log(self, wait: int) -> None:
+        with self._reading(wait) as etcd:
+            etcd.ask(ALARM, {})
+
     def move_leader(self, member_id: int) -> None:
         with self._changing() as etcd:
             status = etcdctl.status(etcd.ask(STATUS, {}))

@@ -87,6 +87,11 @@ class ByEtcdctl:
         with self._explaining():
             self.host.run(Command(scripts.load("etcdctl/try_write"), self.argv, self.about))
 
+    def pass_through_log(self, wait: int) -> None:
+        self._read(
+            "alarm", "list", f"--dial-timeout={wait}s", f"--command-timeout={wait}s", timeout=wait + 10
+        )
+
     def move_leader(self, member_id: int) -> None:
         self.host.run(
             Command(scripts.load("etcdctl/move_leader"), (f"{member_id:x}", *self.argv), self.about)

@@ -52,6 +52,10 @@ class Requests(Protocol):
         """Send a transaction that etcd checks like a write, but never applies."""
         ...
 
+    def pass_through_log(self, wait: int) -> None:
+        """List the alarms within `wait` seconds. That takes a log entry as a write does, but no lock or role."""
+        ...
+
     def move_leader(self, member_id: int) -> None:
         """Do nothing if the member is not the leader. May fail with `LEADERLESS` or `STILL_LEADER`."""
         ...

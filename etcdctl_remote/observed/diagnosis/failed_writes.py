@@ -1,0 +1,124 @@
+"""Why a member takes no writes although it runs, and what helps. Pure.
+
+A database records the last log entry that it contains, and etcd skips all entries up to that one without answering.
+So if the log was cut, or the database was copied from elsewhere, new writes are skipped while reads still work.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+
+from ...desired.inventory.model import ClusterSpec
+from ...values.codes import Coded
+from ..disk import full
+from ..state import ClusterState, HostState, quorum
+from .attached import OWNER
+from .log_patterns import Topic
+
+WAIT = 5
+"""Seconds for a test write, as etcdctl gives it by default. etcd itself gives up a little later."""
+_CUT = "etcd has cut a damaged log, and kept the original as"
+
+
+@dataclass(frozen=True)
+class WriteFault:
+    """A member that takes no writes."""
+
+    node: str
+    seen: str
+    fix: str
+
+    @property
+    def advice(self) -> Coded:
+        return Coded("no-writes", f"{self.node} takes no writes: {self.seen}. To repair it, {self.fix}")
+
+
+@dataclass(frozen=True)
+class Timeouts:
+    """What was seen around the test writes that got no answer."""
+
+    before: ClusterState
+    during: ClusterState
+    """Observed some time after they were sent."""
+    waiting: Collection[str]
+    """The nodes whose test write still waited when that observation ended."""
+    cut_logs: Mapping[str, str]
+    """For each node without an answer: the path of its `.wal.broken`, or nothing."""
+
+
+def explain(cluster: ClusterSpec, timeouts: Timeouts) -> list[WriteFault]:
+    """Give a cause and a remedy for each timeout."""
+    skipping = [name for name in timeouts.cut_logs if _skips_entries(timeouts, name)]
+    return [
+        WriteFault(
+            name, _describe_skipping(cut_log), _advise_repair(cluster, timeouts.before, name, skipping)
+        )
+        if name in skipping
+        else _unanswered_fault(name)
+        for name, cut_log in timeouts.cut_logs.items()
+    ]
+
+
+def waits_for_own_write(host: HostState) -> bool:
+    """Whether nothing else explains the silence of a cluster's only member. One that still loads its data logs no timeout."""
+    if host.unit.frozen or host.missing or full(host) or (host.endpoint and not host.endpoint.leader):
+        return False
+    if host.failure:
+        return host.failure.kind is Topic.PEERS
+    return host.unit.active == "active"
+
+
+def silent_fault(cluster: ClusterSpec, node: str, cut_log: str) -> WriteFault:
+    """Describe an only member that cannot be asked. A login by password is a write, and so is the start of etcd 3.6."""
+    return WriteFault(
+        node,
+        f"it runs, but does not answer us. {_CUT} {cut_log}. If the trouble began at that file's date, etcd skips new log "
+        "entries, so that logins or its own start cannot finish",
+        "run `backup`, which saves the database file and calls it unconfirmed. If its test restore passes, run "
+        f"`restore --from NAME --confirm {cluster.name}` with that backup's name",
+    )
+
+
+def _skips_entries(timeouts: Timeouts, name: str) -> bool:
+    """Whether a member passed log entries without any effect, and without an answer.
+
+    With a slow disk it applies nothing meanwhile, or its reads wait too. It may have caught up once the wait is over,
+    so a late observation counts only together with a cut log.
+    """
+    before = timeouts.before.endpoints.get(name)
+    during = timeouts.during.endpoints.get(name)
+    if not (before and during and name in timeouts.during.serving):
+        return False
+    if name not in timeouts.waiting and not timeouts.cut_logs[name]:
+        return False
+    advanced = during.raft_applied > before.raft_index
+    return advanced and during.raft_term == before.raft_term and during.revision == before.revision
+
+
+def _unanswered_fault(node: str) -> WriteFault:
+    """Describe a test write that timed out without a sign of damage."""
+    return WriteFault(
+        node,
+        f"it answered a read, but not a test write within {WAIT} s",
+        f"check the members' disks and the links between them; see `diagnose` and `logs --node {node}`",
+    )
+
+
+def _describe_skipping(cut_log: str) -> str:
+    """Give the cause. `cut_log` is the path of a `.wal.broken`, or empty."""
+    seen = "it answers reads, but skips new log entries, because its database is ahead of its log"
+    if cut_log:
+        return f"{seen}. {_CUT} {cut_log}"
+    return f"{seen}. That happens when log files are lost, or the database file is replaced"
+
+
+def _advise_repair(cluster: ClusterSpec, state: ClusterState, node: str, skipping: Collection[str]) -> str:
+    """Replace a member if a majority is sound. Rebuild the cluster only if every voter skips entries."""
+    if len(skipping) >= len(state.voters):
+        return f"run `backup`. If that succeeds, run `restore --from latest --confirm {cluster.name}`"
+    if len(state.serving.keys() - set(skipping)) < quorum(len(state.voters)):
+        return "start any stopped member, then run `compare`: the others may have writes that it lacks"
+    if cluster.managed:
+        return f"run `replace-node --name {node}`"
+    return f"run `remove-node --name {node}`, and add it again with {OWNER}"

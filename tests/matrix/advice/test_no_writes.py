@@ -1,0 +1,121 @@
+"""A member whose database is ahead of its log answers reads, and skips every write."""
+
+import re
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, drive, installers
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+KEYS = 200
+FILL = f'for n in $(seq {KEYS}); do "$@" put /app/$n "value-$n-$(seq -s, 400)" >/dev/null || exit; done'
+CUT_LOG = """systemctl stop etcd
+log=$(ls /var/lib/etcd/member/wal/*.wal)
+at=$(grep -abo value-10- "$log" | cut -d: -f1)
+dd if=/dev/zero of="$log" bs=512 seek=$((at / 512 + 1)) count=1 conv=notrunc status=none
+systemctl start "$@" etcd"""
+NO_FORWARDING = "echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/zz.conf; systemctl restart ssh"
+# The index follows its key, in eight bytes.
+RAISE_INDEX = r"""systemctl stop etcd
+db=/var/lib/etcd/member/snap/db
+for at in $(grep -abo consistent_index $db | cut -d: -f1); do
+  printf '\001' | dd of=$db bs=1 seek=$((at + 21)) conv=notrunc status=none
+done
+systemctl start etcd"""
+BROKEN = "/var/lib/etcd/member/wal/0000000000000000-0000000000000000.wal.broken"
+
+
+def run(lab, command, code=0):
+    done = drive.run(lab, *command.split(), env={"ROOT": "secret"})
+    assert done.code == code, done
+    return done
+
+
+def advised_commands(lab, state, cause, node="n1"):
+    """Check that all three tasks name the cause, and return the commands that `status` prints for it."""
+    endpoints = run(lab, "health -o json", 1).json()["endpoints"]
+    (unhealthy,) = (each for each in endpoints if not each["healthy"])
+    assert (unhealthy["node"], unhealthy["error_code"]) == (node, "no-writes")
+    assert cause in unhealthy["error"]
+    assert cause in run(lab, "diagnose", 1).out
+    status = run(lab, "status -o json").json()
+    assert (status["state"], status["advice_codes"][0]) == (state, "no-writes")
+    assert cause in status["advice"][0]
+    return re.findall("`(.+?)`", status["advice"][0])
+
+
+def restore_by_name(lab, backup, restore):
+    name = run(lab, backup, 1).out.partition(":")[0]
+    run(lab, restore.replace("NAME", name))
+
+
+def assert_repaired(lab, node, etcdctl):
+    assert len(execute(node, f"{etcdctl} get --prefix --keys-only /app/").split()) == KEYS
+    execute(node, f"{etcdctl} put after repair")
+    run(lab, "health")
+
+
+@pytest.mark.parametrize(
+    ("version", "sshd"), [("3.4.23", ":"), ("3.5.37", NO_FORWARDING)], ids=["3.4", "3.5"]
+)
+def test_the_only_member_with_a_cut_log_is_restored_from_its_own_backup(lab_factory, version, sshd):
+    lab = lab_factory(1, version=version)
+    (node,) = lab.nodes
+    drive.edit(lab, auth="true")
+    drive.deploy(lab)
+    execute(node, FILL, "etcdctl.sh")
+    execute(node, sshd)
+    execute(node, CUT_LOG)
+    for command in advised_commands(lab, "down", BROKEN):
+        run(lab, command)
+    assert_repaired(lab, node, "etcdctl.sh")
+
+
+def test_a_cut_log_is_named_where_etcd_3_6_never_becomes_ready(lab_factory):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    drive.deploy(lab)
+    execute(node, FILL, "etcdctl.sh")
+    execute(node, CUT_LOG, "--no-block")
+    until(lambda: "failed to publish" in execute(node, "journalctl -u etcd -n 20"), pause=1.0)
+    restore_by_name(lab, *advised_commands(lab, "down", BROKEN))
+    assert_repaired(lab, node, "etcdctl.sh")
+
+
+def test_one_of_three_that_skips_writes_is_replaced(lab_factory):
+    lab = lab_factory(version="3.5.37")
+    drive.deploy(lab)
+    execute(lab.node("n2"), RAISE_INDEX)
+    execute(lab.node("n1"), FILL, "etcdctl.sh")
+    (replace,) = advised_commands(lab, "degraded", "its database is ahead of its log", "n2")
+    run(lab, f"{replace} --confirm {lab.name}")
+    assert_repaired(lab, lab.node("n2"), "etcdctl.sh")
+
+
+def test_an_attached_member_with_a_cut_log_is_restored_without_forwarding(lab_factory, tmp_path):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    with installers.installed(lab, installers.INSTALLERS["percona"], tmp_path):
+        execute(node, FILL, "etcdctl")
+        execute(node, NO_FORWARDING)
+        adopting.attach(lab)
+        execute(node, CUT_LOG)
+        for command in advised_commands(lab, "down", BROKEN):
+            run(lab, command)
+        assert_repaired(lab, node, "etcdctl")
+
+
+def test_a_cut_log_is_named_where_the_login_by_password_times_out(lab_factory, tmp_path):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    with installers.installed(lab, installers.INSTALLERS["percona"], tmp_path):
+        adopting.attach(lab)
+        adopting.edit(lab, attach={"root_password": "env:ROOT"})
+        execute(node, FILL, "etcdctl")
+        execute(node, "etcdctl user add root:secret && etcdctl auth enable")
+        execute(node, CUT_LOG)
+        restore_by_name(lab, *advised_commands(lab, "unknown", BROKEN))
+        assert_repaired(lab, node, "etcdctl --user root:secret")

@@ -1,0 +1,53 @@
+"""A restore or a replacement is advised only for a member that is seen to skip log entries."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.observed.diagnosis.failed_writes import Timeouts, explain, waits_for_own_write
+from etcdctl_remote.observed.diagnosis.log_patterns import Topic
+from etcdctl_remote.observed.diagnosis.log_reader import Failure
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.observed.unit_state import UnitState
+from tests.unit.observed.host_states import NAMES, cluster_spec, healthy_hosts, serving_host
+
+
+def timeouts_of(*names, **changes):
+    during = {name: serving_host(name, **{"raft_applied": 102, **changes}) for name in NAMES}
+    return Timeouts(ClusterState(healthy_hosts()), ClusterState(during), names, dict.fromkeys(names, ""))
+
+
+@pytest.mark.parametrize(
+    ("names", "command"),
+    [
+        (["n2"], "`replace-node --name n2`"),
+        (["n1", "n2"], "`compare`"),
+        (NAMES, "`restore --from latest --confirm demo`"),
+    ],
+)
+def test_the_remedy_depends_on_how_many_members_are_sound(names, command):
+    faults = explain(cluster_spec(), timeouts_of(*names))
+    assert [fault.node for fault in faults if command in fault.fix] == list(names)
+
+
+@pytest.mark.parametrize(
+    "timeouts",
+    [
+        timeouts_of("n2", raft_applied=100),
+        timeouts_of("n2", revision=6),
+        timeouts_of("n2", raft_term=4),
+        timeouts_of("n2", members=None),
+        replace(timeouts_of("n2"), waiting=()),
+    ],
+    ids=["nothing applied", "other writes applied", "an election", "reads wait too", "observed too late"],
+)
+def test_a_slow_member_is_not_called_damaged(timeouts):
+    (fault,) = explain(cluster_spec(), timeouts)
+    assert fault.seen == "it answered a read, but not a test write within 5 s"
+
+
+def test_an_old_cut_log_is_not_blamed_while_a_member_loads_its_data_or_is_frozen():
+    starting = HostState("n1", unit=UnitState("activating", pid=7))
+    assert not waits_for_own_write(starting)
+    assert waits_for_own_write(replace(starting, failure=Failure((), kind=Topic.PEERS)))
+    assert not waits_for_own_write(HostState("n1", unit=UnitState("active", pid=7, frozen="signal")))

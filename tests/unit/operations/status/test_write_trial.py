@@ -1,0 +1,28 @@
+"""The test write, and the search for a cut log."""
+
+from dataclasses import replace
+
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.status.write_trial import find_cut_log, write_faults
+from tests.shells import runs
+from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result, fake_session
+from tests.unit.observed.host_states import UNIT_CONFIG, serving_host
+
+
+@runs("observe/cut_log")
+def test_the_last_cut_log_is_found_and_a_strange_name_is_not_shown(tmp_path):
+    host = LocalHost("n1")
+    assert find_cut_log(host, str(tmp_path)) == ""
+    files = [tmp_path / f"{number:016x}-{0:016x}.wal.broken" for number in range(2)]
+    for file in files:
+        file.touch()
+    assert find_cut_log(host, str(tmp_path)) == str(files[-1])
+    (tmp_path / "run `destroy`.wal.broken").touch()
+    assert find_cut_log(host, str(tmp_path)) == ""
+
+
+def test_a_test_write_that_auth_denies_is_no_fault_and_needs_no_lock():
+    host = CannedHost("n1", {"test a write": command_result("", "etcdserver: permission denied", 1)})
+    state = ClusterState({"n1": replace(serving_host("n1"), installed=UNIT_CONFIG)})
+    assert write_faults(fake_session(host), state) == []
+    assert [command.writes for command in host.asked] == [False]
