@@ -7,7 +7,7 @@ import json
 from ..backups.agreement import Agreement, Confirmation
 from ..backups.manifest import Manifest
 from ..operations.backups.drill import describe
-from ..operations.backups.save import Saved
+from ..operations.backups.publish import Saved
 from ..operations.backups.verify import Verification, Verified
 from ..values.codes import code_of
 from ..values.quantities import seconds, size

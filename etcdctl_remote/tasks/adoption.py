@@ -181,11 +181,11 @@ def _backup(session: Session) -> None:
     """Take the backup that comes before the first restart, as `backup` does."""
     from ..backups.open import opened
     from ..console.backup_results import saved
-    from ..operations.backups.save import backup, refuse_locked_out
+    from ..operations.backups.save import BackupRequest, backup, refuse_locked_out
 
     refuse_locked_out(session.cluster)
     with work_folder() as folder:
-        found = backup(session, opened(session.cluster, session.ui.password), folder)
+        found = backup(session, opened(session.cluster, session.ui.password), folder, BackupRequest())
     session.ui.tell(saved(found))
     if found.problems:
         raise Failed(

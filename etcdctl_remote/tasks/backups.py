@@ -47,8 +47,8 @@ def backup_save(
     from ..console.backup_results import saved, saved_document
     from ..console.progress import progress
     from ..desired.inventory.reader import load
+    from ..operations.backups.save import BackupRequest, refuse_locked_out, sealed_pki
     from ..operations.backups.save import backup as operation
-    from ..operations.backups.save import refuse_locked_out, sealed_pki
     from ..operations.members import arguments
     from .runner.open_session import catch_up, session
 
@@ -64,7 +64,7 @@ def backup_save(
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
         with session(path, looking("backup", "command"), ui=ui, arguments=noted) as opened:
-            found = operation(opened, stores, folder, drill=drill, node=node, pki=pki, accept=accept)
+            found = operation(opened, stores, folder, BackupRequest(drill, node, pki, accept))
             if found.problems and opened.journal:
                 opened.journal.exit = 1
     for warning in (*found.problems, *found.warnings):

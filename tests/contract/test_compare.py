@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import subprocess
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -20,6 +21,7 @@ from etcdctl_remote.operations.backups.surviving_logs import Survivor, without_o
 from etcdctl_remote.operations.compare import hashes
 from etcdctl_remote.operations.compare.compare import compare
 from etcdctl_remote.operations.compare.refusals import refuse_different
+from etcdctl_remote.operations.recovery.other_sides import find_sides
 from etcdctl_remote.plan.steps import snapshot
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST
@@ -183,3 +185,20 @@ def test_database_file_that_changes_while_it_is_read_is_read_again(tmp_path):
     host = WrittenOnce("n1")
     snapshot.fetch_file(host, str(tmp_path), tmp_path / "copy", lambda size: None)
     assert (host.reads, (tmp_path / "copy").read_bytes()[:-32]) == (2, bytes(4096))
+
+
+def sides_of(members, **ids):
+    for member in members:
+        member.stop()
+    session, state = observed(members)
+    sides = find_sides(session, state, logs(**ids), "n1")
+    return {side.node: side.describe(session.cluster, "n1") for side in sides}
+
+
+def test_the_keys_of_another_side_are_counted_and_covered_by_prefixes(members):
+    write(members, "put /app/shared 1")
+    write(members[1:2], "put /app/b 1", "put /app/shared 2", "put it's 1", "put gone 1", "del gone")
+    sides = sides_of(members, n1=1, n2=1, n3=1)
+    assert sides["n2"].startswith("n2 has 2 keys that n1 lacks, and 1 with another value")
+    assert shlex.split(sides["n2"].split("`")[1])[3:] == ["--prefix", "/app/", "--prefix", "it's"]
+    assert sides["n3"].startswith("n3 had no key that n1 lacks")

@@ -49,7 +49,13 @@ class AddressWorld(SnapshotWorld):
                 token, log = self.lying(name, host.installed.data)
                 term = self.terms.get(token, RESTORED) if token else 2
                 tail = Tail(
-                    term, 8 + len(log or ()), HardState(term, 0, 1), 100, 0, 7, cluster=hash(token) & 0xFFFF
+                    term,
+                    8 + len(log or ()),
+                    HardState(term, 0, 1),
+                    100,
+                    0,
+                    int(name[1:]),
+                    cluster=hash(token) & 0xFFFF,
                 )
                 found[name] = Survivor(name, tail, "0.wal", datetime.now(UTC), 1000)
         return found

@@ -15,7 +15,6 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
-import hashlib
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -28,14 +27,11 @@ from ...backups import store as backups
 from ...backups.agreement import Agreement, Confirmation
 from ...backups.drill import Unrestorable
 from ...backups.losses import describe_fewer_keys
-from ...backups.manifest import APART, SUFFIX, Drill, KeyCount, Manifest, name_of, pki_of
-from ...backups.seal import SUFFIX as SEALED
-from ...backups.seal import seal
-from ...backups.spool import write
+from ...backups.manifest import APART, Drill, KeyCount, Manifest, name_of
+from ...backups.open import opened
 from ...desired.host.schedule import LOSS_DAYS
 from ...desired.inventory.model import ClusterSpec, Version
-from ...desired.inventory.summary import recipient_key
-from ...errors import Damaged, Problem, Refused, UsageError
+from ...errors import Damaged, Failed, Problem, Refused, UsageError
 from ...etcd_files.revisions import Revisions
 from ...local.disk import exclusive
 from ...observed.runners import StaticPod
@@ -44,87 +40,76 @@ from ...pki.archive import StoreArchive, pack, tree
 from ...pki.keyring import decrypt, encrypt, identities
 from ...pki.store import Store
 from ...plan.requests.choice import member_on
-from ...values.codes import Coded, coded
+from ...values.codes import Coded
 from ...values.quantities import age
 from ...values.secret import Secret
+from ..cache import work_folder
 from ..progress import StageReporter
 from ..rollout.stability import settled
 from ..session import Session
 from .baselines import baseline_of, newest_backups, observed_fall, read_baselines
 from .drill import DrillSite, compared
-from .signing import sign_and_record
-from .source import choose_member, from_majority, from_member
+from .publish import Saved, publish
+from .source import Taken, choose_member, from_majority, from_member
 from .without_quorum import from_best_member
 
 
 @dataclass(frozen=True)
-class Saved:
-    """The result of a backup."""
+class BackupRequest:
+    """The flags of `backup`."""
 
-    manifest: Manifest
-    stored: tuple[str, ...]
-    """Where it was stored."""
-    problems: tuple[Coded, ...] = ()
-    """What is wrong with the backup or with a store: it is not tested, or not stored everywhere."""
-    made: tuple[str, ...] = ()
-    """Newly created folders, except those beside the inventory. A disk that should be mounted there may be missing."""
-    warnings: tuple[Coded, ...] = ()
-    """What the operator should know of a backup that may well be right."""
+    drill: bool = True
+    node: str = ""
+    pki: bytes = b""
+    """The encrypted certificate store to keep with the backup."""
+    accept: bool = False
+    """Whether a fallen revision is no objection."""
 
 
 def backup(
-    session: Session,
-    stores: Sequence[backups.BackupStore],
-    folder: Path,
-    *,
-    drill: bool = True,
-    node: str = "",
-    pki: bytes = b"",
-    accept: bool = False,
+    session: Session, stores: Sequence[backups.BackupStore], folder: Path, request: BackupRequest
 ) -> Saved:
-    """Save, test-restore, compare and store. `pki` is the encrypted certificate store to keep with the backup.
-
-    `folder` is a private folder that holds the snapshot meanwhile. With `accept`, a fallen revision is no objection.
-    """
+    """Save, test-restore, compare and store. `folder` is a private folder that holds the snapshot meanwhile."""
     cluster = session.cluster
     # Before the observation, so that a backup which another run takes meanwhile does not look like a fall.
     earlier = newest_backups(cluster, stores)
     baselines = read_baselines(cluster, earlier)
     now = settled(session)
-    apart = clock_offset_note(now, datetime.now(UTC))
-    if apart:
-        session.ui.tell(_misdated(apart))
-    doing = StageReporter(session, 2 + now.has_quorum + drill)
-    taken_at = datetime.now(UTC) - max(apart, timedelta(0))
-    path = folder / name_of(cluster.name, taken_at)
-    found = _take(doing, now, node, path, taken_at)
+    doing = StageReporter(session, 2 + now.has_quorum + request.drill)
+    found = _take(doing, now, request.node, folder)
+    path = folder / found.name
     problems: tuple[Coded, ...] = ()
-    if drill:
+    if request.drill:
         found, problems = _drill(doing, now, found, path)
     if not (found.content or found.failed):
         found = replace(found, counted=_count_keys(session, path))
-    if not accept and (fall := observed_fall(baselines, now)):
+    if not request.accept and (fall := observed_fall(baselines, now)):
         found = replace(found, fell_from=fall.reached)
         problems = (fall.advice(cluster.name), *problems)
-    if cluster.backup.encrypt:
-        found, path = _sealed(found, path, cluster.backup.encrypt)
-    if pki and _encrypts_for_former_operator(session):
-        said = "the certificate store is left out, because `backup.encrypt` has a key that was removed from `pki.shared`"
-        pki, problems = b"", (*problems, Coded("inventory-outdated", f"{said}: remove it there too"))
-    if pki and session.access.behind:
-        session.ui.warn("the certificate store in this backup is an old copy: `status` says how to catch up")
-    if pki:
-        found = replace(found, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())
-    found = sign_and_record(session, found)
-    stored, refused = _store(doing, stores, _files(found, path, pki))
-    if stored and (baseline := baseline_of(cluster, found)):
+    saved = publish(doing, stores, found, path, request.pki)
+    if saved.stored and (baseline := baseline_of(cluster, saved.manifest)):
         session.announce(baseline)
     if not cluster.managed:
         _mention_kubernetes(session, now)
-    home = cluster.source.parent.absolute()
-    made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
-    problems = (*_disagreement(found), *problems, *coded("backup-not-stored", refused))
-    return Saved(found, stored, problems, tuple(made), tuple(_fewer_keys(found, earlier)))
+    return replace(
+        saved,
+        problems=(*_disagreement(found), *problems, *saved.problems),
+        warnings=tuple(_fewer_keys(saved.manifest, earlier)),
+    )
+
+
+def back_up_stopped_member(session: Session, state: ClusterState, node: str, taken_at: datetime) -> None:
+    """Store all that one member has as an unconfirmed backup. Its host must have our copy of etcd."""
+    cluster = session.cluster
+    doing = StageReporter(session, 2)
+    with work_folder() as folder:
+        path = folder / name_of(cluster.name, taken_at)
+        with doing.stage("save the data of another side", node):
+            taken = from_best_member(session, state, path, node, with_log=True)
+        manifest = replace(_manifest(session, taken, taken_at), counted=_count_keys(session, path))
+        saved = publish(doing, opened(cluster, session.ui.password), manifest, path)
+    if not saved.stored:
+        raise Failed("; ".join(saved.problems))
 
 
 def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
@@ -157,14 +142,6 @@ def _mention_kubernetes(session: Session, now: ClusterState) -> None:
             "server/token), and the file in the API server's --encryption-provider-config, if it has one. Without "
             "that file its Secrets cannot be read. This backup has none of them"
         )
-
-
-def _encrypts_for_former_operator(session: Session) -> bool:
-    """An old inventory takes the newest shared store by itself, and must not pass it on."""
-    last = session.records.last
-    removed = {key for key, entry in last.inventory.items() if not entry.value} if last else set()
-    shared = session.cluster.pki.shared is not None
-    return shared and not removed.isdisjoint(map(recipient_key, session.cluster.backup.encrypt))
 
 
 def fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple[str, Path]:
@@ -261,16 +238,26 @@ def sealed_pki(cluster: ClusterSpec) -> bytes:
     return encrypt(pack(found), cluster.backup.encrypt)
 
 
-def _take(doing: StageReporter, now: ClusterState, node: str, path: Path, taken_at: datetime) -> Manifest:
+def _take(doing: StageReporter, now: ClusterState, node: str, folder: Path) -> Manifest:
+    session = doing.session
+    apart = clock_offset_note(now, datetime.now(UTC))
+    if apart:
+        session.ui.tell(_misdated(apart))
+    taken_at = datetime.now(UTC) - max(apart, timedelta(0))
+    path = folder / name_of(session.cluster.name, taken_at)
     began = time.monotonic()
     if now.has_quorum or now.denied:
         taken = from_majority(doing, now, path, node)
     else:
         with doing.stage("save a member's data without a quorum"):
-            taken = from_best_member(doing.session, now, path, node)
+            taken = from_best_member(session, now, path, node, with_log=session.cluster.managed)
+    return replace(_manifest(session, taken, taken_at), seconds=round(time.monotonic() - began, 3))
+
+
+def _manifest(session: Session, taken: Taken, taken_at: datetime) -> Manifest:
     return Manifest(
-        name=path.name,
-        cluster=doing.session.cluster.name,
+        name=name_of(session.cluster.name, taken_at),
+        cluster=session.cluster.name,
         cluster_id=taken.cluster_id,
         node=taken.node,
         member_id=taken.member_id,
@@ -280,9 +267,8 @@ def _take(doing: StageReporter, now: ClusterState, node: str, path: Path, taken_
         sha256=taken.sums.sha256,
         stored_size=taken.sums.size,
         stored_sha256=taken.sums.sha256,
-        seconds=round(time.monotonic() - began, 3),
         agreement=taken.agreement,
-        last_change=last.encode() if (last := doing.session.records.last) else "",
+        last_change=last.encode() if (last := session.records.last) else "",
     )
 
 
@@ -299,33 +285,3 @@ def _disagreement(found: Manifest) -> Iterator[Coded]:
         case Agreement(others=odd) if odd:
             said = f"the data of {', '.join(odd)} differs from that of the majority, which this backup holds"
             yield Coded("data-differs", f"{said}. {repair}")
-
-
-def _files(found: Manifest, path: Path, pki: bytes) -> list[Path]:
-    """Write the files that go with a snapshot. The manifest comes last: without it, a file does not count as a backup."""
-    certificates = [write(path.with_name(found.pki), pki)] if pki else []
-    return [path, *certificates, write(path.with_name(f"{path.name}{SUFFIX}"), found.encode())]
-
-
-def _store(
-    doing: StageReporter, stores: Sequence[backups.BackupStore], files: Sequence[Path]
-) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Put the files into every store; return the stores that took them, and what went wrong with the others."""
-    whole = sum(file.stat().st_size for file in files)
-    stored, problems = [], []
-    with doing.stage("store the backup", size=whole * len(stores)) as sent:
-        for store in stores:
-            try:
-                for file in files:
-                    store.put(file.name, file, sent)
-                stored.append(store.url)
-            except Problem as problem:
-                problems.append(f"the backup could not be stored in {store.url}: {problem}")
-    return tuple(stored), tuple(problems)
-
-
-def _sealed(found: Manifest, path: Path, recipients: Sequence[str]) -> tuple[Manifest, Path]:
-    """Encrypt it. The unencrypted snapshot is deleted when the run ends."""
-    sealed = path.with_name(f"{path.name}{SEALED}")
-    sum_ = seal(path, sealed, recipients, lambda size: None)
-    return replace(found, name=sealed.name, stored_size=sealed.stat().st_size, stored_sha256=sum_), sealed

@@ -25,8 +25,11 @@ from .source import Taken, agreement
 from .surviving_logs import Survivor, read_logs, snapshot_step
 
 
-def from_best_member(session: Session, now: ClusterState, path: Path, node: str = "") -> Taken:
-    """Save the data of `node`, or the newest that does not differ from the majority. If that fails, try the next."""
+def from_best_member(session: Session, now: ClusterState, path: Path, node: str, *, with_log: bool) -> Taken:
+    """Save the data of `node`, or the newest that does not differ from the majority. If that fails, try the next.
+
+    `with_log` needs our copy of etcd on the host.
+    """
     having = (name for name in now.installed if now.hosts[name].data in (Data.MEMBER, Data.NO_LOG))
     now = replace(now, hosts={name: now.hosts[name] for name in having if node in ("", name)})
     logs, failed = read_logs(session, now), dict(now.unreachable)
@@ -38,7 +41,7 @@ def from_best_member(session: Session, now: ClusterState, path: Path, node: str 
 
     for name in sorted(now.hosts, key=rank, reverse=True):
         try:
-            return _save(session, now, name, logs.get(name), path, found)
+            return _save(session, now, name, logs.get(name), path, found, with_log=with_log)
         except (Failed, Unreachable) as problem:
             failed[name] = bare(name, problem)
         except Malformed as error:
@@ -52,10 +55,17 @@ def from_best_member(session: Session, now: ClusterState, path: Path, node: str 
 
 
 def _save(
-    session: Session, now: ClusterState, node: str, log: Survivor | None, path: Path, found: Comparison
+    session: Session,
+    now: ClusterState,
+    node: str,
+    log: Survivor | None,
+    path: Path,
+    found: Comparison,
+    *,
+    with_log: bool,
 ) -> Taken:
     cluster, host = session.cluster, now.hosts[node]
-    if log and cluster.managed and _save_with_log(session, now, log, path):
+    if log and with_log and _save_with_log(session, now, log, path):
         extent = f"what {node} had received by {log.written:%Y-%m-%d %H:%M:%S} UTC"
     else:
         snapshot.fetch_file(session.fleet.hosts[node], now.installed[node].data, path, lambda size: None)

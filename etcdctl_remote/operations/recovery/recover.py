@@ -15,7 +15,7 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -23,8 +23,9 @@ from pathlib import Path
 
 from ...backups.spool import refuse_full
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Refused
+from ...errors import Refused, unchanged
 from ...observed.diagnosis import data_loss
+from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Plan, Stage
@@ -55,6 +56,7 @@ from ..rollout.restore_state import mark_done, unfinished, write_note
 from ..rollout.stability import settled
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions
+from .other_sides import Side, find_sides, save_sides
 from .rebuild import Rebuild
 from .verify_members import verify_members
 
@@ -72,7 +74,11 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     # After an interrupted run, `now` shows the data that this `earlier` run has moved aside.
     earlier, now = resume.data_to_recover(session, in_place)
 
-    refuse_quorum(cluster, now)
+    split = describe_split(now)
+    if split and not node:
+        raise unchanged(Refused("only you know whose data is right", split))
+    if not split:
+        refuse_quorum(cluster, now)
     refuse_startable(cluster, now, node)
     if consent.dry_run and now.unreachable:
         return _what_is_left(session, now)
@@ -83,17 +89,20 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     refuse_beyond_quota(cluster, best.node, best.size)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
-    at, cost = datetime.now(UTC), loss_note(cluster, now, logs, best)
+    at = datetime.now(UTC)
+    sides = find_sides(session, now, logs, best.node)
+    cost = loss_note(cluster, now, logs, best, sides)
     command = revisions.restore_command_with_bump(cluster, now, None, at)
     pause = Pause(old_keys.on_host(session, best.node, now.installed[best.node].data), {}, folder)
     job = Rebuild("recover", want, now, folder / SNAPSHOT, command, at, earlier, pause=pause)
     todo = plan(job, logs, best, cost).with_notes((*pause.notes(), *tokens.rebuild_notes(session)))
+    todo = todo.with_notes(side.describe(cluster, best.node) for side in sides)
 
     def run(session: Session) -> None:
         with hint_next_best(
             cluster, {name: logs[name] for name in data_loss.with_data(now) if name in logs}, best
         ):
-            execute_and_verify(session, todo, job, best)
+            execute_and_verify(session, todo, job, best, sides)
 
     carry_out(session, consent, todo, now, run, canary=False)
     return todo
@@ -124,18 +133,32 @@ def plan(job: Rebuild, logs: Mapping[str, Survivor], best: Survivor, cost: str) 
         rebuild.undo_note(job),
     )
     title = f"{job.task} {job.cluster.name} from {best.node}"
-    return with_unsigned(Plan(title, _stages(job, best), notes, dangers=(Coded("rebuilds", cost),)), job.want)
+    return with_unsigned(
+        Plan(
+            title,
+            (*_stop_stages(job), *_rebuild_stages(job, best)),
+            notes,
+            dangers=(Coded("rebuilds", cost),),
+        ),
+        job.want,
+    )
 
 
-def _stages(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
+def _stop_stages(job: Rebuild) -> tuple[Stage, ...]:
     """Stop the members first, so that the log does not change while it is copied."""
     cluster = job.cluster
     return (
         replace(
             write_note(cluster, job.note, "Record where the current data will be kept"),
-            gate=conditions.no_quorum,
+            gate=None if describe_split(job.now) else conditions.no_quorum,
         ),
         *rebuild.stop(cluster, job.now),
+    )
+
+
+def _rebuild_stages(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
+    cluster = job.cluster
+    return (
         Stage(f"Copy the data of {best.node}", (snapshot_step(cluster, job.now, best, job.snapshot),)),
         *rebuild.prepare(job),
         rebuild.swap(job),
@@ -144,13 +167,20 @@ def _stages(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
     )
 
 
-def execute_and_verify(session: Session, todo: Plan, job: Rebuild, best: Survivor) -> None:
+def execute_and_verify(
+    session: Session, todo: Plan, job: Rebuild, best: Survivor, sides: Sequence[Side] = ()
+) -> None:
     """Record the run on the hosts, rebuild the cluster from `best`, and check that every member has that data."""
     refuse_full(job.snapshot.parent, best.size)
-    note, *change = _stages(rebuild.with_certificates(session, job), best)
+    job = rebuild.with_certificates(session, job)
+    note, *stop = _stop_stages(job)
     session.execute(replace(todo, stages=(note,)))
     with rebuild.hint_on_failure(rebuild.undo_hint(job.cluster)), rebuild.cleanup_on_failure(session):
-        after = session.execute(replace(todo, stages=tuple(change)))
+        session.execute(replace(todo, stages=tuple(stop)))
+        save_sides(session, job.now, sides)
+        # A side of a split cluster takes writes until it stops.
+        best = choose(job.cluster, job.now, read_logs(session, job.now), best.node)
+        after = session.execute(replace(todo, stages=_rebuild_stages(job, best)))
         verify_members(session, after or settled(session), None, ())
     revisions.tell_restarts(session)
 
@@ -231,10 +261,17 @@ def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None
         )
 
 
-def loss_note(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor], best: Survivor) -> str:
+def loss_note(
+    cluster: ClusterSpec,
+    now: ClusterState,
+    logs: Mapping[str, Survivor],
+    best: Survivor,
+    sides: Sequence[Side] = (),
+) -> str:
     """Say which writes will be lost, or may be. The confirmation shows this."""
     after = f"after entry {best.tail.index} of {best.node} ({best.written:%Y-%m-%d %H:%M:%S} UTC)"
-    logs = same_cluster(logs, best)
+    apart = [side.node for side in sides]
+    logs = {name: log for name, log in same_cluster(logs, best).items() if name not in apart}
     last = furthest(logs)
     if last.rank > best.rank:
         having = " and ".join(sorted(name for name, one in logs.items() if one.rank == last.rank))
@@ -246,5 +283,7 @@ def loss_note(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Surviv
             else f"to keep them, run `recover --node {last.node}`"
         )
         return f"writes {after} will be lost, although they are still on {having} ({many}); {fix}"
+    if apart:
+        return f"the cluster keeps only the data of {best.node}, and loses the writes that only {' or '.join(apart)} took"
     size = now.size(len(cluster.nodes))
     return f"any writes that the other {counted(size - 1, 'member')} acknowledged {after} will be lost"

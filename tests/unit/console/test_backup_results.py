@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.console.backup_results import saved
-from etcdctl_remote.operations.backups.save import Saved
+from etcdctl_remote.operations.backups.publish import Saved
 from tests.unit.backups.manifests import manifest
 
 

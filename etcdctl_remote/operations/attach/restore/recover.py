@@ -20,6 +20,7 @@ from ...backups.surviving_logs import Survivor, read_logs, snapshot_step
 from ...clients import old_keys
 from ...clients.pause_patroni import Pause
 from ...consent import Consent
+from ...recovery.other_sides import find_sides, save_sides
 from ...recovery.recover import SNAPSHOT, best_log, hint_next_best, log_notes, loss_note
 from ...rollout.checks.quota import refuse_beyond_quota
 from ...session import Session
@@ -49,7 +50,10 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     pause = Pause(old_keys.on_host(session, best.node, now.installed[best.node].data), {}, folder)
     copy = snapshot_step(cluster, now, best, folder / SNAPSHOT)
 
+    sides = find_sides(session, now, logs, best.node)
+
     def copy_again() -> Step:
+        save_sides(hosts.session, now, sides)
         return snapshot_step(cluster, now, best_log(session, now, read_logs(session, now), node), copy.into)
 
     data = NewData(
@@ -57,12 +61,13 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     )
     keys = f"the database file of {best.node} has {pause.old.count} keys; all current data is moved aside"
     heading = Plan(f"recover {cluster.name} from {best.node}", notes=(*log_notes(now, logs, best.node), keys))
+    heading = heading.with_notes(side.describe(cluster, best.node) for side in sides)
     with hint_next_best(cluster, logs, best):
         return rebuild(
             hosts,
             consent,
             data,
-            heading.with_dangers([Coded("rebuilds", loss_note(cluster, now, logs, best))]),
+            heading.with_dangers([Coded("rebuilds", loss_note(cluster, now, logs, best, sides))]),
         )
 
 

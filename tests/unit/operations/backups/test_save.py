@@ -25,7 +25,7 @@ from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups import save as operation
-from etcdctl_remote.operations.backups.save import Saved, backup, refuse_locked_out, sealed_pki
+from etcdctl_remote.operations.backups.save import BackupRequest, Saved, backup, refuse_locked_out, sealed_pki
 from etcdctl_remote.operations.backups.source import choose_member, from_member
 from etcdctl_remote.operations.progress import StageReporter
 from etcdctl_remote.operations.session import Session
@@ -159,7 +159,7 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
         opened = fake_session(*(HashingHost(name, diverged or {}) for name in now.hosts))
         ui = UserInterface(tell=(messages if messages is not None else []).append)
         journal = Journal(beside(opened.cluster.source))
-        return backup(replace(opened, ui=ui, journal=journal), stores, folder, pki=pki)
+        return backup(replace(opened, ui=ui, journal=journal), stores, folder, BackupRequest(pki=pki))
 
     return run
 

@@ -34,7 +34,7 @@ AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
 
 
 def survivor(node: str, index: int, term: int = 2) -> Survivor:
-    return Survivor(node, Tail(term, index, HardState(term, 0, 1), 100, 0, 7), "0.wal", AT, 1000)
+    return Survivor(node, Tail(term, index, HardState(term, 0, 1), 100, 0, int(node[1:])), "0.wal", AT, 1000)
 
 
 def log_end(world: SnapshotWorld, name: str, place: str) -> tuple[int, int]:

@@ -1,0 +1,51 @@
+"""Find the keys that one database has and another lacks, whatever their histories."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from hashlib import sha256
+from os.path import commonprefix
+from pathlib import Path
+
+from ..etcd_files.revisions import Revisions
+
+Digests = dict[bytes, bytes]
+"""The digest of each key's value."""
+
+
+@dataclass(frozen=True)
+class OtherKeys:
+    """What is lost if one database is given up for another. Falsy if nothing is."""
+
+    missing: tuple[bytes, ...]
+    different: tuple[bytes, ...]
+    """Both databases have these, with different values."""
+
+    def __bool__(self) -> bool:
+        return bool(self.missing or self.different)
+
+    @property
+    def prefixes(self) -> list[bytes]:
+        """The fewest prefixes that cover these keys, each as long as possible."""
+        by_first_byte: dict[int, list[bytes]] = {}
+        for key in (*self.missing, *self.different):
+            by_first_byte.setdefault(key[0], []).append(key)
+        return sorted(commonprefix(keys) for keys in by_first_byte.values())  # noqa: RUF071 (keys, not paths)
+
+
+def read_digests(database: Path) -> Digests:
+    """Read the keys that exist at the last revision. Those with a lease are left out: their owners write them again."""
+    digests: Digests = {}
+    for revision in Revisions(database):
+        if revision.deleted or revision.leased:
+            digests.pop(revision.key, None)
+        else:
+            value, _ = revision.content()
+            digests[revision.key] = sha256(value).digest()
+    return digests
+
+
+def other_keys(given_up: Digests, kept: Digests) -> OtherKeys:
+    missing = sorted(given_up.keys() - kept.keys())
+    different = sorted(key for key in given_up.keys() & kept.keys() if given_up[key] != kept[key])
+    return OtherKeys(tuple(missing), tuple(different))

@@ -1,0 +1,102 @@
+"""Make a backup of a snapshot on this computer: encrypt it, sign its manifest, and put both into every store."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from ...backups import store as backups
+from ...backups.manifest import SUFFIX, Manifest, pki_of
+from ...backups.seal import SUFFIX as SEALED
+from ...backups.seal import seal
+from ...backups.spool import write
+from ...desired.inventory.summary import recipient_key
+from ...errors import Problem
+from ...values.codes import Coded, coded
+from ..progress import StageReporter
+from ..session import Session
+from .signing import sign_and_record
+
+
+@dataclass(frozen=True)
+class Saved:
+    """The result of a backup."""
+
+    manifest: Manifest
+    stored: tuple[str, ...]
+    """Where it was stored."""
+    problems: tuple[Coded, ...] = ()
+    """What is wrong with the backup or with a store: it is not tested, or not stored everywhere."""
+    made: tuple[str, ...] = ()
+    """Newly created folders, except those beside the inventory. A disk that should be mounted there may be missing."""
+    warnings: tuple[Coded, ...] = ()
+    """What the operator should know of a backup that may well be right."""
+
+
+def publish(
+    doing: StageReporter,
+    stores: Sequence[backups.BackupStore],
+    manifest: Manifest,
+    path: Path,
+    pki: bytes = b"",
+) -> Saved:
+    """Store the snapshot at `path`, and beside it the encrypted certificate store `pki`."""
+    session = doing.session
+    cluster = session.cluster
+    problems = []
+    if cluster.backup.encrypt:
+        manifest, path = _sealed(manifest, path, cluster.backup.encrypt)
+    if pki and _encrypts_for_former_operator(session):
+        said = "the certificate store is left out, because `backup.encrypt` has a key that was removed from `pki.shared`"
+        problems.append(Coded("inventory-outdated", f"{said}: remove it there too"))
+        pki = b""
+    if pki and session.access.behind:
+        session.ui.warn("the certificate store in this backup is an old copy: `status` says how to catch up")
+    if pki:
+        manifest = replace(manifest, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())
+    manifest = sign_and_record(session, manifest)
+    stored, refused = _store(doing, stores, _files(manifest, path, pki))
+    problems += coded("backup-not-stored", refused)
+    home = cluster.source.parent.absolute()
+    made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
+    return Saved(manifest, stored, tuple(problems), tuple(made))
+
+
+def _encrypts_for_former_operator(session: Session) -> bool:
+    """An old inventory takes the newest shared store by itself, and must not pass it on."""
+    last = session.records.last
+    removed = {key for key, entry in last.inventory.items() if not entry.value} if last else set()
+    shared = session.cluster.pki.shared is not None
+    return shared and not removed.isdisjoint(map(recipient_key, session.cluster.backup.encrypt))
+
+
+def _files(found: Manifest, path: Path, pki: bytes) -> list[Path]:
+    """Write the files that go with a snapshot. The manifest comes last: without it, a file does not count as a backup."""
+    certificates = [write(path.with_name(found.pki), pki)] if pki else []
+    return [path, *certificates, write(path.with_name(f"{path.name}{SUFFIX}"), found.encode())]
+
+
+def _store(
+    doing: StageReporter, stores: Sequence[backups.BackupStore], files: Sequence[Path]
+) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Put the files into every store; return the stores that took them, and what went wrong with the others."""
+    whole = sum(file.stat().st_size for file in files)
+    stored, problems = [], []
+    with doing.stage("store the backup", size=whole * len(stores)) as sent:
+        for store in stores:
+            try:
+                for file in files:
+                    store.put(file.name, file, sent)
+                stored.append(store.url)
+            except Problem as problem:
+                problems.append(f"the backup could not be stored in {store.url}: {problem}")
+    return tuple(stored), tuple(problems)
+
+
+def _sealed(found: Manifest, path: Path, recipients: Sequence[str]) -> tuple[Manifest, Path]:
+    """Encrypt it. The unencrypted snapshot is deleted when the run ends."""
+    sealed = path.with_name(f"{path.name}{SEALED}")
+    sum_ = seal(path, sealed, recipients, lambda size: None)
+    return replace(found, name=sealed.name, stored_size=sealed.stat().st_size, stored_sha256=sum_), sealed

@@ -1,0 +1,116 @@
+"""The sides of a split cluster that a recovery gives up. Each becomes a backup, from which its keys can be fetched."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+from ...backups.differences import History, differences
+from ...backups.manifest import name_of
+from ...backups.other_keys import OtherKeys, other_keys, read_digests
+from ...backups.seal import SUFFIX as SEALED
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Damaged, Failed, Problem
+from ...etcd_files.bbolt import Malformed
+from ...etcd_files.stored_cluster import stored_cluster
+from ...observed.state import ClusterState
+from ...plan.steps.data import ASIDE
+from ...plan.steps.snapshot import fetch_file
+from ...values import untrusted
+from ...values.quantities import counted
+from ..backups.save import back_up_stopped_member
+from ..backups.surviving_logs import Survivor
+from ..cache import work_folder
+from ..session import Session
+
+LONGEST_PREFIX = 60
+
+
+@dataclass(frozen=True)
+class Side:
+    """A host whose history is not that of the chosen member."""
+
+    node: str
+    keys: OtherKeys | None
+    """None if the two databases could not be compared."""
+    saved_at: datetime
+    """The date of its backup. It is fixed beforehand, so that the plan can name the backup."""
+
+    def describe(self, cluster: ClusterSpec, chosen: str) -> str:
+        """Count its keys, and say how they come back."""
+        backup = name_of(cluster.name, self.saved_at) + (SEALED if cluster.backup.encrypt else "")
+        if self.keys is None:
+            return f"{self.node} may have keys that {chosen} lacks. This run saves its data as {backup}"
+        if not self.keys:
+            return f"{self.node} had no key that {chosen} lacks when the plan was made. This run saves its data as {backup}"
+        prefixes = (untrusted.key(prefix[:LONGEST_PREFIX]) for prefix in self.keys.prefixes)
+        flags = " ".join(f"--prefix {shlex.quote(prefix)}" for prefix in prefixes)
+        overwrite = "; with `--overwrite`, its values replace the others" if self.keys.different else ""
+        return (
+            f"{self.node} has {counted(len(self.keys.missing), 'key')} that {chosen} lacks, and "
+            f"{len(self.keys.different)} with another value. This run saves its data as a backup. Afterwards, "
+            f"`restore --from {backup} {flags}` fetches the missing keys{overwrite}"
+        )
+
+
+def find_sides(
+    session: Session, state: ClusterState, logs: Mapping[str, Survivor], chosen: str
+) -> list[Side]:
+    """Compare the database of every other host with the chosen one."""
+    began = datetime.now(UTC)
+    with work_folder() as folder:
+        apart = dict(_hosts_apart(_Downloads(session, state, folder), logs, chosen))
+    # The name of a backup has whole seconds.
+    return [Side(node, apart[node], began + timedelta(seconds=place)) for place, node in enumerate(apart)]
+
+
+def save_sides(session: Session, state: ClusterState, sides: Sequence[Side]) -> None:
+    """Save them once they have stopped. A failure does not hold up the recovery, because their data stays on the hosts."""
+    for side in sides:
+        try:
+            back_up_stopped_member(session, state, side.node, side.saved_at)
+        except Problem as problem:
+            session.ui.warn(
+                f"the data of {side.node} could not be saved as a backup: {problem.message}. To fetch its keys, give "
+                f"`restore` a copy of member/snap/db from the newest {ASIDE}.* in that host's data directory"
+            )
+
+
+@dataclass(frozen=True)
+class _Downloads:
+    session: Session
+    state: ClusterState
+    folder: Path
+
+    def database(self, node: str) -> History:
+        path = self.folder / node
+        if not path.exists():
+            fetch_file(
+                self.session.fleet.hosts[node], self.state.installed[node].data, path, lambda size: None
+            )
+        return History.read(node, path)
+
+
+def _hosts_apart(
+    downloads: _Downloads, logs: Mapping[str, Survivor], chosen: str
+) -> Iterator[tuple[str, OtherKeys | None]]:
+    own = logs[chosen].tail
+    for node in sorted(logs.keys() - {chosen}):
+        apart_by_ids = logs[node].tail.cluster != own.cluster or logs[node].tail.member == own.member
+        try:
+            kept = downloads.database(chosen)
+            given_up = downloads.database(node)
+            if apart_by_ids or _have_diverged(kept, given_up):
+                yield node, other_keys(read_digests(given_up.path), read_digests(kept.path))
+        except (Failed, Damaged, Malformed):
+            if apart_by_ids:
+                yield node, None
+
+
+def _have_diverged(one: History, other: History) -> bool:
+    """`--force-new-cluster` keeps the IDs, but changes the member list."""
+    same_members = stored_cluster(one.path).peer_urls == stored_cluster(other.path).peer_urls
+    return not same_members or any(differences(one, other))

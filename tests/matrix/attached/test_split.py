@@ -1,0 +1,70 @@
+"""A plain `etcdutl snapshot restore` on each host makes several clusters with equal IDs."""
+
+from __future__ import annotations
+
+import re
+import shlex
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute, write
+from tests.cluster import adopting, drive, installers, saved_cluster
+from tests.cluster.installers import INSTALLERS, installed
+
+pytestmark = pytest.mark.cluster
+
+RESTORE_PLAINLY = """set -e; systemctl stop etcd; cd /var/lib/etcd; rm -r member
+etcdutl snapshot restore /var/tmp/plain.db --data-dir new 2>&1; mv new/member .; rmdir new; chown -R etcd: member
+rm /var/tmp/plain.db; systemctl start etcd"""
+
+
+def split_by_hand(lab, etcdctl):
+    drive.must(lab, "backup", "--no-drill")
+    (snapshot,) = lab.inventory.parent.rglob("*Z.db")
+    for node in lab.nodes:
+        write(node, "/var/tmp/plain.db", snapshot.read_bytes(), 0o600)
+        execute(node, RESTORE_PLAINLY)
+    for count, node in enumerate(lab.nodes, 1):
+        for number in range(count):
+            etcdctl(node, "put", f"/app/{node.name}/{number}", "kept")
+
+
+def recover_every_key(lab, etcdctl):
+    status = drive.run(lab, "status", "-o", "json").json()
+    assert [row["error"].split()[:2] for row in status["members"]] == [[n.name, "serves"] for n in lab.nodes]
+    assert status["advice_codes"] == ["several-clusters"]
+    assert drive.run(lab, "health").code == 1
+    assert "is split" in drive.run(lab, "recover", "--confirm", lab.name).err
+
+    said = drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name).err
+    print(said)
+    assert "n2 has 2 keys that n1 lacks" in said
+    assert "n3 has 3 keys that n1 lacks" in said
+    assert "to keep them" not in said
+    for command in set(re.findall(r"`(restore --from \S+ --prefix [^`]+)`", said)):
+        drive.must(lab, *shlex.split(command), "-y")
+    assert len(etcdctl(lab.nodes[2], "get", "/app/", "--prefix", "--keys-only").split()) == 6
+
+
+def test_every_side_of_an_attached_cluster_is_shown_and_saved(lab3, tmp_path):
+    installer = INSTALLERS["percona"]
+
+    def etcdctl(node, *words):
+        return installers.etcdctl(node, installer, *words)
+
+    with installed(lab3, installer, tmp_path):
+        adopting.attach(lab3)
+        split_by_hand(lab3, etcdctl)
+        lab3.inventory.unlink()
+        adopting.attach(lab3)
+        recover_every_key(lab3, etcdctl)
+
+
+@pytest.mark.preinstalled
+def test_every_side_of_our_own_cluster_is_shown_and_saved(lab3):
+    def etcdctl(node, *words):
+        return drive.must(lab3, "etcdctl", "--node", node.name, "-c", shlex.join(words)).out
+
+    saved_cluster.restore(lab3)
+    split_by_hand(lab3, etcdctl)
+    recover_every_key(lab3, etcdctl)
