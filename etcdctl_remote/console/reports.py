@@ -58,7 +58,13 @@ def status_table(status: Status, *, terminal: bool = False) -> Table:
     )
 
 
+def _is_split(status: Status) -> bool:
+    return any(code_of(row.error) == "several-clusters" for row in status.members)
+
+
 def _state(status: Status) -> str:
+    if _is_split(status):
+        return f"{status.cluster} is split: its members no longer form one cluster"
     if status.state == "unknown":
         return f"{status.cluster} cannot be checked: it may be healthy or down"
     if status.tolerates == -1:
@@ -106,6 +112,8 @@ def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
 
 
 def _tolerance(status: Status) -> Cell:
+    if _is_split(status):
+        return Cell("a write to one side does not reach the others", "red")
     tolerates = status.tolerates
     if tolerates is None:
         unseen = [row.node for row in status.members if row.role == "unreachable" and row.node]
