@@ -115,8 +115,8 @@ class MemberView:
         return Coded("corrupt", f"{self.name} has corrupt data") if self.corrupt else self.host_trouble
 
 
-Role = Literal["leader", "voter", "learner", "unstarted", "not a member", "unreachable", "unknown"]
-"""`unknown`: the host answers, but no member list says what it is."""
+Role = Literal["leader", "voter", "learner", "unstarted", "not a member", "outside", "unreachable", "unknown"]
+"""`unknown`: the host answers, but no member list says what it is. `outside`: its etcd is a cluster of its own."""
 
 
 @dataclass(frozen=True)

@@ -38,6 +38,10 @@ class EventKind(enum.Enum):
     STEPPED_DOWN = " stepped down to follower"
     PEER_LOST = "peer became inactive"
     PEER_BACK = "peer became active"
+    SERVER_STARTS = "starting an etcd server"
+    SIGNAL = "received signal; shutting down"
+    PLAIN_SIGNAL = " signal, shutting down..."
+    """From the default logger of 3.4, which writes no JSON."""
     STARTING = "Starting "
     STOPPING = "Stopping "
     EXITED = "Main process exited"
@@ -45,6 +49,8 @@ class EventKind(enum.Enum):
 
 
 SLOW = (EventKind.LATE_HEARTBEAT, EventKind.SLOW_SYNC, EventKind.SLOW_APPLY)
+SIGNALS = (EventKind.SIGNAL, EventKind.PLAIN_SIGNAL)
+_PLAIN_SIGNAL = re.compile(rf"pkg/osutil: received \w+{re.escape(EventKind.PLAIN_SIGNAL.value)}")
 _OF_SYSTEMD = (EventKind.STARTING, EventKind.STOPPING, EventKind.EXITED, EventKind.OUT_OF_MEMORY)
 
 
@@ -109,6 +115,8 @@ def _event(line: str) -> LogEvent | None:
 def _event_at(at: float, text: str, *, systemd: bool) -> LogEvent | None:
     """Only the message decides: the fields may hold a client's keys."""
     entry = LogEntry.read(text)
+    if _PLAIN_SIGNAL.fullmatch(entry.text):
+        return LogEvent(at, EventKind.PLAIN_SIGNAL)
     for kind in EventKind:
         if kind.value in entry.text and (systemd if kind in _OF_SYSTEMD else entry.fields):
             return LogEvent(at, kind, untrusted.line(entry.text, 200), entry.fields)

@@ -10,6 +10,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..values.codes import Coded
 from .diagnosis.advice import advise, version_key
 from .diagnosis.faults import Fault, diagnose, listed
+from .diagnosis.first_identity import keeps_first_identity
 from .health import EndpointHealth, StatusRow
 from .member_state import CORRUPT
 from .rows import raised, rows
@@ -125,7 +126,8 @@ def _unseen_quorum(cluster: ClusterSpec, now: ClusterState) -> bool:
     unasked = [
         name for name in now.uncertain if not now.hosts[name].unit.frozen and not now.hosts[name].endpoint
     ]
-    return not now.has_quorum and len(now.unreachable) + len(unasked) >= quorum(now.size(len(cluster.nodes)))
+    unseen = [name for name in now.unreachable if not keeps_first_identity(now, name)]
+    return not now.has_quorum and len(unseen) + len(unasked) >= quorum(now.size(len(cluster.nodes)))
 
 
 def _leader(now: ClusterState) -> str | None:

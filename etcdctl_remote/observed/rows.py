@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..values.codes import Coded
 from .auth import denial
+from .diagnosis.first_identity import keeps_first_identity
 from .health import Role, StatusRow
 from .matching import at, member_of, peer_url
 from .member_state import Member
@@ -41,6 +42,8 @@ def raised(now: ClusterState) -> dict[int, tuple[str, ...]]:
 def _why_no_status(node: str, now: ClusterState) -> Coded:
     """Explain why a node's member does not respond."""
     host = now.hosts.get(node)
+    if keeps_first_identity(now, node):
+        return Coded("first-identity", now.why_unseen(node))
     if host is None:
         return Coded("unreachable", now.why_unseen(node))
     if host.unit.frozen:
@@ -49,7 +52,8 @@ def _why_no_status(node: str, now: ClusterState) -> Coded:
         return Coded("masked", f"{host.installed.runner if host.installed else OUR_UNIT} is masked")
     if not host.unit.running:
         result = host.unit.result if host.unit.result not in ("", "success") else host.unit.sub
-        state = "crashing" if host.unit.sub == "auto-restart" else host.unit.active
+        restarts = "restarting" if host.unit.result == "success" else "crashing"
+        state = restarts if host.unit.sub == "auto-restart" else host.unit.active
         return Coded("not-running", f"etcd is {state} ({result})")
     if host.denied:
         return Coded("auth-denied", denial(node, host))
@@ -67,6 +71,8 @@ def _row(
     endpoint = host.endpoint if host else None
     member = member_of(cluster, now, node)
     role = _role(host, member, listed=bool(now.members))
+    if keeps_first_identity(now, node.name):
+        role = "outside"
     url = member.client_urls[0] if member and member.client_urls else None
     if endpoint is None:
         marker = host.marker if host else None

@@ -8,7 +8,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 
 from .. import scripts
@@ -79,6 +79,8 @@ class StaticPod(Stoppable):
     """Seconds without an answer after which kubelet may kill etcd; None without a liveness probe."""
     stopped: bool = False
     """Whether its manifest was found at `stopped_manifest`."""
+    probes: tuple[str, ...] = field(default=(), compare=False)
+    """Describes each probe whose failure makes kubelet stop it."""
 
     def __str__(self) -> str:
         return f"the static pod {self.manifest}"

@@ -134,7 +134,7 @@ def _lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str) ->
     """Yield a lock that has no host yet. On exit, release it on every host that was locked."""
     since = (now or datetime.now(UTC)).isoformat(timespec="seconds")
     holder = json.dumps({"who": who, "task": task, "since": since, "run": secrets.token_hex(8)})
-    lock = Lock(Fence(path, _busy(path), holder))
+    lock = Lock(Fence(path, busy_file(path), holder))
     patience, over = RELEASE, threading.Event()
     start_thread("lock-beat", lock.beat, over)
     try:
@@ -150,14 +150,15 @@ def _lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str) ->
 
 def beside(fleet: Fleet, whose: str, path: str = Layout.LOCK) -> Fleet:
     """Return the same hosts without a lock. A command can stay open there only while no other run is active."""
-    return _on(fleet, Beside(path, _busy(path), whose))
+    return _on(fleet, Beside(path, busy_file(path), whose))
 
 
 def _on(fleet: Fleet, terms: Terms) -> Fleet:
     return replace(fleet, hosts={name: Fenced(name, host, terms) for name, host in fleet.hosts.items()})
 
 
-def _busy(path: str) -> str:
+def busy_file(path: str) -> str:
+    """Name the file in which the commands under a lock are noted."""
     return f"{path.removesuffix('.lock')}.busy"
 
 

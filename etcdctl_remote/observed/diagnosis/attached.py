@@ -52,7 +52,10 @@ def membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
 def down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> Found:
     """Find the members that are unreachable or unhealthy, or have lost their data."""
     for row in seen:
-        if row.role == "unreachable":
+        if row.role == "outside":
+            said = f"{row.node} is outside the cluster: {row.error}"
+            yield row, Coded("first-identity", f"{said}. {now.hints[row.name]}")
+        elif row.role == "unreachable":
             gone = (
                 f"if it is lost for good, run `remove-node --name {row.node}`"
                 if now.has_quorum and row.id

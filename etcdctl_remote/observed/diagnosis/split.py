@@ -58,7 +58,8 @@ def describe_split(state: ClusterState) -> str:
         return ""
     return (
         f"the cluster is split: {'; '.join(sides)}. A member was restored on its own, or started without its data or "
-        "with --force-new-cluster. Delete no data. `recover --node NODE` gives all members the data of one, and saves "
+        "with --force-new-cluster, or it keeps the identity of a first start before it was configured. "
+        "Delete no data. `recover --node NODE` gives all members the data of one, and saves "
         "the other sides as backups. If members were removed on purpose, delete them from the inventory instead"
     )
 

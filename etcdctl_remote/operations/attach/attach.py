@@ -20,6 +20,7 @@ from ... import scripts
 from ...desired.inventory import words
 from ...desired.inventory.model import AttachSpec, ClusterSpec, Version
 from ...errors import Problem, Refused
+from ...observed.diagnosis.first_identity import keeps_first_identity, started_alone
 from ...observed.runners import Unit
 from ...observed.state import ClusterState
 from ...plan.events import Baseline
@@ -33,6 +34,7 @@ from ..deploy.init import anchored, refuse_existing, write_new
 from ..session import Session
 from ..user_interface import UserInterface
 from .connections import AttachedConnections, AttachedMember
+from .first_identity import KeepsFirstIdentity, examine_identity
 from .session import denied, find_members, with_members
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
@@ -65,6 +67,8 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> 
             replace(session, access=replace(session.access, root_password=password)), members
         )
         now = session.observe()
+        if alone := _kept_first_identity(session, members, now):
+            now = session.without(alone).observe()
         version = find_version(session, members, now)
     if version is None:
         raise Refused(
@@ -86,6 +90,20 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> 
     write_new(path, text)
     _record_revision(cluster, now, ui)
     return Attached(cluster, members, now, tuple(_notes(cluster, now, peers)))
+
+
+def _kept_first_identity(session: Session, members: Members, state: ClusterState) -> dict[str, Problem]:
+    """Find the hosts that stayed alone while others formed the cluster. They must not decide on its ID."""
+    formed = {
+        host.written_by[0] for host in state.hosts.values() if host.written_by and not started_alone(host)
+    }
+    if not formed:
+        return {}
+    apart = (
+        name for name, host in state.hosts.items() if host.written_by and host.written_by[0] not in formed
+    )
+    examined = (examine_identity(session.fleet.hosts[name], members[name]) for name in apart)
+    return {found.node: KeepsFirstIdentity(found, "") for found in examined if found}
 
 
 def _record_revision(cluster: ClusterSpec, state: ClusterState, ui: UserInterface) -> None:
@@ -189,6 +207,9 @@ def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]
 
 def _notes(cluster: ClusterSpec, now: ClusterState, peers: Mapping[str, SplitResult]) -> Iterator[str]:
     for host, why in now.unreachable.items():
+        if keeps_first_identity(now, host):
+            yield f"{host} is outside the cluster: {why}. `status` says what to do"
+            continue
         yield "; ".join(
             filter(None, (f"{host} is in the inventory, but was not read: {why}", now.hints.get(host)))
         )

@@ -30,6 +30,7 @@ from ...remote.host import Command, Host
 from ..observer import Observer, Placement
 from .certificates import read_certificates, read_other_clients
 from .connections import AttachedConnections
+from .first_identity import KeepsFirstIdentity
 from .locate import Located
 
 Opened = tuple[HostState, MemberApi | None]
@@ -55,7 +56,7 @@ class AttachedObserver(Observer):
         self.contact.listening.update(hosts)
         silent = {**self.unreachable, **failed}
         lost = {name: bare(name, problem) for name, problem in silent.items()}
-        hints = {name: problem.hint for name, problem in silent.items()}
+        hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in silent.items()}
         theirs = frozenset(name for name, problem in silent.items() if isinstance(problem, NotOurs))
         now = case_matched(self.cluster, ClusterState(hosts, lost, began, hints, theirs))
         return self._links_tried(None, without_split(now))
@@ -138,6 +139,10 @@ class AttachedObserver(Observer):
             return asking.result().of(seen)
         except ERRORS as error:
             return replace(seen, members_error=in_full(seen.node, error))
+
+
+def _advise(problem: Problem, state: ClusterState) -> str:
+    return problem.found.advice(state) if isinstance(problem, KeepsFirstIdentity) else problem.hint
 
 
 def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:

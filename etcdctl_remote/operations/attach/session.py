@@ -8,16 +8,18 @@ from dataclasses import replace
 from functools import partial
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...errors import UsageError, answered, gather
+from ...errors import NotOurs, UsageError, answered, gather
 from ...etcd_api.gateway import ERRORS, Denied
 from ...observed import answers
+from ...observed.diagnosis.first_identity import started_alone
 from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ..adoption.survey import LOST_PASSWORD, root_login
 from ..session import Session
 from .certificates import borrow
 from .connections import AttachedConnections, AttachedMember
-from .locate import locate
+from .first_identity import KeepsFirstIdentity, examine_identity
+from .locate import Located, locate
 from .observer import AttachedObserver, read_host
 from .restore.record import read_restores
 
@@ -38,13 +40,26 @@ def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
 
     def find(host: Host) -> AttachedMember:
         member = locate(cluster, host)
-        read_host(cluster, member, host)
+        _require_own_data(cluster, member, host)
         return AttachedMember(member.etcd, member.endpoint, borrow(host, member, cluster.attach))
 
     members, problems = answered(session.fleet.spread(session.fleet.hosts, find), "look for etcd")
     if problems and not members:
         raise gather(problems, "look for etcd")
     return session.without(problems), members
+
+
+def _require_own_data(cluster: ClusterSpec, member: Located, host: Host) -> None:
+    """Raises NotOurs if the host has another cluster's data, with the cause where that shows."""
+    try:
+        read_host(cluster, member, host)
+    except NotOurs as problem:
+        if not started_alone(read_host(replace(cluster, cluster_id=None), member, host)):
+            raise
+        reachable = AttachedMember(member.etcd, member.endpoint, borrow(host, member, cluster.attach))
+        if found := examine_identity(host, reachable):
+            raise KeepsFirstIdentity(found, problem.hint) from None
+        raise
 
 
 def with_members(session: Session, members: Mapping[str, AttachedMember]) -> Session:

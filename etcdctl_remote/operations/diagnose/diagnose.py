@@ -25,9 +25,10 @@ from ...remote.host import Command, Host
 from ...values import untrusted
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
+from ..status.stop_signals import find_told_to_stop
 from ..status.write_trial import write_faults
 from .evidence import Evidence, MemberEvidence, Samples
-from .outages import with_outages
+from .outages import with_outages, with_stop_signals
 from .rules import CauseKind, FoundCause, Sign, causes
 from .timeline import Moment, timeline
 
@@ -91,6 +92,7 @@ def diagnose(session: Session, since: int) -> Findings:
     wals = start("the size of its write-ahead log", lambda host: measure(placed(host.name).wal, host))
 
     now = result("the members' state", observing, None) or _last_seen(session)
+    told = started(find_told_to_stop, session, now)
     down = tuple(name for name, seen in now.hosts.items() if not seen.unit.running)
     members = tuple(
         _member(
@@ -108,6 +110,8 @@ def diagnose(session: Session, since: int) -> Findings:
     ]
     gaps += (f"{' '.join(node for same, node in own if same == gap)}: {gap}" for gap in dict(own))
     found = with_outages(session.cluster, now, [*_failed_writes(session, now), *causes(evidence)])
+    told_to_stop = result("the signals that etcd received", told, {})
+    found = with_stop_signals(found, told_to_stop)
     return Findings(evidence, tuple(timeline(evidence)), tuple(found), tuple(gaps), down)
 
 

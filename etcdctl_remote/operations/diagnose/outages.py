@@ -5,11 +5,12 @@ The advice is left to `status`, which also knows the certificates and any unfini
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from ...desired.inventory.model import ClusterSpec
 from ...observed.alarms import standing
 from ...observed.diagnosis.faults import listed
+from ...observed.diagnosis.stop_signals import ToldToStop
 from ...observed.health import StatusRow
 from ...observed.rows import rows
 from ...observed.state import ClusterState
@@ -19,6 +20,8 @@ from .rules import CauseKind, FoundCause, Sign
 
 STOPPED = CauseKind("stopped", "a stopped member")
 CRASHING = CauseKind("crashing", "a member that crashes")
+TOLD_TO_STOP = CauseKind("told-to-stop", "a member that is told to stop")
+FIRST_IDENTITY = CauseKind("first-identity", "an etcd outside the cluster")
 UNREACHABLE = CauseKind("unreachable", "an unreachable host")
 ALARM = CauseKind("alarm", "an alarm")
 NO_QUORUM = CauseKind("no-quorum", "a member without a quorum")
@@ -38,6 +41,14 @@ def with_outages(cluster: ClusterSpec, now: ClusterState, slow: Sequence[FoundCa
     ]
 
 
+def with_stop_signals(found: Sequence[FoundCause], told: Mapping[str, ToldToStop]) -> list[FoundCause]:
+    """Put the members that are told to stop first. systemd counts their restarts as it counts those after a crash."""
+    return [
+        *(FoundCause(TOLD_TO_STOP, node, Sign(f"etcd {each.seen}", each.fix)) for node, each in told.items()),
+        *(each for each in found if not (each.node in told and each.rule is CRASHING)),
+    ]
+
+
 def _outages(cluster: ClusterSpec, now: ClusterState) -> Iterator[FoundCause]:
     members = rows(cluster, now, {})
     for row in members:
@@ -52,6 +63,8 @@ def _outages(cluster: ClusterSpec, now: ClusterState) -> Iterator[FoundCause]:
 
 def _outage(now: ClusterState, row: StatusRow) -> tuple[CauseKind, str] | None:
     host = now.hosts.get(row.name)
+    if row.role == "outside":
+        return FIRST_IDENTITY, row.error
     if host is None:
         return UNREACHABLE, row.error
     if _crashing(host.unit):

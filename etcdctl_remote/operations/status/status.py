@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -19,6 +19,7 @@ from ...observed.certificates.verdicts import Survey
 from ...observed.diagnosis.data_loss import never_deployed
 from ...observed.diagnosis.failed_writes import WriteFault
 from ...observed.diagnosis.other_clusters import describe_clone
+from ...observed.diagnosis.stop_signals import ToldToStop
 from ...observed.log_events import SLOW, Log
 from ...observed.report import Status
 from ...observed.report import status as report
@@ -40,6 +41,7 @@ from ..rollout.checks.member_list import misnamed
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..rollout.trials.connection_faults import connection_faults
 from ..session import Session
+from .stop_signals import find_told_to_stop
 from .write_trial import write_faults
 
 SLOW_EVENTS = 10
@@ -58,6 +60,7 @@ def status(session: Session) -> Status:
     suspects = started(client_port.suspects, cluster, session.fleet)
     now = session.observer.examined(settled(session, paths, dials, within=SHORT_SETTLE))
     faults = started(write_faults, session, now)
+    told = started(find_told_to_stop, session, now)
     certificates = on_disk.result()
     now = with_unusable(now, held, certificates)
     days = {name: days_left(seen, session.observer.running(name).tls) for name, seen in certificates.items()}
@@ -92,6 +95,7 @@ def status(session: Session) -> Status:
         dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
         usual = _after_restore(session, now, (*network.advice, *found.advice, *closed))
         found = replace(found, advice=(*dates, *usual))
+    found = _with_stop_signals(found, told.result())
     found = _with_write_faults(found, now, faults.result())
     if fall := observed_fall(baselines.result(), now):
         return replace(found, advice=(fall.advice(cluster.name), *found.advice), revision_fell=True)
@@ -107,6 +111,13 @@ def _with_write_faults(found: Status, state: ClusterState, faults: Sequence[Writ
         unhealthy=tuple(dict.fromkeys((*names, *found.unhealthy))),
         writes_fail=state.has_quorum and state.serving.keys() <= set(names),
     )
+
+
+def _with_stop_signals(found: Status, told: Mapping[str, ToldToStop]) -> Status:
+    """A member that something keeps stopping is unhealthy, also between two stops."""
+    advice = (Coded("told-to-stop", f"{name} {each.seen}: {each.fix}") for name, each in told.items())
+    unhealthy = tuple(dict.fromkeys((*told, *found.unhealthy)))
+    return replace(found, advice=(*advice, *found.advice), unhealthy=unhealthy)
 
 
 def _after_restore(session: Session, now: ClusterState, advice: tuple[Coded, ...]) -> tuple[Coded, ...]:

@@ -1,0 +1,92 @@
+"""Recognise an etcd that first started alone, and was configured as one of several members afterwards. Pure.
+
+Debian's package starts etcd when it is installed. etcd reads `initial-cluster` only without data, so it stays alone.
+"""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import dataclass
+
+from ...desired.host import identity
+from ...values.codes import Coded, code_of
+from ...values.quantities import counted
+from ..runners import Runner, Unit
+from ..state import ClusterState, HostState
+
+CAUSE = (
+    "etcd ignores initial-cluster, because its data is that of a cluster of one. Debian's package creates such data when "
+    "it is installed, and so does a plain snapshot restore"
+)
+
+
+def started_alone(host: HostState) -> bool:
+    """Whether its settings list several members, but its cluster ID derives from its own member ID alone.
+
+    Such a cluster may have grown since. Only its member list shows that.
+    """
+    if host.written_by is None or len(host.own_members) > 1:
+        return False
+    cluster_id, member_id = host.written_by
+    flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
+    names = {entry.partition("=")[0] for entry in flags.get("--initial-cluster", "").split(",") if entry}
+    return len(names) > 1 and cluster_id == identity.cluster_id([member_id])
+
+
+def keeps_first_identity(state: ClusterState, node: str) -> bool:
+    """Whether that is why a node was left out of the observation."""
+    return code_of(state.why_unseen(node)) == "first-identity"
+
+
+@dataclass(frozen=True)
+class FirstIdentity:
+    """Such an etcd. `keys` is None if it does not say how many it has."""
+
+    node: str
+    member: str
+    """Its name in its settings."""
+    runner: Runner
+    data: str
+    wal: str
+    """Its `wal-dir`, if it has one."""
+    keys: int | None
+
+    @property
+    def seen(self) -> Coded:
+        held = "an unknown number of keys" if self.keys is None else counted(self.keys, "key")
+        return Coded(
+            "first-identity", f"{self.node}: it keeps the identity of its first start, and holds {held}"
+        )
+
+    def advice(self, state: ClusterState) -> str:
+        """Say how it joins the observed cluster. A member that has run there must never start without its data."""
+        entry = next((each for each in state.last_members if each.name == self.member), None)
+        if self.keys is None:
+            return f"{CAUSE}. Keep its data. If it is down, {self.runner.advise_start(self.node)}; then run `status`"
+        if entry and entry.started:
+            return (
+                f"{self.member} has run in this cluster with other data than that in {self.data}. Do not start it empty: "
+                f"give it that data again, or run `remove-node --name {self.node}` and add it as a new member"
+            )
+        condition = "To make it join" if entry else "If it has never run as a member of this cluster"
+        return f"{CAUSE}. {condition}, {self._advise_moving()}{self._advise_keys()}"
+
+    @property
+    def _aside(self) -> str:
+        return f"{self.data}/moved-aside.first-start"
+
+    def _advise_moving(self) -> str:
+        if self.wal or not isinstance(self.runner, Unit):
+            log = f", move the files in {self.wal} to a safe place" if self.wal else ""
+            return f"stop {self.runner}{log}, move {self.data}/member to {self._aside}, and start it again"
+        move = shlex.join(("mv", "-T", f"{self.data}/member", self._aside))
+        steps = f"systemctl stop {self.runner} && {move} && systemctl start --no-block {self.runner}"
+        return f"move its data aside: run `sudo sh -c {shlex.quote(steps)}` on {self.node}"
+
+    def _advise_keys(self) -> str:
+        if not self.keys:
+            return ""
+        return (
+            f". Its clients then no longer see those keys. To bring them into the cluster, copy {self._aside}/snap/db "
+            "to this computer, and run `restore --from ./db --foreign --prefix /`, or with the prefix that they have"
+        )

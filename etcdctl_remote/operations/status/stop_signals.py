@@ -1,0 +1,67 @@
+"""Find the members that something keeps stopping, for `status` and `diagnose`. Only observes."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from functools import partial
+
+from ... import scripts
+from ...desired.layout import Layout
+from ...errors import answered
+from ...observed import log_events
+from ...observed.diagnosis.stop_signals import WINDOW, Kubelet, StopEvidence, ToldToStop, told_to_stop
+from ...observed.runners import StaticPod
+from ...observed.state import ClusterState, HostState
+from ...remote.host import Command, Host
+from ...remote.lock import busy_file
+from ...values import untrusted
+from ..session import Session
+
+TASK_DELAY = 5.0
+"""Seconds from the start of a task's command to the stop that it causes."""
+
+
+def find_told_to_stop(session: Session, state: ClusterState) -> dict[str, ToldToStop]:
+    """Return them by node. A host whose etcd has run for long is not asked."""
+    suspects = {name: host for name, host in state.hosts.items() if _stopped_lately(host)}
+    found, _ = answered(session.fleet.spread(suspects, partial(_examine, session)), "read etcd's log")
+    return {name: told for name, told in found.items() if told}
+
+
+def _stopped_lately(host: HostState) -> bool:
+    return host.installed is not None and (not host.unit.running or (host.unit.age or 0) < WINDOW)
+
+
+def _examine(session: Session, seen: HostState) -> ToldToStop | None:
+    host = session.fleet.hosts[seen.node]
+    runner = session.observer.placement(seen.node).runner
+    evidence = StopEvidence(seen, runner, log_events.read(host, WINDOW, runner))
+    if isinstance(runner, StaticPod) and evidence.times(*log_events.SIGNALS):
+        evidence = replace(evidence, kubelet=_read_kubelet(host))
+    if told_to_stop(evidence) is None:
+        return None
+    booted_at = 0.0 if seen.booted is None else seen.clock - seen.booted
+    return told_to_stop(replace(evidence, ours_until=max(booted_at, _last_task(host) + TASK_DELAY)))
+
+
+def _last_task(host: Host) -> float:
+    files = (busy_file(Layout.LOCK),)
+    read = Command(
+        scripts.load("diagnose/last_task"), files, "read when a task last ran", writes=False, timeout=10
+    )
+    return untrusted.seconds(host.run(read).text.strip()) or 0.0
+
+
+def _read_kubelet(host: Host) -> Kubelet:
+    read = Command(scripts.load("diagnose/kubelet"), (), "read kubelet's settings", writes=False, timeout=10)
+    return parse_kubelet(host.run(read).text)
+
+
+def parse_kubelet(text: str) -> Kubelet:
+    """Read the output of `diagnose/kubelet.sh`."""
+    restarts = re.search(r"^restarts=([0-9]{1,9})$", text, re.M)
+    drivers = dict(re.findall(r"^(\w+)=(systemd|cgroupfs)$", text, re.M))
+    return Kubelet(
+        int(restarts[1]) if restarts else 0, drivers.get("kubelet", ""), drivers.get("containerd", "")
+    )

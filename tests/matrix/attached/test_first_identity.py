@@ -1,0 +1,62 @@
+"""Debian's package has started etcd once before it was configured as one of three members."""
+
+from __future__ import annotations
+
+import base64
+import re
+from contextlib import contextmanager
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.cluster import adopting, attached, drive
+from tests.cluster.configurations import PACKAGE
+from tests.cluster.installers import installed
+
+pytestmark = pytest.mark.cluster
+
+START_EMPTY = "systemctl stop etcd; rm -r /var/lib/etcd/default; systemctl start --no-block etcd"
+
+
+@contextmanager
+def cluster(lab, folder, emptied):
+    """Each host has one key of its own, until its owner empties it."""
+    with installed(lab, PACKAGE, folder):
+        each(lab.nodes, lambda node: execute(node, 'etcdctl put "/$1" own', node.name))
+        for node in emptied:
+            execute(node, START_EMPTY)
+        yield
+
+
+def test_one_host_joins_by_the_advice_and_its_keys_come_along(lab_factory, tmp_path):
+    lab = lab_factory(3)
+    first, second, third = lab.nodes
+    with cluster(lab, tmp_path, emptied=(second, third)):
+        each((second, third), lambda node: execute(node, "systemctl start etcd"))
+        assert "identity of its first start" in adopting.attach(lab).out
+        status = attached.status(lab)
+        assert (status["state"], status["advice_codes"]) == ("degraded", ["first-identity"])
+        assert "keeps the identity of its first start, and holds 2 keys" in status["advice"][0]
+        assert drive.run(lab, "diagnose", "-o", "json").json()["findings"][0]["code"] == "first-identity"
+
+        move, restore = re.findall("`(.+?)`", status["advice"][0])
+        execute(first, move)
+        attached.await_healthy(lab)
+        (database,) = re.findall(r"copy (\S+)", status["advice"][0])
+        (tmp_path / "db").write_bytes(base64.b64decode(execute(first, 'base64 "$1"', database)))
+        attached.run(lab, f"{restore.replace('./db', str(tmp_path / 'db'))} --confirm {lab.name}")
+        assert execute(third, "etcdctl get /n1").split() == ["/n1", "own"]
+
+
+def test_two_such_hosts_do_not_outvote_the_member_that_waits_for_them(lab_factory, tmp_path):
+    lab = lab_factory(3)
+    *kept, waiting = lab.nodes
+    with cluster(lab, tmp_path, emptied=(waiting,)):
+        execute(waiting, "until [ -d /var/lib/etcd/default/member/wal ]; do sleep 0.1; done")
+        adopting.attach(lab)
+        status = attached.status(lab)
+        assert status["advice_codes"][:2] == ["first-identity", "first-identity"]
+        for node, advice in zip(kept, status["advice"], strict=False):
+            execute(node, re.findall("`(.+?)`", advice)[0])
+        attached.await_healthy(lab)

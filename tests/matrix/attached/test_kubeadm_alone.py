@@ -1,0 +1,69 @@
+"""kubeadm's only member, under a real kubelet."""
+
+from __future__ import annotations
+
+import json
+import re
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, applications, attached, drive, kubelet
+from tests.cluster.attached import run
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
+MOVE_DATA = "pkill -STOP -x etcd; mv /var/lib/etcd/member /var/lib/etcd/old; pkill -9 -x etcd"
+FAILING_PROBE = (
+    "/startupProbe:/,/timeoutSeconds/"
+    "{s/port: .*/port: 2399/; s/failureThreshold: .*/failureThreshold: 1/; s/periodSeconds: .*/periodSeconds: 1/}"
+)
+
+
+@pytest.fixture(scope="module")
+def alone(tmp_path_factory):
+    with kubelet.lab(tmp_path_factory.mktemp("kubeadm")) as lab:
+        kubelet.start_stacked(lab, "3.6.18")
+        lab.inventory.unlink(missing_ok=True)
+        adopting.attach(lab)
+        yield lab
+
+
+def test_the_last_good_backup_outlives_an_empty_start_and_brings_the_data_back(alone):
+    (node,) = alone.nodes
+    adopting.edit(alone, backup={"keep": {"last": 1, "hourly": 0, "daily": 0, "weekly": 0, "monthly": 0}})
+    execute(
+        node, f'{MAPS} --json "$1"', json.dumps({"metadata": {"name": "precious"}, "data": {"a": "kept"}})
+    )
+    good = drive.document(alone, "backup")["name"]
+    execute(node, MOVE_DATA)
+    until(lambda: attached.status(alone)["leader"], "the empty start", pause=1.0)
+
+    status = attached.status(alone)
+    assert (status["state"], status["advice_codes"]) == ("degraded", ["revision-fell"])
+    assert run(alone, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
+    run(alone, "backup.prune --yes")
+    assert f"from {good}" in run(alone, "restore --from latest -n").out
+    run(alone, re.findall("`(.+?)`", status["advice"][0])[0])
+    assert attached.status(alone)["advice"] == []
+    kubelet.await_write(node)
+    assert json.loads(execute(node, f"{MAPS}/precious"))["data"] == {"a": "kept"}
+
+
+def test_a_failing_probe_and_differing_cgroup_drivers_are_named(alone):
+    """The lab's pods have no cgroups, so the drivers differ only in kubelet's file."""
+    (node,) = alone.nodes
+    execute(node, "rm /etc/kubernetes/manifests/kube-apiserver.yaml; pkill -9 -x kube-apiserver; :")
+    kubelet.edit_etcd(node, FAILING_PROBE)
+    until(lambda: "told-to-stop" in attached.status(alone)["advice_codes"], "the second restart", pause=5.0)
+    advice = attached.status(alone)["advice"][0]
+    assert "startupProbe (/readyz on port 2399)" in advice
+    assert "livenessProbe (/livez on port 2381)" in advice
+    assert "both set to the cgroup driver cgroupfs" in advice
+
+    execute(node, "sed -i s/cgroupfs/systemd/ /etc/kubelet/config.yaml")
+    finding = run(alone, "diagnose -o json", 1).json()["findings"][0]
+    assert finding["code"] == "told-to-stop"
+    assert "kubelet is set to systemd, and containerd to cgroupfs" in finding["help"]

@@ -1,0 +1,66 @@
+"""Something keeps sending etcd SIGTERM, and the member is healthy in between."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached, drive
+from tests.cluster.installers import INSTALLERS, installed
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+SIGNAL = 'pid=$(pgrep -x etcd); kill "$pid"; while [ -e "/proc/$pid" ]; do sleep 0.1; done'
+RESTART_LOOP = "for _ in 1 2 3; do sleep 10; systemctl restart --no-block etcd; done; systemctl start etcd"
+
+
+def findings(lab):
+    return {
+        each["code"]: each["evidence"] for each in drive.run(lab, "diagnose", "-o", "json").json()["findings"]
+    }
+
+
+@pytest.mark.parametrize("version", ["3.6.18", "3.4.23"])
+def test_signals_are_counted_while_an_attached_member_is_up_and_forgotten_once_they_end(
+    lab_factory, tmp_path, version
+):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    with installed(lab, replace(INSTALLERS["percona"], version=version), tmp_path):
+        adopting.attach(lab)
+        for _ in range(3):
+            execute(node, f"sleep 2; {SIGNAL}; sleep 1")
+            until(lambda: execute(node, "systemctl is-active etcd; :").strip() == "active", "the restart")
+        status = attached.status(lab)
+        found = findings(lab)
+        assert (status["state"], status["advice_codes"]) == ("degraded", ["told-to-stop"]), found
+        assert "n1 was told to stop 3 times" in status["advice"][0]
+        assert "was told to stop 3 times" in found["told-to-stop"]
+        assert "crashing" not in found
+        (command,) = re.findall("`(.+?)`", status["advice"][0])
+        assert "shutting down" in execute(node, command)
+        attached.await_healthy(lab)
+
+
+@pytest.mark.preinstalled
+def test_our_own_restarts_are_no_finding_but_those_of_a_timer_and_a_signal_are(lab_factory):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    drive.deploy(lab)
+    for _ in range(6):
+        drive.must(lab, "restart", "--confirm", lab.name)
+    assert drive.document(lab, "status")["advice"] == []
+    assert "told-to-stop" not in findings(lab)
+
+    execute(node, RESTART_LOOP)
+    (advice,) = drive.document(lab, "status")["advice"]
+    assert re.match("n1 was told to stop 3 times .* through systemd", advice)
+
+    execute(node, f"sleep 3; {SIGNAL}")
+    assert re.search("was told to stop 1 time .* by a signal", findings(lab)["told-to-stop"])
+    drive.must(lab, "start")
+    assert drive.document(lab, "status")["advice"] == []

@@ -1,0 +1,35 @@
+"""An etcd that first started alone, and when it may be told to start without that data."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdctl_remote.observed.diagnosis.first_identity import FirstIdentity, started_alone
+from etcdctl_remote.observed.runners import OUR_UNIT
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.observed.unit_state import UnitState
+from tests.unit.observed.host_states import healthy_hosts
+
+DEFAULT_IDS = (0xCDF818194E3A8C32, 0x8E9E05C52164694D)
+FOUND = FirstIdentity("n3", "n3", OUR_UNIT, "/data", "", keys=0)
+
+
+def host(listed, ids=DEFAULT_IDS):
+    return HostState("n3", unit=UnitState(flags=(f"--initial-cluster={listed}",)), written_by=ids)
+
+
+def test_it_needs_the_ids_of_a_cluster_of_one_and_settings_for_several():
+    assert started_alone(host("a=http://a:1,b=http://b:1"))
+    assert not started_alone(host("a=http://a:1,a=http://b:1"))
+    assert not started_alone(host("a=http://a:1,b=http://b:1", ids=(1, 2)))
+
+
+def test_a_member_that_has_run_in_the_cluster_is_not_told_to_start_empty():
+    advice = FOUND.advice(ClusterState(healthy_hosts()))
+    assert "Do not start it empty" in advice
+    assert "mv " not in advice
+
+
+def test_uncounted_keys_are_not_moved():
+    assert "mv " in FOUND.advice(ClusterState({}))
+    assert "mv " not in replace(FOUND, keys=None).advice(ClusterState({}))
