@@ -61,7 +61,7 @@ def explain(cluster: ClusterSpec, timeouts: Timeouts) -> list[WriteFault]:
 
 
 def waits_for_own_write(host: HostState) -> bool:
-    """Whether nothing else explains the silence of a cluster's only member. One that still loads its data logs no timeout."""
+    """Whether nothing else explains the silence of an only member. One that still loads its data logs no timeout."""
     if host.unit.frozen or host.missing or full(host) or (host.endpoint and not host.endpoint.leader):
         return False
     if host.failure:

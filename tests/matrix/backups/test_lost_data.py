@@ -41,6 +41,7 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
         status = attached.status(lab)
         assert (status["state"], status["advice_codes"]) == ("degraded", ["revision-fell"])
         assert attached.status(only_attached)["advice_codes"] == ["revision-fell"]
+        assert status["advice"][0] in attached.run(lab, "health", 1).out
         for number in range(3):  # the last one is past the old revision
             assert attached.run(lab, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
             installers.etcdctl(node, installer, "put", "new", str(number))
