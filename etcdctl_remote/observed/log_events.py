@@ -50,7 +50,7 @@ class EventKind(enum.Enum):
 
 SLOW = (EventKind.LATE_HEARTBEAT, EventKind.SLOW_SYNC, EventKind.SLOW_APPLY)
 SIGNALS = (EventKind.SIGNAL, EventKind.PLAIN_SIGNAL)
-_PLAIN_SIGNAL = re.compile(rf"pkg/osutil: received \w+{re.escape(EventKind.PLAIN_SIGNAL.value)}")
+_PLAIN_SIGNAL = re.compile(rf"(pkg/osutil: )?received \w+{re.escape(EventKind.PLAIN_SIGNAL.value)}")
 _OF_SYSTEMD = (EventKind.STARTING, EventKind.STOPPING, EventKind.EXITED, EventKind.OUT_OF_MEMORY)
 
 

@@ -60,3 +60,15 @@ def test_two_such_hosts_do_not_outvote_the_member_that_waits_for_them(lab_factor
         for node, advice in zip(kept, status["advice"], strict=False):
             execute(node, re.findall("`(.+?)`", advice)[0])
         attached.await_healthy(lab)
+
+
+def test_three_such_hosts_become_one_cluster(lab_factory, tmp_path):
+    lab = lab_factory(3)
+    with cluster(lab, tmp_path, emptied=()):
+        adopting.attach(lab)
+        (advice,) = attached.status(lab)["advice"]
+        assert "identity of a first start" in advice
+        recover = re.findall("`(.+?)`", advice)[0].replace("NODE", "n1")
+        attached.run(lab, f"{recover} --confirm {lab.name}")
+        attached.await_healthy(lab)
+        assert execute(lab.nodes[2], "etcdctl get /n1").split() == ["/n1", "own"]

@@ -62,5 +62,5 @@ def test_our_own_restarts_are_no_finding_but_those_of_a_timer_and_a_signal_are(l
 
     execute(node, f"sleep 3; {SIGNAL}")
     assert re.search("was told to stop 1 time .* by a signal", findings(lab)["told-to-stop"])
-    drive.must(lab, "start")
+    drive.must(lab, "start", "--yes")
     assert drive.document(lab, "status")["advice"] == []
