@@ -35,7 +35,7 @@ class WriteFault:
 
 
 @dataclass(frozen=True)
-class Timeouts:
+class WriteTimeouts:
     """What was seen around the test writes that got no answer."""
 
     before: ClusterState
@@ -47,7 +47,7 @@ class Timeouts:
     """For each node without an answer: the path of its `.wal.broken`, or nothing."""
 
 
-def explain(cluster: ClusterSpec, timeouts: Timeouts) -> list[WriteFault]:
+def explain(cluster: ClusterSpec, timeouts: WriteTimeouts) -> list[WriteFault]:
     """Give a cause and a remedy for each timeout."""
     skipping = [name for name in timeouts.cut_logs if _skips_entries(timeouts, name)]
     return [
@@ -80,7 +80,7 @@ def silent_fault(cluster: ClusterSpec, node: str, cut_log: str) -> WriteFault:
     )
 
 
-def _skips_entries(timeouts: Timeouts, name: str) -> bool:
+def _skips_entries(timeouts: WriteTimeouts, name: str) -> bool:
     """Whether a member passed log entries without any effect, and without an answer.
 
     With a slow disk it applies nothing meanwhile, or its reads wait too. It may have caught up once the wait is over,

@@ -15,7 +15,7 @@ from ... import scripts
 from ...errors import CommandFailed, Problem
 from ...local.background import result_within, started
 from ...observed.diagnosis import failed_writes
-from ...observed.diagnosis.failed_writes import WAIT, Timeouts, WriteFault
+from ...observed.diagnosis.failed_writes import WAIT, WriteFault, WriteTimeouts
 from ...observed.state import ClusterState
 from ...plan.requests.choice import member_on
 from ...remote.host import Command, Host
@@ -40,7 +40,7 @@ def write_faults(session: Session, state: ClusterState) -> list[WriteFault]:
     during = session.observe()
     waiting = {name for name, trial in trials.items() if not trial.done()}
     cut_logs = {name: _cut_log_of(session, name) for name, trial in trials.items() if trial.result()}
-    return failed_writes.explain(session.cluster, Timeouts(state, during, waiting, cut_logs))
+    return failed_writes.explain(session.cluster, WriteTimeouts(state, during, waiting, cut_logs))
 
 
 def _of_only_member(session: Session, state: ClusterState) -> list[WriteFault]:

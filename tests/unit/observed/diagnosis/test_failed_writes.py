@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.diagnosis.failed_writes import Timeouts, explain, waits_for_own_write
+from etcdctl_remote.observed.diagnosis.failed_writes import WriteTimeouts, explain, waits_for_own_write
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.log_reader import Failure
 from etcdctl_remote.observed.state import ClusterState, HostState
@@ -14,7 +14,7 @@ from tests.unit.observed.host_states import NAMES, cluster_spec, healthy_hosts, 
 
 def timeouts_of(*names, **changes):
     during = {name: serving_host(name, **{"raft_applied": 102, **changes}) for name in NAMES}
-    return Timeouts(ClusterState(healthy_hosts()), ClusterState(during), names, dict.fromkeys(names, ""))
+    return WriteTimeouts(ClusterState(healthy_hosts()), ClusterState(during), names, dict.fromkeys(names, ""))
 
 
 @pytest.mark.parametrize(
