@@ -30,7 +30,7 @@ class OtherKeys:
         by_first_byte: dict[int, list[bytes]] = {}
         for key in (*self.missing, *self.different):
             by_first_byte.setdefault(key[0], []).append(key)
-        return sorted(commonprefix(keys) for keys in by_first_byte.values())  # noqa: RUF071 (keys, not paths)
+        return sorted(commonprefix(keys) or b"" for keys in by_first_byte.values())  # noqa: RUF071 (keys, not paths)
 
 
 def read_digests(database: Path) -> Digests:

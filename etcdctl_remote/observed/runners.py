@@ -24,6 +24,9 @@ WEEK = 7 * 86400.0
 class Runner(ABC):
     """As text, it says where the member's settings are."""
 
+    acts_at_once = True
+    """Whether the process comes and goes with the command. kubelet takes its time, and tries a pod again by itself."""
+
     @abstractmethod
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
         """Read the end of the member's log, as journald's JSON entries. `since` is in seconds before now."""
@@ -35,6 +38,10 @@ class Runner(ABC):
 
 class Stoppable(Runner):
     """A runner whose member can be stopped and started again, with its settings as they were."""
+
+    @abstractmethod
+    def advise_stop(self, node: str) -> str:
+        """Say how the member is stopped by hand."""
 
     @abstractmethod
     def stop_command(self, *, kill: bool = False) -> Command:
@@ -60,6 +67,9 @@ class Unit(Stoppable):
     def advise_start(self, node: str) -> str:
         return f"run `sudo systemctl start --no-block {self.name}` on {node}"
 
+    def advise_stop(self, node: str) -> str:
+        return f"run `sudo systemctl stop {self.name.removesuffix('.service')}` on {node}"
+
     def stop_command(self, *, kill: bool = False) -> Command:
         return units.end(self.name) if kill else units.stop(self.name)
 
@@ -73,6 +83,8 @@ OUR_UNIT = Unit(units.UNIT)
 @dataclass(frozen=True)
 class StaticPod(Stoppable):
     """A pod that kubelet runs from a file."""
+
+    acts_at_once = False
 
     manifest: str
     patience: float | None = None
@@ -94,6 +106,9 @@ class StaticPod(Stoppable):
         """Out of kubelet's sight, but on the same file system."""
         folder, name = posixpath.split(self.manifest)
         return f"{posixpath.dirname(folder)}/{name}.stopped"
+
+    def advise_stop(self, node: str) -> str:
+        return f"run `sudo mv {self.manifest} {self.stopped_manifest}` on {node}"
 
     def stop_command(self, *, kill: bool = False) -> Command:
         values = (self.manifest, self.stopped_manifest, Layout.POD_LOGS)

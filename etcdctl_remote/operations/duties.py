@@ -25,6 +25,7 @@ ON_ATTACHED = frozenset({
     "status", "overview", "health", "members", "logs", "diagnose", "usage", "compare", "versions", "certs", "may",
     "alarms", "backup", "backup.verify", "backup.prune",
     "defrag", "compact", "alarms.resolve", "move-leader", "restore keys", "remove-node", "restore", "recover",
+    "start",
 })  # fmt: skip
 """The tasks that may run on a cluster that we do not manage."""
 
@@ -102,6 +103,10 @@ class Duties:
     @property
     def installs(self) -> bool:
         return self.store in (StoreUse.INSTALLS, StoreUse.IMPORTS_REVOCATIONS)
+
+    @property
+    def rebuilds(self) -> bool:
+        return self.clients is not None and self.clients.rebuilds
 
     @property
     def sets_auth(self) -> bool:

@@ -290,6 +290,8 @@ def _is_down(host: HostState, now: ClusterState) -> bool:
     """Whether etcd will not get ready by itself. A learner that has no room for its snapshot never exits."""
     if host.unit.running:
         return host.endpoint is None and full(host) and any(member.learner for member in now.members)
+    if host.installed and not host.installed.runner.acts_at_once:
+        return False
     return not host.unit.preparing
 
 

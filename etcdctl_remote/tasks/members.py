@@ -166,7 +166,7 @@ def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str
     Example: `etcdctl-remote readdress --name n2 --address 10.0.1.12`
     """
     from ..operations.members import arguments as mistakes
-    from ..operations.recovery.rebuild import hint_on_lost_host
+    from ..operations.recovery.hints import hint_on_lost_host
 
     mistakes.readdress(inventory_path(asked.inventory), name, address)
 

@@ -91,16 +91,13 @@ def _is_managed(asked: ChangeFlags) -> bool:
 
 
 def _restore(asked: ChangeFlags, source: str, *, foreign: bool, outdated: bool) -> None:
-    from ..operations.recovery.rebuild import hint_on_lost_host
+    from ..operations.recovery.hints import hint_on_lost_host
+    from ..operations.recovery.restore import restore as operation
 
     with work_folder() as folder:
         if managed := _is_managed(asked):
-            from ..operations.recovery.restore import restore as operation
-
             backup = _accepted(asked, source, folder, foreign=foreign)
         else:
-            from ..operations.attach.restore.restore import restore as operation
-
             backup = fetched(asked.inventory, screen(asked.output), source, folder, foreign=foreign)
         run = functools.partial(operation, backup=backup, folder=folder)
         duties = rebuilding("restore", outdated=outdated, backup=backup.record)
@@ -171,15 +168,11 @@ def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -
 
 
 def _undo(asked: ChangeFlags, *, outdated: bool) -> None:
-    from ..operations.recovery.rebuild import hint_on_lost_host
-
-    if managed := _is_managed(asked):
-        from ..operations.recovery.undo import undo as operation
-    else:
-        from ..operations.attach.restore.undo import undo as operation
+    from ..operations.recovery.hints import hint_on_lost_host
+    from ..operations.recovery.undo import undo as operation
 
     done = "the cluster runs with the data from before the restore. Next: `health`, `backup`"
-    with work_folder() as folder, hint_on_lost_host("restore --undo", managed=managed):
+    with work_folder() as folder, hint_on_lost_host("restore --undo", managed=_is_managed(asked)):
         run = functools.partial(operation, folder=folder)
         change(rebuilding("restore", outdated=outdated), run, asked, done, noted={"undo": True})
 
@@ -199,16 +192,12 @@ def recover(context: Context, asked: ChangeFlags, node: str = "", outdated: bool
     Example: `etcdctl-remote recover --dry-run`
     """
     from ..operations.members import arguments
-    from ..operations.recovery.rebuild import hint_on_lost_host
-
-    if managed := _is_managed(asked):
-        from ..operations.recovery.recover import recover as operation
-    else:
-        from ..operations.attach.restore.recover import recover as operation
+    from ..operations.recovery.hints import hint_on_lost_host
+    from ..operations.recovery.recover import recover as operation
 
     path = inventory_path(asked.inventory)
     arguments.known(path, node)
-    with work_folder() as folder, hint_on_lost_host("recover", managed=managed):
+    with work_folder() as folder, hint_on_lost_host("recover", managed=_is_managed(asked)):
         run = functools.partial(operation, folder=folder, node=node)
         duties = replace(rebuilding("recover", outdated=outdated), needs_all_hosts=not asked.dry_run)
         done = "every member is healthy. Next: `health`, `backup`"

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import re
+from contextlib import contextmanager
+from dataclasses import replace
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from tests.waiting import until
 
-from . import adopting, drive, killing
+from . import adopting, drive, installers, killing
+from .installers import INSTALLERS, installed
 
-OUR_INSTALLATION = re.compile(r"`(deploy|start|restart|upgrade|rotate-certs|replace-node|add-node|check)\b")
+OUR_INSTALLATION = re.compile(r"`(deploy|restart|upgrade|rotate-certs|replace-node|add-node|check)\b")
 
 
 def run(lab, command, code=0):
@@ -80,3 +83,21 @@ def look_with_every_task(lab, diagnosed="is elected leader"):
 
 def processes(lab):
     return each(lab.nodes, lambda node: execute(node, "pgrep -x etcd; :").split())
+
+
+@contextmanager
+def changed_after_backup(lab, name, folder):
+    """Yield the owner's etcdctl. `precious` was `kept` in the backup, and is `later` now."""
+    installer = replace(INSTALLERS[name], nodes=3)
+
+    def etcdctl(*words):
+        return installers.etcdctl(lab.nodes[0], installer, *words).split()[-1]
+
+    with installed(lab, installer, folder):
+        adopting.attach(lab)
+        run(lab, "backup")
+        etcdctl("put", "precious", "later")
+        before = owners_files(lab)
+        yield etcdctl
+        assert owners_files(lab) == before
+        await_healthy(lab)

@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.etcd_files.wal import HardState, Tail
-from etcdctl_remote.observed.state import ClusterState, Data
-from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.local_certificates import StoreAccess
 from etcdctl_remote.operations.members import readdress_rebuild, readdress_rolling
-from etcdctl_remote.operations.recovery import other_members, recover, resume
+from etcdctl_remote.operations.recovery import other_members, rebuild, recover, resume
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout import stability as settle
 from etcdctl_remote.operations.session import Session
@@ -29,36 +25,9 @@ from tests.simulation.snapshots import SnapshotWorld
 class AddressWorld(SnapshotWorld):
     """Machines whose `peer` is where they really are."""
 
-    terms: dict[str, int] = field(default_factory=dict)
-    """That of each cluster, by its token, that came from a snapshot and has had a leader."""
-
     def members(self) -> list[Machine]:
         """Nobody finds one that was started for another address."""
         return [m for m in super().members() if f"initial-advertise-peer-urls={m.peer}" in " ".join(m.flags)]
-
-    def settle(self) -> None:
-        super().settle()
-        if self.leader:
-            self.terms.setdefault(self.machines[self.leader].token, 2)
-
-    def logs(self, now: ClusterState) -> dict[str, Survivor]:
-        """Read where logs end, and whose they are."""
-        found = {}
-        for name, host in now.hosts.items():
-            if host.data is Data.MEMBER and host.installed:
-                token, log = self.lying(name, host.installed.data)
-                term = self.terms.get(token, RESTORED) if token else 2
-                tail = Tail(
-                    term,
-                    8 + len(log or ()),
-                    HardState(term, 0, 1),
-                    100,
-                    0,
-                    int(name[1:]),
-                    cluster=hash(token) & 0xFFFF,
-                )
-                found[name] = Survivor(name, tail, "0.wal", datetime.now(UTC), 1000)
-        return found
 
 
 def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> Deployment:
@@ -67,7 +36,7 @@ def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 
     world = deployment.world = AddressWorld(**vars(deployment.world))
     monkeypatch.setattr(settle, "SETTLE", 0.0)
     monkeypatch.setattr(settle, "INTERVAL", 0.0)
-    monkeypatch.setattr(recover, "verify_members", lambda *given: None)
+    monkeypatch.setattr(rebuild, "verify_members", lambda *given: None)
     monkeypatch.setattr(recover, "refuse_full", lambda *given: None)
     given = {"amd64": Release(Path("etcd.tar.gz"), "0" * 64, 1)}
     monkeypatch.setattr(apply, "archives", lambda *asked: given)

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from pathlib import Path
 
+from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.state import ClusterState, Data
+from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.data import ASIDE
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
@@ -43,6 +47,27 @@ class SnapshotWorld(ClusterWorld):
     """What was moved aside, by host and stamp."""
     raised: dict[str | Path, int] = field(default_factory=dict)
     """How far the revisions of a cluster, by its token, or of a snapshot are above the length of its log."""
+    terms: dict[str, int] = field(default_factory=dict)
+    """That of each cluster, by its token, that came from a snapshot and has had a leader."""
+
+    def logs(self, now: ClusterState) -> dict[str, Survivor]:
+        """Read where logs end, and whose they are."""
+        found = {}
+        for name, host in now.hosts.items():
+            if host.data is Data.MEMBER and host.installed:
+                token, log = self.lying(name, host.installed.data)
+                term = self.terms.get(token, RESTORED) if token else 2
+                tail = Tail(
+                    term,
+                    8 + len(log or ()),
+                    HardState(term, 0, 1),
+                    100,
+                    0,
+                    int(name[1:]),
+                    cluster=hash(token) & 0xFFFF,
+                )
+                found[name] = Survivor(name, tail, "0.wal", datetime.now(UTC), 1000)
+        return found
 
     def holds(self) -> list[list[str] | None]:
         """Say what every host has in its place."""
@@ -53,6 +78,8 @@ class SnapshotWorld(ClusterWorld):
         if able and self.leader not in able:
             self.acknowledged = max((each.log or [] for each in self._met(able[0])), key=len)
         super().settle()
+        if self.leader:
+            self.terms.setdefault(self.machines[self.leader].token, 2)
 
     def _do(self, step: Step) -> None:
         machine = self.machines[step.host]

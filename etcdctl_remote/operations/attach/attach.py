@@ -5,28 +5,24 @@ The cluster may be in any state. What its members cannot answer is taken from th
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import closing
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 from urllib.parse import SplitResult, urlsplit
 
 import yaml
 
-from ... import scripts
 from ...desired.inventory import words
-from ...desired.inventory.model import AttachSpec, ClusterSpec, Version
+from ...desired.inventory.model import AttachSpec, ClusterSpec
 from ...errors import Problem, Refused
 from ...observed.diagnosis.first_identity import keeps_first_identity, started_alone
-from ...observed.runners import Unit
 from ...observed.state import ClusterState
 from ...plan.events import Baseline
 from ...plan.journal import Journal, beside
 from ...remote.fleet import Fleet
-from ...remote.host import Command
 from ...values import untrusted
 from ..adoption.inventory import parsed, ssh_section
 from ..adoption.look import LookRequest, named_hosts
@@ -35,6 +31,7 @@ from ..session import Session
 from ..user_interface import UserInterface
 from .connections import AttachedConnections, AttachedMember
 from .first_identity import KeepsFirstIdentity, examine_identity
+from .observer import AttachedObserver
 from .session import denied, find_members, with_members
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
@@ -69,7 +66,7 @@ def attach(path: Path, asked: LookRequest, endpoint: str, ui: UserInterface) -> 
         now = session.observe()
         if alone := _kept_first_identity(session, members, now):
             now = session.without(alone).observe()
-        version = find_version(session, members, now)
+        version = cast("AttachedObserver", session.observer).version(now)
     if version is None:
         raise Refused(
             "no member answers, and no host tells etcd's version; nothing was written", "start one member"
@@ -142,22 +139,6 @@ def _cluster_id(now: ClusterState) -> int:
             {name: f"has a member of the cluster {each:x}" for name, each in ids.items() if each},
         )
     return id
-
-
-def find_version(session: Session, members: Members, now: ClusterState) -> Version | None:
-    """Ask the members, or else their programs, or else read the tag of their image."""
-    if said := [end.version for end in now.endpoints.values() if end.version]:
-        return min(map(Version.leading, said))
-    for name, member in members.items():
-        etcd, text = member.etcd, member.etcd.program
-        if isinstance(etcd.runner, Unit) and etcd.program:
-            ask = Command(
-                scripts.load("attach/version"), (etcd.user, etcd.program), "read etcd's version", writes=False
-            )
-            text = session.fleet.hosts[name].run(ask, check=False).text
-        if found := re.search(r": ?v?(3\.[0-9]{1,2}\.[0-9]{1,3})", text):
-            return Version.parse(found[1])
-    return None
 
 
 def _peers(members: Members, now: ClusterState) -> dict[str, SplitResult]:

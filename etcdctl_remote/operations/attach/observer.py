@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import ExitStack, closing
@@ -10,7 +11,7 @@ from functools import partial
 from ssl import SSLContext
 
 from ... import scripts
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import NotOurs, Problem, TimedOut, answered, bare, in_full
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...local.background import result_within, started
@@ -76,7 +77,9 @@ class AttachedObserver(Observer):
         )
 
     def explain(self, now: ClusterState, reason: str) -> Problem:
-        return TimedOut(reason, "`status` says why, and what to do")
+        """`status` would only report the unfinished task, so the members' logs are quoted here."""
+        causes = {name: host.failure.seen for name, host in self.examined(now).hosts.items() if host.failure}
+        return TimedOut(reason, "`logs` shows etcd's last messages", causes)
 
     def certificates_of(self, host: Host) -> NodeCertificates:
         etcd = self.connections.members[host.name].etcd
@@ -96,6 +99,36 @@ class AttachedObserver(Observer):
 
     def tls_context(self, node: str, speaks: str) -> SSLContext | None:
         return self.connections.context(node, speaks)
+
+    def version(self, state: ClusterState) -> Version | None:
+        """Ask the members, or else their programs, or else read the tag of their image."""
+        if reported := [status.version for status in state.endpoints.values() if status.version]:
+            return min(map(Version.leading, reported))
+        for name, member in self.connections.members.items():
+            etcd = member.etcd
+            text = etcd.program
+            if isinstance(etcd.runner, Unit) and etcd.program:
+                ask = Command(
+                    scripts.load("attach/version"),
+                    (etcd.user, etcd.program),
+                    "read etcd's version",
+                    writes=False,
+                )
+                text = self.fleet.hosts[name].run(ask, check=False).text
+            if version := re.search(r": ?v?(3\.[0-9]{1,2}\.[0-9]{1,3})", text):
+                return Version.parse(version[1])
+        return None
+
+    def data_in(self, folder: str) -> dict[str, HostState]:
+        """Read the hosts as if this folder in the data directory held their member's data, of whichever cluster."""
+        any_cluster = replace(self.cluster, cluster_id=None)
+
+        def read(host: Host) -> HostState:
+            member = self.connections.members[host.name]
+            etcd = replace(member.etcd, flags={"data-dir": f"{member.data}/{folder}"})
+            return read_host(any_cluster, replace(member, etcd=etcd), host)
+
+        return self.fleet.each(read, doing="observe")
 
     def _open(self, stack: ExitStack, host: Host) -> Opened:
         """The first questions need no quorum. They also log in, which is slow."""

@@ -7,21 +7,23 @@ from contextlib import closing
 from dataclasses import replace
 from functools import partial
 
+from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...errors import NotOurs, UsageError, answered, gather
+from ...errors import NotOurs, Problem, UsageError, answered, gather
 from ...etcd_api.gateway import ERRORS, Denied
 from ...observed import answers
 from ...observed.diagnosis.first_identity import started_alone
+from ...observed.state import ClusterState
 from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ..adoption.survey import LOST_PASSWORD, root_login
+from ..installation.attached.record import RestoreRun, read_restores
 from ..session import Session
 from .certificates import borrow
 from .connections import AttachedConnections, AttachedMember
 from .first_identity import KeepsFirstIdentity, examine_identity
 from .locate import Located, locate
 from .observer import AttachedObserver, read_host
-from .restore.record import read_restores
 
 _NUMBERS = ("election-timeout", "heartbeat-interval", "quota-backend-bytes")
 _TEXTS = ("logger", "log-outputs")
@@ -30,8 +32,30 @@ _TEXTS = ("logger", "log-outputs")
 
 def attached(session: Session) -> Session:
     """Find each host's member. A host without one of this cluster is left out, like an unreachable one."""
-    cluster = replace(session.cluster, restored_ids=frozenset(read_restores(session).ids))
+    restores = read_restores(session)
+    ids = {*restores.ids, *_ids_of_empty_members(session, restores.unfinished)}
+    cluster = replace(session.cluster, restored_ids=frozenset(ids))
     return with_members(*find_members(replace(session, cluster=cluster)))
+
+
+def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> set[int]:
+    """A host that boots in the middle of a swap starts an empty member, with a cluster ID that no record may have."""
+    if unfinished is None:
+        return set()
+    any_cluster = replace(session.cluster, cluster_id=None)
+    hosts = session.among(unfinished.nodes).fleet.hosts
+    read = session.fleet.spread(hosts, lambda host: read_host(any_cluster, locate(any_cluster, host), host))
+    return {host.marker.cluster_id for host in answered(read, "observe")[0].values() if host.marker}
+
+
+def follow_cluster_id(session: Session) -> None:
+    """After a rebuild, write the ID that the members now serve under into the inventory."""
+    ids = ClusterState(session.contact.listening).cluster_ids
+    if len(ids) == 1 and session.cluster.cluster_id not in ids:
+        try:
+            editing.set_cluster_id(session.cluster.source, min(ids))
+        except Problem as problem:  # the hosts' record leads from the old ID to the new one
+            session.ui.warn(str(problem))
 
 
 def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:

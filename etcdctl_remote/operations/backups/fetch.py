@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from functools import cached_property
 from itertools import islice
 from pathlib import Path
 
@@ -67,6 +68,14 @@ class FetchedBackup:
     def content(self) -> Content | None:
         """What its manifest says it holds."""
         return self.manifest.content if self.manifest else None
+
+    @cached_property
+    def checksum(self) -> str:
+        """The start of its SHA-256. Its name would not identify it: many files are called snapshot.db."""
+        if self.manifest:
+            return self.manifest.sha256[:12]
+        with self.path.open("rb") as file:
+            return hashlib.file_digest(file, "sha256").hexdigest()[:12]
 
     @property
     def record(self) -> BackupRecord | None:

@@ -177,7 +177,7 @@ def _repair(
     )
     start = Stage(
         "Start the members that are down",
-        start_steps(want.cluster, dead, want.generation),
+        start_steps(want.cluster, now, dead, want.generation),
         gate=data_stayed(want, now, dead),
         until=ready,
         deadline=RESTART_DEADLINE,

@@ -26,10 +26,6 @@ def with_clients(operation: Operation, job: Job) -> Operation:
     """Return the operation, followed by the `job`."""
 
     def run(session: Session, consent: Consent) -> Plan:
-        todo = with_files(session, consent)
-        return todo.then(resume(session, todo)) if job.rebuilds and not consent.dry_run else todo
-
-    def with_files(session: Session, consent: Consent) -> Plan:
         move = EndpointChange(session)
         sequel = Sequel(consent, lambda own: move.forecast(own).then(_forecast(session, job, own)))
         own = operation(

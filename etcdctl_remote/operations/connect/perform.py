@@ -5,27 +5,37 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...plan.step import Plan
-from ..attach.restore.record import refuse_unfinished
+from ..attach.session import follow_cluster_id
 from ..auth import node_users
 from ..backups.with_schedule import with_schedule
 from ..carry_out import Operation, Sequel
 from ..clients import patroni
+from ..clients.resume_patroni import resume
 from ..clients.with_clients import with_clients
 from ..consent import Consent
 from ..duties import Duties
+from ..installation.attached.record import read_restores
 from ..records import inventory_check, old_store
-from ..rollout.checks.replaced_data import v2_dangers
-from ..rollout.restore_state import refuse_task
+from ..rollout.restore_state import note_at_login, refuse_task
 from ..session import Session
 
 
 def perform(session: Session, consent: Consent, duties: Duties, operation: Operation) -> Plan:
     """Return the plan that was carried out, or would be in a dry run."""
-    if not session.cluster.managed:
-        if not duties.during_restore:
-            refuse_unfinished(session)
-        return operation(session, consent)
-    refuse_task(session, duties)
+    managed = session.cluster.managed
+    note = note_at_login(session) if managed else read_restores(session).note(session.fleet.hosts)
+    refuse_task(session.cluster, note, duties)
+    todo = _with_our_duties(session, consent, duties, operation) if managed else operation(session, consent)
+    new_data_serves = duties.rebuilds or (note and not note.done)
+    if consent.dry_run or not new_data_serves:
+        return todo
+    if not managed:
+        follow_cluster_id(session)
+    return todo.then(resume(session, todo))
+
+
+def _with_our_duties(session: Session, consent: Consent, duties: Duties, operation: Operation) -> Plan:
+    """Add what follows from the inventory: the nodes' users, the clients' part, the backup schedule."""
     reverts = inventory_check.reverted(duties, inventory_check.unseen(session))
     warnings = inventory_check.warnings(session, duties, reverts)
     if session.access.behind and duties.outdated:
@@ -41,8 +51,7 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
         operation = with_schedule(operation)
 
     def warnings_for(own: Plan) -> Plan:
-        lost = v2_dangers(session.cluster, session.contact.listening.values(), own)
-        return warnings.with_notes(patroni.restart_notes(session, own)).with_dangers(lost)
+        return warnings.with_notes(patroni.restart_notes(session, own))
 
     sequel = Sequel(consent, warnings_for)
     with inventory_check.explaining(session, reverts):

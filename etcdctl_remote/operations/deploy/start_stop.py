@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...local.installed import page
@@ -17,12 +19,14 @@ from ...plan.step import Plan, Stage
 from ...values.codes import code_of
 from ..carry_out import carry_out
 from ..consent import Consent
+from ..installation.choice import installation_of
+from ..installation.interface import Installation
 from ..ownership import may_change, refuse_foreign, refuse_other_store
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.restart_member import refuse_obstacles, start_steps, stop_all_stages
-from ..rollout.restore_state import ended_by, refuse_half_swapped
 from ..rollout.stability import settled
 from ..session import Session
+from .end_restore import ended_by, refuse_half_swapped
 
 UP = ("active", "activating")
 """systemd's states for a unit that is running, or that keeps being restarted."""
@@ -32,13 +36,21 @@ DEADLINE = 300.0
 
 
 def start(session: Session, consent: Consent) -> Plan:
-    """Start every member that has its data and does not run."""
+    """Start every member that has its data and does not run. That also ends an unfinished restore."""
+    installation = installation_of(session)
     now, held = _seen(session, settle=True)
-    refuse_half_swapped(session.cluster, now)
-    todo = ended_by(session, now, plan_start(session.cluster, now, held))
+    refuse_half_swapped(installation, now)
+    todo = ended_by(installation, now, plan_whole_start(installation, now, held))
     if todo:
         carry_out(session, consent, todo, now, canary=False)
     return todo
+
+
+def plan_whole_start(installation: Installation, state: ClusterState, held: Generation | None) -> Plan:
+    """Start the members, and whatever an interrupted outage has left stopped with them."""
+    members = plan_start(installation.cluster, state, held)
+    stage = members.stages[0] if members else Stage("Wait for the members", ())
+    return replace(members, stages=tuple(installation.start_stages(stage, after_outage=False)))
 
 
 def stop(session: Session, consent: Consent) -> Plan:
@@ -83,7 +95,7 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     _refuse_too_few(cluster, now, len(able) + len(voting), left_out)
     _refuse_moved(cluster, now)
     down = [name for name in able if not now.hosts[name].unit.running]
-    steps, missing = start_steps(cluster, down, held), tuple(sorted(left_out.keys() - voting))
+    steps, missing = start_steps(cluster, now, down, held), tuple(sorted(left_out.keys() - voting))
     stage = Stage("Start all members", steps, until=conditions.all_serve(able), deadline=DEADLINE)
     notes = [_left_out(name, why, now, runs=name in voting) for name, why in sorted(left_out.items())]
     notes += [f"{name} {why}" for name in down if (why := describe_cause(cluster, now, name))]

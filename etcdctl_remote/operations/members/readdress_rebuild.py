@@ -18,15 +18,18 @@ from ...values.codes import Coded
 from ..backups.surviving_logs import Survivor, choose, furthest, read_logs, without_odd
 from ..carry_out import carry_out
 from ..consent import Consent
+from ..installation.choice import installation_of
 from ..recovery import other_members, resume, revisions
 from ..recovery.rebuild import Rebuild
-from ..recovery.recover import SNAPSHOT, execute_and_verify, hint_next_best, plan, refuse_quorum
-from ..rollout import apply
+from ..recovery.recover import (
+    SNAPSHOT,
+    Choice,
+    execute,
+    plan,
+    refuse_quorum,
+)
 from ..rollout.checks.quota import refuse_beyond_quota
-from ..rollout.checks.safety import refuse_unrestorable
-from ..rollout.desired_state import DesiredState
-from ..rollout.restore_state import unfinished
-from ..session import Session, resolved
+from ..session import Session
 
 MOVE = "readdress"
 """The task in the note on the hosts."""
@@ -38,32 +41,27 @@ NOTHING_LOST = (
 
 def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     """Rebuild the cluster at the inventory's addresses."""
-    cluster = resolved(session.cluster)
-    want = DesiredState(cluster, session.certs.prepare())
-    in_place = apply.observe(session, want)
-    if in_place.has_quorum and unfinished(cluster, in_place):
-        return resume.finish(session, consent)
-    earlier, now = resume.data_to_recover(session, in_place)
+    installation, in_place = installation_of(session).for_rebuild()
+    cluster = installation.cluster
+    if in_place.has_quorum and (note := installation.unfinished(in_place)):
+        return resume.finish(session, consent, note)
+    earlier, state = resume.data_to_recover(installation, in_place)
 
-    refuse_quorum(cluster, now)
-    refuse_unrestorable(want, in_place)
-    other_members.refuse_running(session, cluster, now)
-    logs = read_logs(session, now)
-    _refuse_minority(cluster, now, choose(cluster, now, logs, ""))
-    best = furthest(without_odd(session, now, logs))
-    refuse_beyond_quota(cluster, best.node, best.size)
+    refuse_quorum(cluster, state)
+    installation.refuse_unrestorable(in_place)
+    other_members.refuse_running(installation, state)
+    logs = read_logs(session, state)
+    _refuse_minority(cluster, state, choose(cluster, state, logs, ""))
+    choice = Choice(logs, furthest(without_odd(session, state, logs)))
+    refuse_beyond_quota(cluster, choice.best.node, choice.best.size)
 
-    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
+    installation = installation.with_release(state, dry_run=consent.dry_run)
     command = revisions.restore_command(cluster.version)
-    job = Rebuild(MOVE, want, now, folder / SNAPSHOT, command, datetime.now(UTC), earlier)
-    todo = plan(job, logs, best, NOTHING_LOST)
-    todo = replace(todo, dangers=(Coded("rebuilds", "the members are recreated at their new addresses"),))
-
-    def run(session: Session) -> None:
-        with hint_next_best(cluster, logs, best):
-            execute_and_verify(session, todo, job, best)
-
-    carry_out(session, consent, todo, now, run, canary=False)
+    job = Rebuild(MOVE, installation, state, folder / SNAPSHOT, command, datetime.now(UTC), earlier)
+    todo = plan(job, choice, NOTHING_LOST)
+    recreated = Coded("rebuilds", "the members are recreated at their new addresses")
+    todo = replace(todo, dangers=(recreated, *todo.dangers[1:]))
+    carry_out(session, consent, todo, state, lambda ready: execute(ready, todo, job, choice), canary=False)
     return todo
 
 

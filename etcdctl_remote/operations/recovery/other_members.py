@@ -2,64 +2,93 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from itertools import product
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...observed.certificates.wire import own, shown_at
+from ...observed.certificates.wire import LINK_SECONDS, own, responds, shown_at
 from ...observed.matching import peer_url
 from ...observed.state import ClusterState, Data
+from ...pki.generation import Generation
 from ...pki.profiles import Kind
+from ...values import untrusted
+from ..installation.interface import Installation
 from ..rollout.membership import gate_name, nodes_by_id
 from ..session import Session
 
 
-def _unlisted(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
-    """Return the members that the units or the last member list have and the inventory does not: names by peer URL."""
-    nodes = {peer_url(cluster, node) for node in cluster.nodes}
-    here = {name: config for name, config in now.installed.items() if now.hosts[name].data is Data.MEMBER}
-    pairs = sorted(pair.partition("=") for config in here.values() for pair in config.listed)
-    pairs += [(each.name or f"{each.id:x}", "=", url) for each in now.last_members for url in each.peer_urls]
-    return {url: name for name, _, url in pairs if name not in here and url not in nodes}
+def _unlisted(installation: Installation, state: ClusterState) -> dict[str, str]:
+    """Return the members that the settings or the last member list have and the inventory does not: names by peer URL."""
+    members = {node: installation.member(state, node) for node in state.hosts}
+    new_urls = {url for member in members.values() for url in member.peer_urls}
+    with_data = {members[node].name for node in state.installed if state.hosts[node].data is Data.MEMBER}
+    entries = sorted(entry for member in members.values() for entry in member.initial_cluster)
+    known = {untrusted.url(url): name for name, _, url in (entry.partition("=") for entry in entries)}
+    known |= {url: each.name or f"{each.id:x}" for each in state.last_members for url in each.peer_urls}
+    return {url: name for url, name in known.items() if url and name not in with_data and url not in new_urls}
 
 
-def notes(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
+def notes(installation: Installation, state: ClusterState) -> Iterator[str]:
     """Name the old members that must stay off."""
-    if left := [f"{name} ({url})" for url, name in _unlisted(cluster, now).items()]:
+    if left := [f"{name} ({url})" for url, name in _unlisted(installation, state).items()]:
         yield (
             f"former members that are not in the inventory: {', '.join(left)}. Keep each one off for good, or you will "
             "have two live clusters"
         )
 
 
-def refuse_running(session: Session, cluster: ClusterSpec, now: ClusterState) -> None:
+def refuse_running(installation: Installation, state: ClusterState) -> None:
     """Refuse while a member outside the inventory runs: it would keep serving the old data beside the new cluster."""
-    nodes = nodes_by_id(cluster, now)
-    left = {gate_name(now, m): " ".join(m.peer_urls) for m in now.members if m.id not in nodes}
-    if left := left or _running(session, cluster, now):
+    session = installation.session
+    unlisted = _unlisted(installation, state)
+    if held := session.certs.held():
+        running = _in_member_list(session.cluster, state) or _listing_our_hosts(
+            session, held, state, unlisted
+        )
+    else:
+        running = _responding(session, unlisted)
+    if running:
         raise Refused(
-            f"members that are not in the inventory would keep running as a second {cluster.name}: {', '.join(left)}; "
-            "nothing was changed",
-            "add each of these members to the inventory, or stop it for good: use `remove-node --name NAME`, or run "
-            "`systemctl disable --now etcd` on its host",
-            left,
+            f"members that are not in the inventory would keep running as a second {session.cluster.name}: "
+            f"{', '.join(running)}; nothing was changed",
+            "add each of these members to the inventory, or stop it for good: disable etcd on its host, and run "
+            "`remove-node --name NAME` if the cluster has a quorum",
+            running,
         )
 
 
-def _running(session: Session, cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+def _in_member_list(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
+    nodes = nodes_by_id(cluster, state)
+    return {
+        gate_name(state, each): " ".join(each.peer_urls) for each in state.members if each.id not in nodes
+    }
+
+
+def _responding(session: Session, unlisted: Mapping[str, str]) -> dict[str, str]:
+    """Without a peer certificate no member tells its list, so any answer counts."""
+    hosts = session.fleet.hosts
+    return {
+        name: f"{url} responds"
+        for url, name in unlisted.items()
+        if responds(hosts[min(hosts)], url, None, LINK_SECONDS)
+    }
+
+
+def _listing_our_hosts(
+    session: Session, held: Generation, state: ClusterState, unlisted: Mapping[str, str]
+) -> dict[str, str]:
     """From each host, ask each unlisted member for its member list. A list that names the host is this cluster's."""
-    held = session.certs.held()
+    cluster = session.cluster
 
     def ask(pair: tuple[str, str]) -> str:
         name, url = pair
         return shown_at(session.fleet.hosts[name], url, own(held, (name, Kind.PEER)), "/members")[1]
 
-    known = _unlisted(cluster, now)
-    hosts = [name for name, host in now.hosts.items() if host.data is Data.MEMBER]
-    answers = session.fleet.spread({" ".join(pair): pair for pair in product(hosts, known)}, ask)
+    hosts = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
+    answers = session.fleet.spread({" ".join(pair): pair for pair in product(hosts, unlisted)}, ask)
     return {
-        known[url]: f"{url} responds to {name}, and has {name} in its member list"
-        for name, url in product(hosts, known)
+        unlisted[url]: f"{url} responds to {name}, and has {name} in its member list"
+        for name, url in product(hosts, unlisted)
         if f'"{peer_url(cluster, cluster.node(name))}"'.lower() in str(answers[f"{name} {url}"]).lower()
     }

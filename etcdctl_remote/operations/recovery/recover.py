@@ -6,6 +6,7 @@ Dangers, and what is done about them:
 - The chosen member may be behind. Every log is read from its disk and shown; of those whose data is not damaged, the
   newest by raft's rule is used.
 - The survivors may hold different data. Then the operator must choose with `--node`.
+- The cluster may be split. Then the operator must choose too, and the other sides are saved as backups.
 - The attempt may damage the last data. Only a copy is started; the original is moved aside at the end.
 - `--force-new-cluster` drops acknowledged writes that the member did not yet know to be committed. The copy's whole log
   is marked as committed first.
@@ -17,13 +18,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
 from ...backups.spool import refuse_full
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Refused, unchanged
+from ...errors import Failed, Refused, unchanged
 from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState, Data, HostState, quorum
@@ -32,7 +33,6 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.recover import Unreadable
 from ...values.codes import Coded
 from ...values.quantities import counted
-from ..auth import tokens
 from ..backups.surviving_logs import (
     Survivor,
     choose,
@@ -47,64 +47,62 @@ from ..carry_out import carry_out
 from ..clients import old_keys
 from ..clients.pause_patroni import Pause
 from ..consent import Consent
-from ..rollout import apply
+from ..installation.choice import installation_of
 from ..rollout.checks.quota import refuse_beyond_quota
-from ..rollout.checks.safety import refuse_unrestorable
-from ..rollout.desired_state import DesiredState
-from ..rollout.plan_notes import with_unsigned
-from ..rollout.restore_state import mark_done, unfinished, write_note
-from ..rollout.stability import settled
-from ..session import Session, resolved
+from ..session import Session
 from . import other_members, rebuild, resume, revisions
+from .hints import hint_on_failure, undo_hint
 from .other_sides import Side, find_sides, save_sides
 from .rebuild import Rebuild
-from .verify_members import verify_members
 
 SNAPSHOT = "recovered.db"
 
 
+@dataclass(frozen=True)
+class Choice:
+    """Whose data the new cluster gets, and what is given up."""
+
+    logs: Mapping[str, Survivor]
+    best: Survivor
+    named: bool = False
+    """Whether the operator has chosen it."""
+    sides: Sequence[Side] = ()
+
+
 def recover(session: Session, consent: Consent, folder: Path, node: str = "") -> Plan:
     """Rebuild the cluster from the data of `node`, or of the member with the newest log."""
-    cluster = resolved(session.cluster)
-    want = DesiredState(cluster, session.certs.prepare())
-    in_place = apply.observe(session, want)
-    if in_place.has_quorum and (note := unfinished(cluster, in_place)):
-        session.ui.tell(f"{note} was interrupted, but {cluster.name} has a quorum: this run only finishes it")
-        return resume.finish(session, consent)
-    # After an interrupted run, `now` shows the data that this `earlier` run has moved aside.
-    earlier, now = resume.data_to_recover(session, in_place)
+    installation, in_place = installation_of(session).for_rebuild()
+    cluster = installation.cluster
+    if in_place.has_quorum and (note := installation.unfinished(in_place)):
+        return resume.finish(session, consent, note)
+    # After an interrupted run, `state` shows the data that this `earlier` run has moved aside.
+    earlier, state = resume.data_to_recover(installation, in_place)
 
-    split = describe_split(now)
-    if split and not node:
-        raise unchanged(Refused("only you know whose data is right", split))
-    if not split:
-        refuse_quorum(cluster, now)
-    refuse_startable(cluster, now, node)
-    if consent.dry_run and now.unreachable:
-        return _what_is_left(session, now)
-    refuse_unrestorable(want, in_place)
-    other_members.refuse_running(session, cluster, now)
-    logs = read_logs(session, now)
-    best = best_log(session, now, logs, node)
+    refuse_quorum(cluster, state, node)
+    refuse_startable(cluster, state, node)
+    if consent.dry_run and state.unreachable:
+        return _what_is_left(session, state)
+    installation.refuse_unrestorable(in_place)
+    other_members.refuse_running(installation, state)
+    logs = read_logs(session, state)
+    best = best_log(session, state, logs, node)
     refuse_beyond_quota(cluster, best.node, best.size)
+    choice = Choice(logs, best, bool(node), find_sides(session, state, logs, best.node))
 
-    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     at = datetime.now(UTC)
-    sides = find_sides(session, now, logs, best.node)
-    cost = loss_note(cluster, now, logs, best, sides)
-    command = revisions.restore_command_with_bump(cluster, now, None, at)
-    pause = Pause(old_keys.on_host(session, best.node, now.installed[best.node].data), {}, folder)
-    job = Rebuild("recover", want, now, folder / SNAPSHOT, command, at, earlier, pause=pause)
-    todo = plan(job, logs, best, cost).with_notes((*pause.notes(), *tokens.rebuild_notes(session)))
-    todo = todo.with_notes(side.describe(cluster, best.node) for side in sides)
-
-    def run(session: Session) -> None:
-        with hint_next_best(
-            cluster, {name: logs[name] for name in data_loss.with_data(now) if name in logs}, best
-        ):
-            execute_and_verify(session, todo, job, best, sides)
-
-    carry_out(session, consent, todo, now, run, canary=False)
+    job = Rebuild(
+        "recover",
+        installation.with_release(state, dry_run=consent.dry_run),
+        state,
+        folder / SNAPSHOT,
+        command=revisions.restore_command_with_bump(cluster, state, None, at),
+        at=at,
+        earlier=earlier,
+        origin=best.node,
+        pause=Pause(old_keys.on_host(session, best.node, state.installed[best.node].data), {}, folder),
+    )
+    todo = plan(job, choice, loss_note(cluster, state, logs, best, choice.sides))
+    carry_out(session, consent, todo, state, lambda ready: execute(ready, todo, job, choice), canary=False)
     return todo
 
 
@@ -123,66 +121,72 @@ def best_undamaged(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, S
     return choose(cluster, sound, {name: log for name, log in logs.items() if name in sound.hosts}, "")
 
 
-def plan(job: Rebuild, logs: Mapping[str, Survivor], best: Survivor, cost: str) -> Plan:
-    """Show every log and which one is used."""
-    notes = (
-        *log_notes(job.now, logs, best.node),
-        cost,
-        *other_members.notes(job.cluster, job.now),
-        *revisions.implausible_notes(job.now, job.at),
-        rebuild.undo_note(job),
-    )
-    title = f"{job.task} {job.cluster.name} from {best.node}"
-    return with_unsigned(
-        Plan(
-            title,
-            (*_stop_stages(job), *_rebuild_stages(job, best)),
-            notes,
-            dangers=(Coded("rebuilds", cost),),
+def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
+    """Show every log and which one is used. The members stop first, so that it does not change while it is copied."""
+    chosen = choice.best.node
+    notes = [*log_notes(job.state, choice.logs, chosen)]
+    if job.pause and job.pause.old.revision is not None:
+        notes.append(f"the database file of {chosen} has {counted(job.pause.old.count, 'key')}")
+    notes += [side.describe(job.cluster, chosen) for side in choice.sides]
+    todo = Plan(
+        f"{job.task} {job.cluster.name} from {chosen}",
+        (
+            *_before_stop(job, choice),
+            *rebuild.stop(job.installation, job.state),
+            *_after_stop(job, choice.best),
         ),
-        job.want,
+        (*notes, cost, rebuild.undo_note(job)),
+        dangers=(Coded("rebuilds", cost),),
     )
+    return rebuild.with_warnings(job, todo)
 
 
-def _stop_stages(job: Rebuild) -> tuple[Stage, ...]:
-    """Stop the members first, so that the log does not change while it is copied."""
-    cluster = job.cluster
+def _before_stop(job: Rebuild, choice: Choice) -> tuple[Stage, ...]:
+    def still_no_quorum(state: ClusterState) -> str | None:
+        excused = not state.has_quorum and (choice.named or not _may_serve_unseen(state))
+        return None if excused and not state.unreachable else conditions.no_quorum(state)
+
+    return *rebuild.trials(job), *rebuild.tools(job), replace(rebuild.record(job), gate=still_no_quorum)
+
+
+def _after_stop(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
     return (
-        replace(
-            write_note(cluster, job.note, "Record where the current data will be kept"),
-            gate=None if describe_split(job.now) else conditions.no_quorum,
-        ),
-        *rebuild.stop(cluster, job.now),
-    )
-
-
-def _rebuild_stages(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
-    cluster = job.cluster
-    return (
-        Stage(f"Copy the data of {best.node}", (snapshot_step(cluster, job.now, best, job.snapshot),)),
+        Stage(f"Copy the data of {best.node}", (snapshot_step(job.cluster, job.state, best, job.snapshot),)),
         *rebuild.prepare(job),
         rebuild.swap(job),
-        rebuild.start(job),
-        mark_done(cluster, job.note),
+        *rebuild.start(job),
+        job.installation.mark_done(job.note),
     )
 
 
-def execute_and_verify(
-    session: Session, todo: Plan, job: Rebuild, best: Survivor, sides: Sequence[Side] = ()
-) -> None:
-    """Record the run on the hosts, rebuild the cluster from `best`, and check that every member has that data."""
-    refuse_full(job.snapshot.parent, best.size)
-    job = rebuild.with_certificates(session, job)
-    note, *stop = _stop_stages(job)
-    session.execute(replace(todo, stages=(note,)))
-    with rebuild.hint_on_failure(rebuild.undo_hint(job.cluster)), rebuild.cleanup_on_failure(session):
-        session.execute(replace(todo, stages=tuple(stop)))
-        save_sides(session, job.now, sides)
-        # A side of a split cluster takes writes until it stops.
-        best = choose(job.cluster, job.now, read_logs(session, job.now), best.node)
-        after = session.execute(replace(todo, stages=_rebuild_stages(job, best)))
-        verify_members(session, after or settled(session), None, ())
-    revisions.tell_restarts(session)
+def execute(session: Session, todo: Plan, job: Rebuild, choice: Choice) -> None:
+    """Record the run on the hosts, rebuild the cluster from the chosen data, and check that every member has it."""
+    refuse_full(job.snapshot.parent, choice.best.size)
+    job = job.with_certificates()
+    sound = {name: choice.logs[name] for name in data_loss.with_data(job.state) if name in choice.logs}
+    with rebuild.cleanup_on_failure(session, job):
+        session.execute(replace(todo, stages=_before_stop(job, choice)))
+        with hint_next_best(job.cluster, sound, choice.best), hint_on_failure(undo_hint(job.cluster)):
+            session.execute(replace(todo, stages=tuple(rebuild.stop(job.installation, job.state))))
+            best = _once_stopped(session, job.state, choice)
+            save_sides(job.installation.session, job.state, choice.sides)
+            rebuild.switch_and_verify(session, job, replace(todo, stages=_after_stop(job, best)))
+
+
+def _once_stopped(session: Session, state: ClusterState, choice: Choice) -> Survivor:
+    """Read the chosen log again: members take writes until they stop. Fail if another has overtaken it since the plan."""
+    logs = read_logs(session, state)
+    best = choose(session.cluster, state, logs, choice.best.node)
+    apart = {side.node for side in choice.sides}
+    for name, planned in choice.logs.items():
+        if name in logs and name not in apart and logs[name].rank > max(best.rank, planned.rank):
+            raise Failed(
+                f"the log of {name} has grown since the plan was made, and is newer than that of {best.node}. All "
+                "members are stopped, with their data",
+                f"run `recover --node {name} --confirm {session.cluster.name}`",
+                rerun=True,
+            )
+    return best
 
 
 @contextmanager
@@ -225,20 +229,31 @@ def _has(host: HostState, log: Survivor | None) -> str:
     return "its log could not be read" if host.data is Data.MEMBER else f"no data ({host.data})"
 
 
-def refuse_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
-    """Refuse if the cluster has a quorum, or may have one."""
-    name = cluster.name
-    if now.has_quorum:
+def refuse_quorum(cluster: ClusterSpec, state: ClusterState, node: str = "") -> None:
+    """Refuse if the cluster has a quorum. If it only may have one, or is split, the operator has to name a `node`."""
+    if state.has_quorum:
         raise Refused(
-            f"{name} has a quorum, so there is nothing to recover; nothing was changed",
+            f"{cluster.name} has a quorum, so there is nothing to recover; nothing was changed",
             "to replace a lost member, use `replace-node --name NODE`; to go back to a backup, use `restore --from latest`",
         )
-    if now.uncertain:
+    if node:
+        return
+    if split := describe_split(state):
+        raise unchanged(Refused("only you know whose data is right", split))
+    if silent := _may_serve_unseen(state):
         raise Refused(
-            f"etcd runs on {', '.join(now.uncertain)}, but does not report whether {name} has a quorum; nothing was "
+            f"etcd runs on {', '.join(silent)}, but does not report whether {cluster.name} has a quorum; nothing was "
             "changed",
-            "see `health` and `logs`. If the other members are lost for good, run `stop` first",
+            "see `health` and `logs`. If the other members are lost for good, `recover --node NODE` rebuilds the cluster "
+            "from the data of that node",
         )
+
+
+def _may_serve_unseen(state: ClusterState) -> list[str]:
+    """A process that never had a member's data cannot be part of a quorum."""
+    return [
+        name for name in state.uncertain if state.hosts[name].marker or state.hosts[name].data is Data.MEMBER
+    ]
 
 
 def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None:

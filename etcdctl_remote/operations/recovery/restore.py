@@ -15,133 +15,116 @@ Dangers, and what is done about them:
 - An old leader key makes Patroni promote a replica. It does not come back: see `pause_patroni`.
 - The backup may be forged. The plan and the question warn if no signature or journal proves its origin.
 - The restore may be a mistake, or be interrupted. The old data is moved aside, and `restore --undo` brings it back. A
-  second run continues the first, and keeps the same old data.
+  second run continues the first, and keeps the same old data. If that backup is in place already, it only finishes.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
 from ...backups.drill import Restored
+from ...backups.manifest import Content
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Refused
-from ...pki.renewal import refuse_other_nodes
 from ...plan.step import Plan, Stage
 from ...values.codes import Coded
-from ..auth import tokens
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
 from ..carry_out import carry_out
 from ..clients import old_keys
 from ..clients.pause_patroni import Pause
 from ..consent import Consent
-from ..rollout import apply
+from ..installation.choice import installation_of
 from ..rollout.checks.quota import refuse_beyond_quota
-from ..rollout.checks.safety import refuse_unrestorable
-from ..rollout.desired_state import DesiredState
-from ..rollout.plan_notes import with_unsigned
-from ..rollout.restore_state import mark_done, write_note
-from ..rollout.stability import settled
 from ..session import Session, resolved
-from . import backup_checks, other_members, rebuild, revisions
+from . import backup_checks, other_members, rebuild, resume, revisions
+from .hints import hint_on_failure, undo_hint
 from .rebuild import Rebuild
 from .restore_certificates import restore_certificates
-from .resume import interrupted_run
 from .trial_restore import trial_notes, trial_restore
-from .verify_members import edited_content, verify_members
+from .verify_members import edited_content
 
 
 def accept(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str:
     """Refuse a backup that this cluster cannot run. If there are no certificates here, import the backup's and say so."""
-    backup_checks.refuse_newer(cluster, backup)
-    refuse_beyond_quota(cluster, backup.name, backup.path.stat().st_size)
+    _refuse_unfit(cluster, backup)
     no_time_limit = replace(consent, clock=lambda: 0.0)  # no host was observed yet, so no answer is stale
     return restore_certificates(cluster, backup, no_time_limit)
 
 
 def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: Path) -> Plan:
     """Replace the data of every member with the backup."""
-    cluster = resolved(session.cluster)
-    backup_checks.refuse_other_cluster(cluster, backup)
-    want = DesiredState(cluster, session.certs.prepare(moving=True))
-    now = apply.observe(session, want)
+    backup_checks.refuse_other_cluster(resolved(session.cluster), backup)
+    installation, state = installation_of(session).for_rebuild(moving=True)
+    cluster = installation.cluster
+    _refuse_unfit(cluster, backup)
+    installation.refuse_unrestorable(state)
+    earlier = resume.interrupted_run(installation, state)
+    if earlier and earlier.source == backup.checksum and resume.is_in_place(session, earlier, state):
+        return resume.finish(session, consent, earlier)
+    other_members.refuse_running(installation, state)
 
-    refuse_unrestorable(want, now)
-    other_members.refuse_running(session, cluster, now)
-    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
-    site = DrillSite(session, now, cluster.version)
-    trial = trial_restore(site, backup, dry_run=consent.dry_run)
-
-    at, content = datetime.now(UTC), trial.content if trial else backup.content
-    command = revisions.restore_command_with_bump(cluster, now, content.revision if content else None, at)
-    pause = Pause.of(session, old_keys.in_file(backup.path), folder)
-    job = Rebuild("restore", want, now, backup.path, command, at, interrupted_run(session, now), pause=pause)
-    todo = plan(job, backup, trial).with_notes(pause.notes())
-    auth = tokens.rebuild_notes(session, in_backup=trial.auth if trial else None)
-    todo = with_unsigned(todo.with_notes((*auth, *_certificate_notes(session, want))), want)
-
-    def run(session: Session) -> None:
-        signed = rebuild.with_certificates(session, job)
-        with rebuild.cleanup_on_failure(session):
-            session.execute(replace(todo, stages=_before_stop(signed)))
-        expected = edited_content(content, job.snapshot, job.source)
-        with rebuild.hint_on_failure(rebuild.undo_hint(cluster)):
-            after = session.execute(replace(todo, stages=_switch(signed)))
-            verify_members(session, after or settled(session), expected, command)
-        revisions.tell_restarts(session)
-
-    carry_out(session, consent, todo, now, run, canary=False)
+    installation = installation.with_release(state, dry_run=consent.dry_run)
+    site = DrillSite(session, state, cluster.version)
+    trial = trial_restore(site, backup, dry_run=consent.dry_run) if site.possible else None
+    content = trial.content if trial else backup.content
+    at = datetime.now(UTC)
+    job = Rebuild(
+        "restore",
+        installation,
+        state,
+        backup.path,
+        command=revisions.restore_command_with_bump(
+            cluster, state, content.revision if content else None, at
+        ),
+        at=at,
+        earlier=earlier,
+        origin=backup.checksum,
+        pause=Pause.of(session, old_keys.in_file(backup.path), folder),
+    )
+    todo = plan(job, backup, trial)
+    carry_out(session, consent, todo, state, lambda ready: _execute(ready, todo, job, content), canary=False)
     return todo
+
+
+def _refuse_unfit(cluster: ClusterSpec, backup: FetchedBackup) -> None:
+    backup_checks.refuse_newer(cluster, backup)
+    refuse_beyond_quota(cluster, backup.name, backup.path.stat().st_size)
 
 
 def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
     """Prepare while the old cluster serves; then stop all members, swap the data, and start all."""
-    cluster, now = job.cluster, job.now
+    cluster = job.cluster
     notes = (
         f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data; "
         f"{rebuild.undo_note(job)}",
-        *other_members.notes(cluster, now),
-        *revisions.implausible_notes(now, job.at),
-        *backup_checks.notes(cluster, now, backup),
+        *backup_checks.notes(cluster, job.state, backup),
         *trial_notes(backup, trial),
         *revisions.restart_notes(cluster),
     )
-    return Plan(
+    todo = Plan(
         f"restore {cluster.name} from {backup.name}",
         (*_before_stop(job), *_switch(job)),
         notes,
         dangers=(Coded("loses-writes", backup_checks.cost(cluster, backup)),),
     )
+    return rebuild.with_warnings(job, todo)
 
 
 def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
-    return *rebuild.prepare(job), write_note(
-        job.cluster, job.note, "Record where the current data will be kept"
-    )
+    return *rebuild.trials(job), *rebuild.tools(job), *rebuild.prepare(job), rebuild.record(job)
 
 
 def _switch(job: Rebuild) -> tuple[Stage, ...]:
-    stop = rebuild.stop(job.cluster, job.now)
-    return *stop, rebuild.swap(job), rebuild.start(job), mark_done(job.cluster, job.note)
+    stop = rebuild.stop(job.installation, job.state)
+    return *stop, rebuild.swap(job), *rebuild.start(job), job.installation.mark_done(job.note)
 
 
-def _certificate_notes(session: Session, want: DesiredState) -> Iterator[str]:
-    """Warn of a new CA, and of a move to hosts that the certificates do not know."""
-    name, held = want.cluster.name, session.certs.held()
-    if want.generation.new_authorities:
-        yield (
-            f"there are no certificates of {name} on this computer or next to this backup: a new CA will be created, and "
-            "every client will need a new certificate. If an older backup has the certificates (*.pki.age), do not "
-            "confirm: run `certs.restore --from FILE` first"
-        )
-    try:
-        if held:
-            refuse_other_nodes(held, want.cluster)
-    except Refused:
-        yield (
-            f"none of these hosts was in {name} before: keep the old members off for good, or you will have two live "
-            "clusters"
-        )
+def _execute(session: Session, todo: Plan, job: Rebuild, content: Content | None) -> None:
+    job = job.with_certificates()
+    with rebuild.cleanup_on_failure(session, job):
+        session.execute(replace(todo, stages=_before_stop(job)))
+    expected = edited_content(content, job.snapshot, job.source)
+    with hint_on_failure(undo_hint(job.cluster)):
+        rebuild.switch_and_verify(session, job, replace(todo, stages=_switch(job)), expected)

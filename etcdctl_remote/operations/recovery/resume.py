@@ -10,40 +10,59 @@ from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
-from ...desired.inventory.model import ClusterSpec
 from ...observed.state import ClusterState, Data
 from ...plan.step import Plan
-from ...plan.steps.data import ASIDE
 from ..backups.surviving_logs import Survivor, read_logs, refuse_unread
 from ..consent import Consent
 from ..deploy.start_stop import start
-from ..rollout.restore_state import MovedAside, RestoreNote, is_back, mixed, moved_aside, unfinished
+from ..installation.interface import Installation
+from ..rollout.restore_state import MovedAside, RestoreNote, is_back, mixed
 from ..session import Session
 
 IN_USE = timedelta(hours=1)
 """A cluster that is up this long after its restore started is in use, even if the note says unfinished."""
 
 
-def finish(session: Session, consent: Consent) -> Plan:
+def finish(session: Session, consent: Consent, note: RestoreNote) -> Plan:
     """Finish a run whose data is in place: start the members that are down, and close the note."""
+    session.ui.tell(f"{note} was interrupted. This run only finishes it, and keeps any writes since")
     return start(session, consent)
 
 
-def interrupted_run(session: Session, now: ClusterState) -> RestoreNote | None:
+def is_in_place(session: Session, note: RestoreNote, state: ClusterState) -> bool:
+    """Whether every host has the data of this run, and clients may have written to it."""
+    swapped = all(
+        host.data is Data.MEMBER
+        and host.installed
+        and host.marker
+        and host.marker.cluster_id == note.cluster_id
+        for host in state.hosts.values()
+    )
+    return swapped and had_leader(session, state)
+
+
+def had_leader(session: Session, state: ClusterState) -> bool:
+    """Whether restored data has been in use."""
+    return state.has_quorum or any(log.had_leader for log in read_logs(session, state).values())
+
+
+def interrupted_run(installation: Installation, state: ClusterState) -> RestoreNote | None:
     """Return the note of the run to continue; None if this run is a new one."""
-    stopped = unfinished(session.cluster, now) and not now.has_quorum
-    logs = read_logs(session, now) if stopped else {}
-    return to_continue(session.cluster, now, logs, datetime.now(UTC))
+    stopped = installation.unfinished(state) and not state.has_quorum
+    logs = read_logs(installation.session, state) if stopped else {}
+    return to_continue(installation, state, logs, datetime.now(UTC))
 
 
 def to_continue(
-    cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor], at: datetime
+    installation: Installation, now: ClusterState, logs: Mapping[str, Survivor], at: datetime
 ) -> RestoreNote | None:
     """Decide `interrupted_run` from the running cluster, or from the logs if there is no quorum."""
-    note = unfinished(cluster, now)
+    note = installation.unfinished(now)
     if note is None or is_back(note, now):
         return None
-    if mixed(cluster, now):
+    if mixed(installation.cluster, now) or any(
+        old.started_empty for old in installation.moved_aside(note, now).values()
+    ):
         return note
     late = note.began + IN_USE
     if now.has_quorum:
@@ -53,31 +72,34 @@ def to_continue(
     return None if used else note
 
 
-def data_to_recover(session: Session, now: ClusterState) -> tuple[RestoreNote | None, ClusterState]:
+def data_to_recover(installation: Installation, now: ClusterState) -> tuple[RestoreNote | None, ClusterState]:
     """Return the run to continue, and the hosts with the data that it found.
 
     If its new cluster had a leader, the data in place may have newer writes. Then this run is a new one: under the old
     stamp, a run after another interruption would go back to the older data.
     """
-    note = interrupted_run(session, now)
+    note = interrupted_run(installation, now)
     if note is None:
         return None, now
-    before = with_old_data(now, note, moved_aside(session.cluster, note, session.observe))
+    kept = installation.moved_aside(note, now)
+    before = with_old_data(now, note, kept)
     # A host without a unit cannot have started its new member.
-    swapped = {name: now.hosts[name] for name in now.installed if now.hosts[name] != before.hosts[name]}
-    logs = read_logs(session, replace(now, hosts=swapped))
+    swapped = {
+        name: now.hosts[name] for name in now.installed if name in kept and not kept[name].started_empty
+    }
+    logs = read_logs(installation.session, replace(now, hosts=swapped))
     refuse_unread(replace(now, hosts=swapped), logs)
     return (None, now) if any(log.had_leader for log in logs.values()) else (note, before)
 
 
 def with_old_data(now: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]) -> ClusterState:
     """Return the hosts as if their data directory were the one that was moved aside, where there is one."""
-    hosts, place = dict(now.hosts), f"{ASIDE}.{note.stamp}"
+    hosts = dict(now.hosts)
     for name, old in kept.items():
         host = hosts[name]
         if old.member and host.installed:
-            wal = host.installed.wal and f"{host.installed.wal}/{place}"
-            config = replace(host.installed, data=f"{host.installed.data}/{place}", wal=wal)
+            wal = host.installed.wal and f"{host.installed.wal}/{note.aside}"
+            config = replace(host.installed, data=f"{host.installed.data}/{note.aside}", wal=wal)
             hosts[name] = replace(host, data=Data.MEMBER, installed=config)
         else:
             hosts[name] = replace(host, data=Data.ABSENT)

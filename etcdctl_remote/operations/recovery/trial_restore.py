@@ -45,7 +45,7 @@ def trial_notes(source: FetchedBackup, trial: Restored | None) -> Iterator[str]:
     if trial is None:
         yield (
             f"{source.name} could not be tested in this run: this computer has no etcd (`release.archive` gives it "
-            "one), or not enough free space. Running members are stopped only after a test on a node"
+            "one), or not enough free space. etcd's tool checks it on each host, before any member stops"
         )
         return
     yield f"{source.name} passed a test restore: {describe(trial.content)}"

@@ -19,6 +19,7 @@ from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 from ...backups.spool import refuse_full
@@ -30,7 +31,6 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
 from ...values.codes import Coded
-from ..auth import tokens
 from ..backups.surviving_logs import Survivor, furthest, read_logs, snapshot_step, without_odd
 from ..cache import spool_dir
 from ..carry_out import carry_out
@@ -38,89 +38,85 @@ from ..clients import old_keys
 from ..clients.old_keys import OldKeys
 from ..clients.pause_patroni import Pause, changed_leaders, stale_leaders
 from ..consent import Consent
-from ..rollout import apply
-from ..rollout.checks.safety import refuse_unrestorable
-from ..rollout.desired_state import DesiredState
-from ..rollout.plan_notes import with_unsigned
+from ..installation.choice import installation_of
 from ..rollout.restore_state import (
     MovedAside,
     RestoreNote,
-    delete_notes,
     is_back,
     marked_back,
-    moved_aside,
-    read_note,
     stamp_of,
-    write_note,
 )
-from ..rollout.stability import settled
-from ..session import Session, resolved
+from ..session import Session
 from . import other_members, rebuild, resume, revisions
+from .hints import hint_on_failure
 from .rebuild import Rebuild
 from .undo_renames import undo_by_renames
-from .verify_members import verify_members
 
 _FROM_BACKUP = "find a backup from that time with `backup.list`, then run `restore --from BACKUP`"
 
 
 def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     """Bring back the data that the last restore moved aside."""
-    cluster = resolved(session.cluster)
-    want = DesiredState(cluster, session.certs.prepare())
-    now = apply.observe(session, want)
-    refuse_unrestorable(want, now)
-    note = read_note(cluster, now)
-    if note and _in_place(session, note, now):
-        return resume.finish(session, consent)
-    before = old_members(now, note, moved_aside(cluster, note, session.observe)) if note else None
+    installation, state = installation_of(session).for_rebuild()
+    cluster = installation.cluster
+    installation.refuse_unrestorable(state)
+    note = installation.read_note(state)
+    if note and _in_place(session, note, state):
+        return resume.finish(session, consent, note)
+    before = old_members(state, note, installation.moved_aside(note, state)) if note else None
     if note is None or before is None:
-        return undo_by_renames(session, consent, want, why="")
-    pause = Pause.of(session, _read_old(session, cluster, before, note), folder)
-    if not (revisions.can_raise(cluster.version) or _needs_change(cluster, pause)):
-        return _by_renames(session, consent, want, pause, "")
+        return undo_by_renames(session, consent, why="")
 
-    other_members.refuse_running(session, cluster, now)
+    at = datetime.now(UTC)
+    pause = Pause.of(session, _read_old(session, cluster, before, note), folder)
+    command = revisions.restore_command_with_bump(cluster, state, None, at)
+    job = Rebuild(note.task, installation, state, folder / "undone.db", command, at, note, pause=pause)
+    by_renames = partial(_by_renames, consent, job, pause)
+    if not (revisions.can_raise(cluster.version) or _needs_change(job, pause)):
+        return by_renames("")
+    other_members.refuse_running(installation, state)
     logs = read_logs(session, before)
     _refuse_unread(cluster, before, logs)
     try:
         logs = without_odd(session, before, logs)
     except Refused as disputed:  # each member gets its own data back
-        return _by_renames(session, consent, want, pause, disputed.what)
+        return by_renames(disputed.what)
 
-    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
-    at, note = datetime.now(UTC), replace(note, undone=0)
-    command = revisions.restore_command_with_bump(cluster, now, None, at)
-    job = Rebuild(note.task, want, now, folder / "undone.db", command, at, note, pause=pause)
-    todo = with_unsigned(plan(job, before, furthest(logs)), want).with_notes(pause.notes())
-    todo = todo.with_notes(tokens.rebuild_notes(session))
+    job = replace(job, installation=installation.with_release(state, dry_run=consent.dry_run))
+    todo = plan(job, before, furthest(logs))
 
     def run(session: Session) -> None:
-        nonlocal job, todo
-        refuse_full(folder, max(log.size for log in logs.values()))
-        job = rebuild.with_certificates(session, job)
-        try:
-            _take_out_furthest(session, job, before, logs)
-            with rebuild.cleanup_on_failure(session):
-                session.execute(replace(todo, stages=rebuild.prepare(job)))
-        except Unreadable:
-            raise
-        except (Failed, Refused) as problem:
-            why = "; ".join(f"{name}: {what}" for name, what in problem.by_host.items()) or problem.message
-            todo = _by_renames(session, consent, job.want, pause, why)
+        nonlocal todo
+        signed = job.with_certificates()
+        if failure := _prepare(session, signed, before, logs):
+            todo = by_renames(failure)
             return
-        with rebuild.hint_on_failure():
-            after = session.execute(replace(todo, stages=_switch(job)))
-            verify_members(session, after or settled(session), None, ())
+        with hint_on_failure():
+            rebuild.switch_and_verify(session, signed, replace(todo, stages=_switch(signed)))
 
-    carry_out(session, consent, todo, now, run, canary=False)
+    carry_out(session, consent, todo, state, run, canary=False)
     return todo
+
+
+def _prepare(session: Session, job: Rebuild, before: ClusterState, logs: Mapping[str, Survivor]) -> str:
+    """Restore the old data beside the present. Return what has failed, if renames can do without it."""
+    refuse_full(job.snapshot.parent, max(log.size for log in logs.values()))
+    session.execute(Plan(_title(job), tuple(rebuild.trials(job))))
+    try:
+        with rebuild.cleanup_on_failure(session, job):
+            session.execute(Plan(_title(job), tuple(rebuild.tools(job))))
+            _take_out_furthest(session, job, before, logs)
+            session.execute(Plan(_title(job), tuple(rebuild.prepare(job))))
+    except Unreadable:
+        raise
+    except (Failed, Refused) as problem:
+        return "; ".join(f"{name}: {what}" for name, what in problem.by_host.items()) or problem.message
+    return ""
 
 
 def _in_place(session: Session, note: RestoreNote, now: ClusterState) -> bool:
     """Whether an earlier undo reached all hosts. If its cluster had a leader, a host without data lost it later."""
-    if not marked_back(note, now):
-        return False
-    return is_back(note, now) or any(log.had_leader for log in read_logs(session, now).values())
+    return marked_back(note, now) and (is_back(note, now) or resume.had_leader(session, now))
 
 
 def old_members(now: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]) -> ClusterState | None:
@@ -137,31 +133,38 @@ def old_members(now: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAs
 def plan(job: Rebuild, before: ClusterState, best: Survivor) -> Plan:
     """Prepare the old data while the restored cluster serves; then stop all members, swap, and start all."""
     cluster = job.cluster
-    stages = (_take_out(job, before, best), *rebuild.prepare(job), *_switch(job))
+    stages = (
+        *rebuild.trials(job),
+        *rebuild.tools(job),
+        _take_out(job, before, best),
+        *rebuild.prepare(job),
+        *_switch(job),
+    )
     raised = "revisions continue above all earlier ones, so clients that watch keys will reload them"
     notes = (
         f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data",
-        f"{_lost(job)}; the current data is moved aside to {cluster.paths.data}/{ASIDE}.{stamp_of(job.at)}-undone",
+        f"{_lost(job)}; the current data is moved aside to {job.members[best.node].data}/{ASIDE}.{stamp_of(job.at)}-undone",
         next(revisions.restart_notes(cluster), raised),
-        *revisions.implausible_notes(job.now, job.at),
     )
-    return Plan(_title(job), stages, notes, dangers=(Coded("loses-writes", _lost(job)),))
+    todo = Plan(_title(job), stages, notes, dangers=(Coded("loses-writes", _lost(job)),))
+    return rebuild.with_warnings(job, todo)
 
 
 def _switch(job: Rebuild) -> tuple[Stage, ...]:
-    cluster, note = job.cluster, replace(job.note, undone=job.cluster_id)
+    note = replace(job.note, undone=job.cluster_id)
     return (
-        write_note(cluster, note, "Record that the undo has started"),
-        *rebuild.stop(cluster, job.now),
+        job.installation.write_note(note, "Record that the undo has started"),
+        *rebuild.stop(job.installation, job.state),
         rebuild.swap(job, "undone"),
-        rebuild.start(job),
-        delete_notes(cluster, note, f"Delete the record of {job.note}"),
+        *rebuild.start(job),
+        job.installation.delete_note(note, f"Delete the record of {job.note}"),
     )
 
 
-def _by_renames(session: Session, consent: Consent, want: DesiredState, pause: Pause, why: str) -> Plan:
+def _by_renames(consent: Consent, job: Rebuild, pause: Pause, why: str) -> Plan:
     """Move the old data back as it is, unless a part of it is outdated. `why` says what else has failed."""
-    if outdated := _outdated(want.cluster, pause.old):
+    session = job.installation.session
+    if outdated := _outdated(job, pause.old):
         raise Refused(
             f"the previous data could not be rebuilt: {why}. It cannot be moved back as it is, because "
             f"{outdated}; nothing was changed",
@@ -170,7 +173,7 @@ def _by_renames(session: Session, consent: Consent, want: DesiredState, pause: P
     today = pause.read_again() or pause.today
     harm = [f"{scope} may promote a replica" for scope in today.values() if scope.members]
     if pause.old.scopes and not today:
-        restored = old_keys.newest(session, dict.fromkeys(session.fleet.hosts, (want.cluster.paths.data,)))
+        restored = old_keys.newest(session, {node: (member.data,) for node, member in job.members.items()})
         harm += changed_leaders(pause.old, restored)
     if harm:
         raise Refused(
@@ -180,27 +183,27 @@ def _by_renames(session: Session, consent: Consent, want: DesiredState, pause: P
             "task again",
         )
     notes = (*pause.old.notes(with_patroni=True), *stale_leaders(pause.old))
-    return undo_by_renames(session, consent, want, why, notes)
+    return undo_by_renames(session, consent, why, notes)
 
 
-def _outdated(cluster: ClusterSpec, old: OldKeys) -> str:
+def _outdated(job: Rebuild, old: OldKeys) -> str:
     """Say why the old data would leave the cluster without a quorum, or these tasks without a login."""
-    if gone := old.cluster.peer_urls - _peer_urls(cluster):
+    if gone := old.cluster.peer_urls - _peer_urls(job):
         return f"it lists members that the inventory lacks: {', '.join(sorted(gone))}"
-    if rebuild.needs_login(cluster, old):
+    if rebuild.needs_login(job.cluster, old):
         return "it may have an older root password, with which no task could log in"
     return ""
 
 
-def _needs_change(cluster: ClusterSpec, pause: Pause) -> bool:
+def _needs_change(job: Rebuild, pause: Pause) -> bool:
     """Whether the old data has Patroni's keys, other members than the inventory, or a password that may be outdated."""
     old = pause.old
-    differ = old.cluster.peer_urls and old.cluster.peer_urls != _peer_urls(cluster)
-    return bool(old.scopes or pause.today or differ or rebuild.needs_login(cluster, old))
+    differ = old.cluster.peer_urls and old.cluster.peer_urls != _peer_urls(job)
+    return bool(old.scopes or pause.today or differ or rebuild.needs_login(job.cluster, old))
 
 
-def _peer_urls(cluster: ClusterSpec) -> set[str]:
-    return {cluster.peer_url(node) for node in cluster.nodes}
+def _peer_urls(job: Rebuild) -> set[str]:
+    return {url for member in job.members.values() for url in member.peer_urls}
 
 
 def _read_old(session: Session, cluster: ClusterSpec, before: ClusterState, note: RestoreNote) -> OldKeys:
@@ -211,7 +214,7 @@ def _read_old(session: Session, cluster: ClusterSpec, before: ClusterState, note
         raise Refused(
             "no database from before the restore could be downloaded and read, so it is unknown whether the members "
             "would start with it; nothing was changed",
-            f"check that the user {cluster.user} can read member/snap/db in these directories, and that it fits into "
+            "check that etcd's user can read member/snap/db in these directories, and that it fits into "
             f"{spool_dir()} on this computer. If it is damaged, {_FROM_BACKUP}",
             places,
         )

@@ -11,83 +11,82 @@ from ...errors import Failed, Refused
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.step import Plan, Stage
+from ...plan.steps.api_server import StartApiServer
 from ...plan.steps.data import ASIDE
 from ...plan.steps.node import StartEtcd
 from ...plan.steps.restore import Places, PutBack
 from ...values.codes import Coded
 from ..carry_out import announced, carry_out
 from ..consent import Consent
-from ..deploy.start_stop import plan_start
-from ..rollout import apply, restore_state
-from ..rollout.desired_state import DesiredState
-from ..rollout.restore_state import MovedAside, Observe, RestoreNote
+from ..deploy.start_stop import plan_whole_start
+from ..installation.choice import installation_of
+from ..installation.interface import Installation
+from ..rollout import restore_state
+from ..rollout.restore_state import MovedAside, RestoreNote
 from ..session import Session
 from . import rebuild, revisions
 
 WATCHERS = Coded("revisions-go-back", f"revisions go back: {revisions.RESTART}")
 
 
-def undo_by_renames(
-    session: Session, consent: Consent, want: DesiredState, why: str, notes: Sequence[str] = ()
-) -> Plan:
+def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequence[str] = ()) -> Plan:
     """Put the old directories back and start their members. `why` says what failed, if a rebuild was tried first."""
-    cluster = want.cluster
-    now = apply.observe(session, want)
-    todo = plan(cluster, now, session.observe, datetime.now(UTC)).with_notes(notes)
+    installation, state = installation_of(session).for_rebuild()
+    todo = plan(installation, state, datetime.now(UTC)).with_notes(notes)
     if why:
         note = f"the previous data could not be rebuilt, so it is moved back as it is: {why}"
         todo = replace(todo, title=f"{todo.title} by renaming directories")
         todo = todo.with_notes([note]).with_dangers([WATCHERS])
-    carry_out(session, consent, todo, now, lambda each: _execute(each, want, todo, why), canary=False)
+    carry_out(
+        installation.session, consent, todo, state, lambda ready: _execute(ready, todo, why), canary=False
+    )
     return todo
 
 
-def _execute(session: Session, want: DesiredState, todo: Plan, why: str) -> None:
+def _execute(session: Session, todo: Plan, why: str) -> None:
     """Rename, start the members if they can form a quorum, and delete the note."""
-    cluster = want.cluster
     *back, forget = todo.stages
     if back:
         session.execute(replace(todo, stages=tuple(back)))
         revisions.tell_restarts(session)
-    now = apply.observe(session, want)
-    members = [name for name, host in now.hosts.items() if host.data is Data.MEMBER]
-    if serves := len(members) >= quorum(len(now.hosts)):
-        announced(session, StartEtcd).execute(plan_start(cluster, now, want.generation))
+    installation, state = installation_of(session).for_rebuild()
+    members = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
+    if serves := len(members) >= quorum(len(state.hosts)):
+        start = plan_whole_start(installation, state, session.certs.held())
+        announced(session, StartEtcd, StartApiServer).execute(start)
     session.execute(replace(todo, stages=(forget,)))
     if why:
         session.ui.tell(WATCHERS)
     if not serves:
         raise Failed(
             f"the restore was undone, but no member was started: before the restore, {_who_had(members)} data of "
-            f"{cluster.name}",
+            f"{session.cluster.name}",
             "run `recover` to rebuild the cluster from the remaining data, or `restore --from latest` to use a backup",
         )
 
 
-def plan(cluster: ClusterSpec, now: ClusterState, observe: Observe, at: datetime) -> Plan:
+def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     """Stop all members and rename the directories back, if any was moved. The note is deleted last."""
-    note = restore_state.read_note(cluster, now)
+    cluster = installation.cluster
+    data = installation.member(state, min(state.hosts)).data
+    note = installation.read_note(state)
     if note is None:
         raise Refused(
             f"no host of {cluster.name} has a record of a restore to undo; nothing was changed",
-            f"the record would be in {cluster.paths.restore_note}. If you have just undone a restore, the previous data "
-            "is in use again: see `status`. If that undo was a mistake, run `restore --from FILE` with a copy of "
-            f"`{cluster.paths.data}/{ASIDE}.*-undone/member/snap/db`",
+            "if the last restore is undone already, the previous data is in use again: see `status`. If that undo was a "
+            f"mistake, run `restore --from FILE` with a copy of `{data}/{ASIDE}.*-undone/member/snap/db`",
         )
     note = replace(note, undone=0)  # an interrupted undo starts again
-    kept = restore_state.moved_aside(cluster, note, observe)
-    _refuse_staying(cluster, now, note, kept)
-    _refuse_worse(cluster, now, note, kept)
+    kept = installation.moved_aside(note, state)
+    _refuse_staying(cluster, state, note, kept)
+    _refuse_worse(cluster, state, note, kept)
     stages = (
-        *(_back(cluster, now, note, at) if kept else ()),
-        restore_state.delete_notes(
-            cluster, note, f"Delete the record of {note}, once all members are healthy"
-        ),
+        *(_back(installation, state, note, at) if kept else ()),
+        installation.delete_note(note, f"Delete the record of {note}, once all members are healthy"),
     )
     notes = (
         f"all data written to {cluster.name} since {note} will be lost",
-        "all members start with their previous data; the current data is moved aside to "
-        f"{cluster.paths.data}/{ASIDE}.{_made(at)}",
+        f"all members start with their previous data; the current data is moved aside to {data}/{ASIDE}.{_made(at)}",
         *revisions.restart_notes(cluster),
     )
     return Plan(
@@ -100,13 +99,18 @@ def plan(cluster: ClusterSpec, now: ClusterState, observe: Observe, at: datetime
     )
 
 
-def _back(cluster: ClusterSpec, now: ClusterState, note: RestoreNote, at: datetime) -> Iterator[Stage]:
-    places = Places(cluster.paths.data, cluster.paths.wal or "", cluster.paths.config, note.stamp, _made(at))
-    yield from rebuild.stop(cluster, now)
+def _back(
+    installation: Installation, state: ClusterState, note: RestoreNote, at: datetime
+) -> Iterator[Stage]:
+    yield from installation.trial_stages(state.hosts)
     if note.done:
-        yield restore_state.write_note(cluster, replace(note, done=False), "Record that the undo has started")
-    back = tuple(PutBack(name, places) for name in note.hosts)
-    yield Stage("Move the previous data back", back, gate=conditions.none_runs(tuple(now.hosts)))
+        yield installation.write_note(replace(note, done=False), "Record that the undo has started")
+    yield from rebuild.stop(installation, state)
+    steps = []
+    for node in note.hosts:
+        member = installation.member(state, node)
+        steps.append(PutBack(node, Places(member.data, member.wal, member.config, note.stamp, _made(at))))
+    yield Stage("Move the previous data back", tuple(steps), gate=conditions.none_runs(tuple(state.hosts)))
 
 
 def _made(at: datetime) -> str:

@@ -9,7 +9,8 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, unchanged
 from ...observed.certificates import wire
 from ...observed.diagnosis.obstacles import obstacles
-from ...observed.state import ClusterState
+from ...observed.runners import OUR_UNIT, Stoppable
+from ...observed.state import ClusterState, HostState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan import conditions
@@ -35,13 +36,27 @@ def order(nodes: Iterable[str], now: ClusterState) -> list[str]:
     return sorted(nodes, key=lambda name: (name in now.serving, name == now.leader, name))
 
 
+def runner_of(host: HostState) -> Stoppable:
+    """Return what stops and starts a host's member; Refused if only its owner can. A blank host gets our unit."""
+    runner = host.installed.runner if host.installed else OUR_UNIT
+    if not isinstance(runner, Stoppable):
+        said = f"{host.node}: etcd runs in {runner}, which only its owner stops and starts"
+        raise unchanged(Refused(said, f"to start it, {runner.advise_start(host.node)}"))
+    return runner
+
+
 def start_steps(
-    cluster: ClusterSpec, nodes: Collection[str], held: Generation | None = None
+    cluster: ClusterSpec, state: ClusterState, nodes: Collection[str], held: Generation | None = None
 ) -> tuple[StartEtcd, ...]:
     """Start members that have data, each once the earlier ones respond. They are asked with the `held` certificates."""
     peers = [cluster.peer_url(cluster.node(name)) for name in nodes]
     return tuple(
-        StartEtcd(name, after=tuple(peers[:place]), own=wire.own(held, (name, Kind.PEER)))
+        StartEtcd(
+            name,
+            after=tuple(peers[:place]),
+            own=wire.own(held, (name, Kind.PEER)),
+            runner=runner_of(state.hosts[name]),
+        )
         for place, name in enumerate(nodes)
     )
 
@@ -110,7 +125,11 @@ def stop_all_stages(
     """
     others = [cluster.peer_url(cluster.node(name)) for name in up if name != now.leader]
     after = {now.leader: tuple(others)} if not replaced else {}
-    if steps := tuple(StopEtcd(name, after=after.get(name, ()), replaced=replaced) for name in up):
+    steps = tuple(
+        StopEtcd(name, after=after.get(name, ()), replaced=replaced, runner=runner_of(now.hosts[name]))
+        for name in up
+    )
+    if steps:
         yield Stage("Stop all members", steps, gate=stopping(now), until=conditions.none_runs(tuple(up)))
 
 

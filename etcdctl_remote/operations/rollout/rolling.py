@@ -47,7 +47,7 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
         *_peer_urls_first(want, now, hosts.keys() - restart),
         Stage(
             "Start the members that are down",
-            start_steps(cluster, down, want.generation),
+            start_steps(cluster, now, down, want.generation),
             gate=data_stayed(want, now, down),
             until=conditions.all_serve(down),
             deadline=RESTART_DEADLINE,

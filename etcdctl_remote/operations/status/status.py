@@ -124,11 +124,17 @@ def _after_restore(session: Session, now: ClusterState, advice: tuple[Coded, ...
     """For an attached cluster. An unfinished restore replaces the usual advice, which would start members by hand."""
     if not session.cluster.restored_ids:
         return advice
-    from ..attach.restore.record import read_restores  # noqa: PLC0415 (slow to load)
     from ..clients.resume_patroni import still_paused  # noqa: PLC0415
+    from ..installation.attached.record import read_restores  # noqa: PLC0415 (slow to load)
 
-    if run := read_restores(session).unfinished:
-        return (Coded("restore-unfinished", f"{run} has not finished: {run.advice(session.cluster)}"),)
+    note = read_restores(session).note(now.hosts)
+    if note and not note.done:
+        return (
+            Coded(
+                "restore-unfinished",
+                f"{note} has not finished: {restore_state.advice(session.cluster, note)}",
+            ),
+        )
     return advice if now.denied else (*still_paused(session), *advice)
 
 

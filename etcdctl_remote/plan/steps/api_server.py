@@ -34,7 +34,7 @@ class StopApiServer:
 
 @dataclass(frozen=True)
 class StartApiServer:
-    """Put its manifest back."""
+    """Put its manifest back, and wait for the process."""
 
     host: str
     diff: str = ""
@@ -44,6 +44,8 @@ class StartApiServer:
 
     def run(self, host: Host, progress: Progress) -> None:
         host.run(API_SERVER.start_command())
+        if not api_server_becomes(host, "running"):
+            raise TimedOut(f"{self.host}: kube-apiserver has not started after {SECONDS} s", SEE_KUBELET)
 
 
 def api_server_becomes(host: Host, state: Literal["running", "ended"]) -> bool:

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Names the arguments that the owner's parts of `restore/swap.sh` and `restore/put_back.sh` share, and gives them
-# two functions.
+# their functions.
 
 # shellcheck disable=SC2034 # not every part needs every name
 . lib/etcd_files.sh
@@ -10,6 +10,11 @@ wal=$2
 kept=$4
 made=$5
 prepared=etcdctl-remote.restored
+
+# Whether the data from before the restore is aside. What is in its place then is restored, or etcd made it at a boot.
+old_data_is_aside() {
+  [ -e "$data/$kept/whole" ] || { [ -d "$data/$kept/member" ] && [ -d "$data/member" ]; }
+}
 
 to_disk() {
   sync -f -- "$data" ${wal:+"$wal"}

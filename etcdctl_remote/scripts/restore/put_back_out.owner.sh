@@ -7,4 +7,4 @@
 . lib/stopped.sh
 
 require_unlocked "$1"
-[ ! -e "$data/$kept/whole" ] || move_data_to "$made"
+! old_data_is_aside || move_data_to "$made"

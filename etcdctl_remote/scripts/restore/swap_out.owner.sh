@@ -14,11 +14,11 @@ log=$data/$prepared/member
     echo "$data/$prepared is missing: no restored data was prepared" >&2
     exit 1
   }
-if [ -e "$data/$kept/whole" ]; then
+if old_data_is_aside; then
   move_data_to "$made"
 else
   identity_file=$data/$kept/etcdctl-remote.identity
   { mkdir -p -- "$data/$kept" && rm -rf -- "$identity_file" && cat >"$identity_file"; } || exit 1
   move_data_to "$kept"
-  : >"$data/$kept/whole" || exit 1
 fi
+: >"$data/$kept/whole"

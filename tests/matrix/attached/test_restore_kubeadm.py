@@ -18,8 +18,6 @@ pytestmark = pytest.mark.cluster
 MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
 STEPS = (
     "write *.unfinished",
-    "install etcd *",
-    "restore the snapshot *",
     "stop the API server*",
     "stop etcd",
     "move * aside*",

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from contextlib import contextmanager
-from dataclasses import replace
-
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import adopting, attached, drive, installers
-from tests.cluster.attached import run
+from tests.cluster.attached import changed_after_backup, run
 from tests.cluster.installers import INSTALLERS, installed
 
 pytestmark = pytest.mark.cluster
@@ -17,24 +14,6 @@ pytestmark = pytest.mark.cluster
 UNSWAP = """cd "$1"; mkdir etcdctl-remote.restored; mv member etcdctl-remote.restored/
 mv moved-aside.*/member .; rm -r moved-aside.*
 chown --reference=. etcdctl-remote.restored"""
-
-
-@contextmanager
-def changed_after_backup(lab, name, folder):
-    """Yield the owner's etcdctl. `precious` was `kept` in the backup, and is `later` now."""
-    installer = replace(INSTALLERS[name], nodes=3)
-
-    def etcdctl(*words):
-        return installers.etcdctl(lab.nodes[0], installer, *words).split()[-1]
-
-    with installed(lab, installer, folder):
-        adopting.attach(lab)
-        run(lab, "backup")
-        etcdctl("put", "precious", "later")
-        before = attached.owners_files(lab)
-        yield etcdctl
-        assert attached.owners_files(lab) == before
-        attached.await_healthy(lab)
 
 
 @pytest.mark.parametrize("name", ["debian", "how-to", "percona"])
@@ -72,8 +51,9 @@ def test_a_restore_that_has_reached_two_hosts(lab3, tmp_path, then, value):
         attached.kill_after(lab3, "move * aside*", f"restore --from latest {confirm}")
         execute(lab3.nodes[1], UNSWAP, INSTALLERS["percona"].data)
         assert attached.says_unfinished(lab3)
-        for task in ("defrag", "recover"):
-            assert "has not finished" in run(lab3, f"{task} {confirm}", 4).err
+        assert "has not finished" in run(lab3, f"defrag {confirm}", 4).err
+        assert "nothing to recover" in run(lab3, f"recover {confirm}", 4).err
+        assert "has not reached every host" in run(lab3, "start -y", 4).err
         run(lab3, f"restore {then} {confirm}")
         assert etcdctl("get", "precious") == value
 
@@ -85,7 +65,7 @@ def test_writes_after_a_killed_restore_are_kept_and_a_killed_undo_is_finished(la
         etcdctl("put", "precious", "meanwhile", "--command-timeout=60s")
         (first,) = lab3.inventory.parent.rglob("*Z.db")
         run(lab3, "backup")
-        assert first.name in run(lab3, restore, 4).err
+        assert "-unused" in run(lab3, f"{restore} --dry-run").out
         run(lab3, restore.replace("latest", first.name))
         assert etcdctl("get", "precious") == "meanwhile"
         for step in ("stop etcd", "move * aside*"):
@@ -100,13 +80,13 @@ def test_a_member_outside_the_inventory_must_be_off_and_adoption_can_follow(lab3
         adopting.attach(lab3)
         run(lab3, "backup")
         adopting.edit(lab3, nodes={node.name: node.address for node in lab3.nodes[:2]})
-        assert "second cluster" in run(lab3, restore, 4).err
+        assert "keep running as a second" in run(lab3, restore, 4).err
         execute(lab3.nodes[2], "systemctl stop etcd")
         assert "off for good" in run(lab3, restore).err
         assert "Next: `adopt" in drive.must(lab3, "adopt").out
 
 
-def test_an_undo_skips_data_that_was_never_in_use_and_reaches_no_earlier_restore(lab3, tmp_path):
+def test_an_undo_skips_data_that_was_never_in_use_and_a_run_that_changed_nothing(lab3, tmp_path):
     restore, undo = (f"restore {what} --confirm {lab3.name}" for what in ("--from latest", "--undo"))
     with changed_after_backup(lab3, "percona", tmp_path) as etcdctl:
         (older,) = lab3.inventory.parent.rglob("*Z.db")
@@ -118,10 +98,12 @@ def test_an_undo_skips_data_that_was_never_in_use_and_reaches_no_earlier_restore
         run(lab3, undo)
         assert etcdctl("get", "precious") == "newest"
         run(lab3, restore)
-        attached.kill_after(lab3, "install etcd *", restore)
+        attached.kill_after(lab3, "write *.unfinished", restore)
+        run(lab3, undo)
+        assert etcdctl("get", "precious") == "later"
         run(lab3, undo)
         assert "undone already" in run(lab3, undo, 4).err
-        assert etcdctl("get", "precious") == "later"
+        assert etcdctl("get", "precious") == "newest"
 
 
 def test_patroni_gets_no_old_leader_and_its_pause_is_reported(lab3, tmp_path):

@@ -16,8 +16,13 @@ from etcdctl_remote.observed.runners import KUBEADM_ETCD, Container, StaticPod, 
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.attach.candidates import FoundEtcd
 from etcdctl_remote.operations.attach.locate import Located
-from etcdctl_remote.operations.attach.restore.hosts import obstacles, stoppable
-from etcdctl_remote.operations.attach.restore.record import RestoreRun, Restores, read_restores, writing
+from etcdctl_remote.operations.installation.attached.obstacles import obstacles, stoppable
+from etcdctl_remote.operations.installation.attached.record import (
+    RestoreRun,
+    Restores,
+    read_restores,
+    writing,
+)
 from etcdctl_remote.remote.fleet import Fleet
 
 INVENTORY = 'cluster: k8s\nmanaged: false\ncluster_id: a\nversion: "3.6.18"\nnodes: {n1: 192.0.2.1}\n'

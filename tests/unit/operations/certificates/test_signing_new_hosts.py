@@ -41,13 +41,14 @@ def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, task: Callable[[Deployment, Path], None]
 ) -> None:
     """A name was added since: stand-ins on all hosts would be the end of the quorum."""
+    monkeypatch.chdir(tmp_path)
+    BACKUP.path.touch()
     made = pyrage.x25519.Identity.generate()
     (tmp_path / "identity.txt").write_text(f"{made}\n")
     sealing = f"ca_key: {{protect: age, recipients: [{made.to_public()}], identity: {tmp_path}/identity.txt}}"
     found = new_deployment(tmp_path, pki=sealing)
     world = found.world = SnapshotWorld(**vars(found.world), snapshots={BACKUP.path: ["first"]})
-    for module in (restore, recover, undo):
-        monkeypatch.setattr(module, "verify_members", lambda *given: None)
+    monkeypatch.setattr(restore.rebuild, "verify_members", lambda *given: None)
     for each in (recover, undo):
         monkeypatch.setattr(each, "read_logs", lambda session, now: survivor_logs(world, now))
     monkeypatch.setattr(old_keys, "on_host", lambda *given: old_keys.OldKeys(revision=2))

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import UTC, datetime
+from itertools import repeat
 from pathlib import Path
 
 from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.backups.surviving_logs import Survivor, furthest
+from etcdctl_remote.operations.deploy.end_restore import ended_by
 from etcdctl_remote.operations.deploy.start_stop import plan_start
+from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.recovery import restore, undo_renames
 from etcdctl_remote.operations.recovery.rebuild import Rebuild
 from etcdctl_remote.operations.recovery.resume import to_continue
@@ -18,15 +21,15 @@ from etcdctl_remote.operations.recovery.revisions import restore_command_with_bu
 from etcdctl_remote.operations.recovery.undo import old_members, plan
 from etcdctl_remote.operations.rollout.checks.safety import refuse_unrestorable
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.restore_state import ended_by, is_back, moved_aside, read_note
+from etcdctl_remote.operations.rollout.restore_state import is_back, moved_aside, read_note
 from etcdctl_remote.operations.rollout.verify import paths
-from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import blank_world, deployed_world
 from tests.simulation.cluster import run
 from tests.simulation.deployment import SimulatedSession
+from tests.simulation.fake_hosts import replay_session
 from tests.simulation.snapshots import SnapshotWorld
 
 BACKUP = FetchedBackup(Path("demo.db"), "demo.db")
@@ -66,15 +69,23 @@ def rebuild_job(
 ) -> Rebuild:
     """Set up a rebuild as the operations do, where no log can be read."""
     command = restore_command_with_bump(want.cluster, now, None, at)
-    return Rebuild(task, want, now, snapshot, command, at, to_continue(want.cluster, now, {}, at))
+    installation = seen_as(want, now)
+    return Rebuild(task, installation, now, snapshot, command, at, to_continue(installation, now, {}, at))
 
 
 def plan_restore(want: DesiredState, now: ClusterState, backup: FetchedBackup, at: datetime = AT) -> Plan:
     return restore.plan(rebuild_job(want, now, backup.path, at), backup, None)
 
 
-def simulated_session(want: DesiredState, world: SnapshotWorld) -> Session:
-    return SimulatedSession(want.cluster, Fleet({}), None, UserInterface(), world=world)
+def ours(want: DesiredState, world: SnapshotWorld) -> OurInstallation:
+    return OurInstallation(
+        SimulatedSession(want.cluster, Fleet({}), None, UserInterface(), world=world), want
+    )
+
+
+def seen_as(want: DesiredState, now: ClusterState) -> OurInstallation:
+    """Our installation on hosts that stay as they were observed."""
+    return OurInstallation(replace(replay_session(want), states=repeat(now)), want)
 
 
 def plan_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> Plan:
@@ -82,10 +93,10 @@ def plan_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> Plan:
     cluster, now = want.cluster, observe_for_restore(want, world)
     note = read_note(cluster, now)
     if note and is_back(note, now):
-        return ended_by(simulated_session(want, world), now, plan_start(cluster, now, want.generation))
+        return ended_by(ours(want, world), now, plan_start(cluster, now, want.generation))
     before = old_members(now, note, moved_aside(cluster, note, world.observe)) if note else None
     if note is None or before is None:
-        return undo_renames.plan(cluster, now, world.observe, at)
+        return undo_renames.plan(ours(want, world), now, at)
     again = replace(rebuild_job(want, now, Path(f"undone {at}.db"), at, note.task), earlier=note)
     return plan(again, before, furthest(survivor_logs(world, before)))
 

@@ -18,9 +18,10 @@ from etcdctl_remote.observed.member_state import Served
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.observed.unit_state import UnitConfig
 from etcdctl_remote.operations.backups.surviving_logs import Survivor, choose, furthest, read_logs
+from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.recovery import other_members, resume, undo_renames
 from etcdctl_remote.operations.recovery import recover as module
-from etcdctl_remote.operations.recovery.rebuild import hint_on_failure, undo_hint
+from etcdctl_remote.operations.recovery.hints import hint_on_failure, undo_hint
 from etcdctl_remote.operations.recovery.recover import (
     hint_next_best,
     loss_note,
@@ -59,6 +60,7 @@ from tests.unit.observed.wal_records import Log
 from tests.unit.operations.recovery.restore_plans import (
     BACKUP,
     observe_for_restore,
+    ours,
     plan_restore,
     rebuild_job,
     survivor,
@@ -85,12 +87,12 @@ def refuse_alive(want: DesiredState, now: ClusterState, node: str) -> None:
 def planned(want: DesiredState, now: ClusterState, found: Mapping[str, Survivor], at: datetime = AT) -> Plan:
     best = furthest(found)
     recovery = rebuild_job(want, now, Path("recovered.db"), at, "recover")
-    return plan(recovery, found, best, loss_note(want.cluster, now, found, best))
+    return plan(recovery, module.Choice(found, best), loss_note(want.cluster, now, found, best))
 
 
 def recovering(want: DesiredState, world: SnapshotWorld, at: datetime = AT) -> Plan:
     now = observe_for_restore(want, world)
-    if note := resume.to_continue(want.cluster, now, {}, at):
+    if note := resume.to_continue(ours(want, world), now, {}, at):
         now = resume.with_old_data(now, note, moved_aside(want.cluster, note, world.observe))
     refuse_alive(want, now, "")
     return planned(want, now, survivor_logs(world, now), at)
@@ -100,7 +102,8 @@ def test_recover_rebuilds_the_cluster_from_one_surviving_member(tmp_path: Path) 
     want = desired_cluster(tmp_path)
     world = struck(want)
     todo = recovering(want, world)
-    assert [stage.title for stage in todo.stages][:4] == [
+    assert [stage.title for stage in todo.stages][:5] == [
+        "Prepare the hosts",
         "Record where the current data will be kept",
         "Stop all members",
         "Copy the data of n1",
@@ -138,9 +141,9 @@ def test_recover_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) ->
         with pytest.raises(
             Refused, match="only n1 had data of demo: an undo would leave the cluster without a quorum"
         ):
-            undo_renames.plan(want.cluster, observe_for_restore(want, world), world.observe, at)
+            undo_renames.plan(ours(want, world), observe_for_restore(want, world), at)
         world.stop_all()
-        run(undo_renames.plan(want.cluster, observe_for_restore(want, world), world.observe, at), world)
+        run(undo_renames.plan(ours(want, world), observe_for_restore(want, world), at), world)
         assert world.holds() == [["first"], None, None], f"killed at step {cut}"
 
 
@@ -196,7 +199,7 @@ def test_rerun_after_a_kill_during_the_start_starts_the_remaining_members(tmp_pa
 
 def test_recover_stops_if_the_quorum_returns_after_planning(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
-    first = recovering(want, struck(want)).stages[0]
+    first = recovering(want, struck(want)).stages[1]
     assert first.gate
     assert first.gate(struck(want).observe()) is None
     assert "have elected a leader since" in str(first.gate(struck(want, gone=1).observe()))
@@ -373,7 +376,7 @@ def test_running_member_outside_the_inventory_is_refused(
     theirs = '[{"id":1,"peerURLs":["https://10.0.0.1:2380"],"name":"n1"}]'
     for answer in ("", theirs.replace("0.1:", "0.11:")):
         monkeypatch.setattr(other_members, "shown_at", lambda *asked, answer=answer: (Served(), answer))
-        other_members.refuse_running(found.session(), alone, now)
+        other_members.refuse_running(OurInstallation(replace(found.session(), cluster=alone)), now)
     asked: list[str] = []
 
     def shown(host: Host, url: str, own: Credential, path: str) -> tuple[Served, str]:
@@ -382,7 +385,7 @@ def test_running_member_outside_the_inventory_is_refused(
 
     monkeypatch.setattr(other_members, "shown_at", shown)
     with pytest.raises(Refused, match=r"not in the inventory would keep running as a second demo: n3;"):
-        other_members.refuse_running(found.session(), alone, now)
+        other_members.refuse_running(OurInstallation(replace(found.session(), cluster=alone)), now)
     assert sorted(asked) == ["https://10.0.0.2:2380", "https://10.0.0.3:2380"]
 
 
@@ -462,14 +465,16 @@ def test_data_of_an_interrupted_run_is_kept_once_a_leader_was_elected(
     now = ClusterState({"n1": HostState("n1", installed=config, data=Data.MEMBER), "n2": HostState("n2")})
     note = RestoreNote("20261121T050000", ("n1", "n2"), done=False, task="recover")
     monkeypatch.setattr(resume, "interrupted_run", lambda *given: note)
-    monkeypatch.setattr(resume, "moved_aside", lambda *given: {"n1": MovedAside(member=True, cluster_id=1)})
+    monkeypatch.setattr(
+        OurInstallation, "moved_aside", lambda *given: {"n1": MovedAside(member=True, cluster_id=1)}
+    )
     opened, log = fake_session(LocalHost("n1"), LocalHost("n2")), tmp_path / "member/wal/0.wal"
     log.parent.mkdir(parents=True)
     log.write_bytes(Log().entry(1, 1).entry(1, 2).file)
-    earlier, before = resume.data_to_recover(opened, now)
+    earlier, before = resume.data_to_recover(OurInstallation(opened), now)
     assert (earlier, before.hosts["n1"].installed.data) == (note, f"{tmp_path}/moved-aside.{note.stamp}")
     log.write_bytes(Log().entry(1, 1).entry(2, 2).file)
-    assert resume.data_to_recover(opened, now) == (None, now)
+    assert resume.data_to_recover(OurInstallation(opened), now) == (None, now)
 
 
 def test_third_recover_keeps_writes_made_between_two_interrupted_runs(

@@ -15,6 +15,7 @@ from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
+from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped
 from etcdctl_remote.operations.recovery import backup_checks, undo_renames
 from etcdctl_remote.operations.recovery.backup_checks import refuse_newer, refuse_other_cluster
 from etcdctl_remote.operations.recovery.rebuild import cleanup_on_failure
@@ -30,7 +31,6 @@ from etcdctl_remote.operations.rollout.restore_state import (
     MovedAside,
     advice,
     read_note,
-    refuse_half_swapped,
     unfinished,
 )
 from etcdctl_remote.operations.session import Session
@@ -49,8 +49,10 @@ from tests.unit.operations.recovery.restore_plans import (
     AT,
     BACKUP,
     observe_for_restore,
+    ours,
     plan_restore,
     plan_undo,
+    rebuild_job,
     run_undo,
     world_with_backup,
 )
@@ -173,7 +175,7 @@ def test_undo_warns_watchers_if_the_release_cannot_raise_revisions(tmp_path: Pat
     assert past
     kept = {name: MovedAside(member=True, cluster_id=1) for name in now.hosts}
     assert old_members(now, past, kept)
-    notes = undo_renames.plan(old.cluster, now, restored(want).observe, LATER).notes
+    notes = undo_renames.plan(ours(old, restored(want)), now, LATER).notes
     assert any("cannot raise revisions: restart every client that watches keys" in note for note in notes)
 
 
@@ -184,7 +186,7 @@ def test_rerun_of_an_almost_finished_undo_keeps_new_writes(tmp_path: Path) -> No
     todo = plan_undo(want, world, LATER)
     run(replace(todo, stages=todo.stages[:-1]), world)
     world.write("fourth")
-    assert to_continue(want.cluster, observe_for_restore(want, world), {}, AT) is None, (
+    assert to_continue(ours(want, world), observe_for_restore(want, world), {}, AT) is None, (
         "another restore keeps what there is now"
     )
     run_undo(want, world, LAST)
@@ -221,14 +223,15 @@ def test_half_finished_restore_is_refused_until_every_host_is_switched(tmp_path:
     for world in killed_runs(world_with_backup(want), lambda world: restoring(want, world)):
         now = observe_for_restore(want, world)
         if now.has_quorum or all(held == world.holds()[0] for held in world.holds()):
-            refuse_half_swapped(want.cluster, now)
+            refuse_half_swapped(ours(want, world), now)
             continue
         with pytest.raises(Refused, match="has not reached every host") as caught:
-            refuse_half_swapped(want.cluster, now)
+            refuse_half_swapped(ours(want, world), now)
         assert "restore --undo --confirm demo" in caught.value.hint
         refused += 1
     assert refused
-    refuse_half_swapped(want.cluster, observe_for_restore(want, restored(want)))
+    world = restored(want)
+    refuse_half_swapped(ours(want, world), observe_for_restore(want, world))
 
 
 def without(world: SnapshotWorld, *names: str) -> SnapshotWorld:
@@ -257,7 +260,7 @@ def test_undo_by_renames_is_refused_if_a_host_has_no_earlier_data(tmp_path: Path
     del world.machines["n3"].paths[want.cluster.paths.restore_note]
     for each in (world, without(used(), "n3")):
         with pytest.raises(Refused, match="no data from before the last restore of demo on n3") as caught:
-            undo_renames.plan(want.cluster, observe_for_restore(want, each), each.observe, LATER)
+            undo_renames.plan(ours(want, each), observe_for_restore(want, each), LATER)
         assert "take n3 out of the inventory" in caught.value.hint
     with pytest.raises(Refused, match="last restore of demo on n2, n3") as caught:
         plan_undo(want, without(used(), "n2", "n3"), LATER)
@@ -270,6 +273,7 @@ def test_new_data_is_prepared_before_any_member_stops(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     stages = [stage.title for stage in restoring(want, world_with_backup(want)).stages]
     assert stages == [
+        "Prepare the hosts",
         "Prepare the new data on all hosts, next to the current data",
         "Record where the current data will be kept",
         "Stop all members",
@@ -430,18 +434,22 @@ def test_plan_says_when_the_backup_is_of_another_cluster(tmp_path: Path) -> None
     )
 
 
-def test_prepared_data_is_removed_everywhere_if_one_host_has_no_room(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_prepared_data_is_removed_everywhere_if_one_host_has_no_room(
+    tmp_path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The others are ready, and nothing comes of it: what they prepared would fill the disks of members that serve."""
+    want = desired_cluster(tmp_path)
+    job = rebuild_job(want, world_with_backup(want).observe(), BACKUP.path)
     done: list[Plan] = []
     monkeypatch.setattr(Session, "execute", lambda self, todo: done.append(todo))
-    with pytest.raises(Refused, match="no room"), cleanup_on_failure(fake_session()):
+    with pytest.raises(Refused, match="no room"), cleanup_on_failure(fake_session(), job):
         raise Refused("n2: no room")
     ((stage,),) = (todo.stages for todo in done)
     assert stage.hosts == ("n1", "n2", "n3")
     assert {path for step in stage.steps if isinstance(step, Remove) for path in step.paths} == {
         "/var/lib/etcd/etcdctl-remote.restored"
     }
-    with cleanup_on_failure(fake_session()):
+    with cleanup_on_failure(fake_session(), job):
         pass
     assert len(done) == 1
 

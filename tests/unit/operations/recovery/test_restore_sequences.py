@@ -14,11 +14,11 @@ from hypothesis import strategies as st
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
+from etcdctl_remote.operations.deploy.end_restore import ended_by, refuse_half_swapped
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery.restore import plan
 from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.restore_state import ended_by, refuse_half_swapped
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.builders import desired_cluster
 from tests.simulation.cluster import Crash, run
@@ -27,9 +27,9 @@ from tests.unit.operations.recovery.restore_plans import (
     AT,
     BACKUP,
     observe_for_restore,
+    ours,
     plan_undo,
     rebuild_job,
-    simulated_session,
     world_with_backup,
 )
 
@@ -81,7 +81,7 @@ class Story:
 
     def restore(self, cut: int | None) -> None:
         now, at = observe_for_restore(self.want, self.world), self.world.at
-        earlier = to_continue(self.want.cluster, now, self.world.logs(), at)
+        earlier = to_continue(ours(self.want, self.world), now, self.world.logs(), at)
         todo = plan(replace(rebuild_job(self.want, now, BACKUP.path, at), earlier=earlier), BACKUP, None)
         before = list(self.world.acknowledged) if now.has_quorum else None
         goes_on = any("was interrupted" in note for note in todo.notes)
@@ -103,10 +103,8 @@ class Story:
 
     def start(self, cut: int | None) -> None:
         cluster, now = self.want.cluster, observe_for_restore(self.want, self.world)
-        refuse_half_swapped(cluster, now)
-        todo = ended_by(
-            simulated_session(self.want, self.world), now, plan_start(cluster, now, self.want.generation)
-        )
+        refuse_half_swapped(ours(self.want, self.world), now)
+        todo = ended_by(ours(self.want, self.world), now, plan_start(cluster, now, self.want.generation))
         before = {name for name, machine in self.world.machines.items() if machine.running}
         self.ends(todo, cut)
         machines = self.world.machines.values()

@@ -15,9 +15,11 @@ from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.clients import old_keys, patroni
 from etcdctl_remote.operations.clients.old_keys import OldKeys
+from etcdctl_remote.operations.deploy.end_restore import ended_by
+from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.recovery import undo as module
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.rollout.restore_state import ended_by, read_note
+from etcdctl_remote.operations.rollout.restore_state import read_note
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.step import Plan, Step
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
@@ -66,8 +68,9 @@ def restored(
         return survivor_logs(world, now)
 
     monkeypatch.setattr(module, "read_logs", read)
+    monkeypatch.setattr(module.resume, "read_logs", read)
     monkeypatch.setattr(old_keys, "on_host", lambda *given: OldKeys(revision=2))
-    monkeypatch.setattr(module, "verify_members", lambda *given: None)
+    monkeypatch.setattr(module.rebuild, "verify_members", lambda *given: None)
     want = DesiredState(found.cluster, found.session().certs.prepare(), {})
     run(plan_restore(want, world.observe(), BACKUP), world)
     world.write("since")
@@ -147,7 +150,7 @@ def test_rerun_of_an_undo_killed_during_the_swap_keeps_new_writes(
     world.write("fourth")
     if not serves:
         world.stop_all()
-        monkeypatch.setattr(module, "read_logs", lambda *given: {"n1": survivor("n1", 9)})
+        monkeypatch.setattr(module.resume, "read_logs", lambda *given: {"n1": survivor("n1", 9)})
     module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first", "fourth"], ["first", "fourth"], None]
     assert world.has_quorum()
@@ -169,7 +172,7 @@ def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
 
     past = read_note(found.cluster, now())
     assert past
-    start = ended_by(session, now(), Plan("start demo", ()))
+    start = ended_by(OurInstallation(session), now(), Plan("start demo", ()))
     assert start.notes[0].startswith("the data on n1, n2, n3 is from the restore that started on")
     run(start, world)
     assert read_note(found.cluster, now()) == replace(past, undone=0, done=True)

@@ -15,14 +15,15 @@ from etcdctl_remote.observed.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.deploy.deploy import deploy
+from etcdctl_remote.operations.deploy.end_restore import ended_by, refuse_half_swapped
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.duties import Duties, rebuilding
+from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.rollout.restore_state import (
     RestoreNote,
-    ended_by,
+    note_at_login,
     read_note,
-    refuse_half_swapped,
     refuse_task,
 )
 from etcdctl_remote.operations.session import Session
@@ -31,7 +32,7 @@ from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.tasks.deploy import START
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
-from tests.simulation.fake_hosts import CannedHost, fake_session
+from tests.simulation.fake_hosts import CannedHost, cluster_spec, fake_session
 
 PAST = RestoreNote("20261121T050000", ("n1", "n2", "n3"), done=False)
 
@@ -77,28 +78,33 @@ def test_restore_whose_data_was_used_for_long_counts_as_finished(deployment: Dep
             PAST.began + timedelta(hours=hours),
             1,
         )
-        return to_continue(deployment.cluster, now, {"n1": log}, PAST.began + timedelta(days=14)) is None
+        return (
+            to_continue(
+                OurInstallation(deployment.session()), now, {"n1": log}, PAST.began + timedelta(days=14)
+            )
+            is None
+        )
 
     assert done(24)
     assert not done(0.5), "its members had only just begun to serve"
     assert not done(24, term=1), "nobody was ever elected"
 
 
-def noting(*texts: str | Exception) -> Session:
-    """A session whose hosts answer with these notes."""
+def noting(*texts: str | Exception) -> RestoreNote | None:
+    """The note of hosts that answer with these texts."""
     hosts = {
         f"n{at}": HostRecord(restore_note=text) for at, text in enumerate(texts, 1) if isinstance(text, str)
     }
-    return replace(fake_session(), records=Records(hosts))
+    return note_at_login(replace(fake_session(), records=Records(hosts)))
 
 
 @pytest.mark.parametrize("task", ["deploy", "replace-node", "upgrade", "defrag", "rotate-certs", "readdress"])
 def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None:
-    opened = noting(f"{PAST.stamp} restore\n", "20250101T000000 restore done\n", Unreachable("n3: timed out"))
+    note = noting(f"{PAST.stamp} restore\n", "20250101T000000 restore done\n", Unreachable("n3: timed out"))
     with pytest.raises(
         Refused, match=r"the restore that started on 2026-11-21 .* has not finished"
     ) as caught:
-        refuse_task(opened, Duties(task))
+        refuse_task(cluster_spec(), note, Duties(task))
     assert caught.value.hint.startswith("run `start` to end it and keep the current data")
     assert "`restore --undo --confirm demo`" in caught.value.hint
 
@@ -106,12 +112,12 @@ def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None
 def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
     note = f"{PAST.stamp} readdress\n"
     for task in (rebuilding("restore", outdated=False), START, Duties("readdress")):
-        refuse_task(noting(note, note, note), task)
+        refuse_task(cluster_spec(), noting(note, note, note), task)
     with pytest.raises(Refused) as caught:
-        refuse_task(noting(note, note, note), Duties("deploy"))
+        refuse_task(cluster_spec(), noting(note, note, note), Duties("deploy"))
     assert caught.value.hint.startswith("run `readdress --confirm demo` to finish it")
-    refuse_task(noting(note, f"{PAST.stamp} readdress done\n", ""), Duties("deploy"))
-    refuse_task(noting("", "", ""), Duties("deploy"))
+    refuse_task(cluster_spec(), noting(note, f"{PAST.stamp} readdress done\n", ""), Duties("deploy"))
+    refuse_task(cluster_spec(), noting("", "", ""), Duties("deploy"))
 
 
 def swapped(deployment: Deployment, *names: str) -> None:
@@ -145,8 +151,10 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
     assert other.endpoint
     other = replace(other, endpoint=replace(other.endpoint, cluster_id=0xBAD))
     now = replace(now, hosts={**now.hosts, "n3": other})
-    refuse_half_swapped(deployment.cluster, now)
-    todo = ended_by(deployment.session(), now, Plan("start demo", (Stage("Start all members", ()),)))
+    refuse_half_swapped(OurInstallation(deployment.session()), now)
+    todo = ended_by(
+        OurInstallation(deployment.session()), now, Plan("start demo", (Stage("Start all members", ()),))
+    )
     assert [stage.title for stage in todo.stages] == [
         "Record that the task has finished",
         "Start all members",
@@ -163,11 +171,11 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
 
 def test_start_says_whether_the_data_is_from_the_backup_or_from_before(deployment: Deployment) -> None:
     todo = Plan("start demo", ())
-    nothing = ended_by(deployment.session(), seen(deployment), todo)
+    nothing = ended_by(OurInstallation(deployment.session()), seen(deployment), todo)
     assert nothing.notes[0].startswith("the data is from before the restore that started on 2026-11-21")
     assert "remove" in str(nothing.stages[0].steps[0])
     swapped(deployment, "n1", "n2", "n3")
-    brought = ended_by(deployment.session(), seen(deployment), todo)
+    brought = ended_by(OurInstallation(deployment.session()), seen(deployment), todo)
     assert brought.notes[0].startswith(
         "the data on n1, n2, n3 is from the restore that started on 2026-11-21"
     )

@@ -1,68 +1,48 @@
-"""The record of a restore on each host of an attached cluster.
+"""The record of a restore on each host of an attached cluster: a `RestoreNote`, and all IDs that the cluster has had.
 
-`unfinished` is written before anything else. At the end it becomes `last`.
+The hosts have no marker, so only these IDs tie restored data to an older inventory. A run writes `unfinished`, which becomes
+`last` at its end.
 """
 
 from __future__ import annotations
 
 import json
+from collections.abc import Collection
 from dataclasses import asdict, dataclass
 from typing import Annotated, Literal
 
-from pydantic import Field, TypeAdapter, ValidationError
+from pydantic import AfterValidator, Field, TypeAdapter, ValidationError
 
-from ....backups.fields import Hex, Message, NodeName, matching
+from ....backups.fields import Hex, Message, NodeName
 from ....desired.host.spec import DirSpec, FileSpec
 from ....desired.inventory.model import ClusterSpec
+from ....desired.inventory.words import NAME
 from ....desired.layout import Layout
 from ....errors import Refused, answered, gather
-from ....plan.steps.data import ASIDE
 from ....plan.steps.node import WriteFiles
 from ....remote.host import Host
-from ....values.codes import Coded
+from ....values import untrusted
+from ...attach.locate import read_files
+from ...rollout.restore_state import RestoreNote, checked_stamp
 from ...session import Session
-from ..locate import read_files
 
-Task = Literal["restore", "recover", "restore --undo"]
 Kind = Literal["unfinished", "last"]
-Stamp = Annotated[str, matching("[0-9]{8}T[0-9]{6}")]
+Stamp = Annotated[str, AfterValidator(checked_stamp)]
 
 
 @dataclass(frozen=True)
 class RestoreRun:
-    """One run that gives all members other data."""
+    """One file of the record."""
 
-    task: Task
+    task: Literal["restore", "recover", "restore --undo"]
     source: Message
-    """The name and checksum of the backup, or the node whose data it takes."""
+    """Its last word is `RestoreNote.source`."""
     stamp: Stamp
-    """When it began. The data that it replaces is kept under this name."""
     nodes: tuple[NodeName, ...]
     ids: Annotated[tuple[Hex, ...], Field(min_length=2)]
     """All ids that the cluster has had, and then its new one. So the longest list is the newest, whatever the clocks."""
     undoes: Stamp | None = None
-
-    def __str__(self) -> str:
-        what = {"restore": "restore", "recover": "recovery"}.get(self.task, "undo")
-        return f"the {what} from {self.source} ({self.stamp}Z)"
-
-    @property
-    def cluster_id(self) -> int:
-        return self.ids[-1]
-
-    @property
-    def aside(self) -> str:
-        return f"{ASIDE}.{self.stamp}"
-
-    def advice(self, cluster: ClusterSpec) -> str:
-        """Say how it is ended, while it is unfinished."""
-        undo = f"`restore --undo --confirm {cluster.name}`"
-        if self.undoes:
-            cancel = f"`sudo rm {path_of(cluster, 'unfinished')}` on every host"
-            return f"run {undo} to finish it. If it has stopped nothing yet, {cancel} cancels it"
-        if self.task == "recover":
-            return f"run `recover --node {self.source} --confirm {cluster.name}` to finish it"
-        return f"finish it by running the restore again with that same backup, or run {undo} to put the old data back"
+    """The stamp of the run whose old data it brings back."""
 
 
 @dataclass(frozen=True)
@@ -76,6 +56,34 @@ class Restores:
     def ids(self) -> tuple[int, ...]:
         run = self.unfinished or self.last
         return run.ids if run else ()
+
+    def note(self, hosts: Collection[str]) -> RestoreNote | None:
+        """Return the run that is unfinished or can be undone."""
+        run = self.unfinished or self.last
+        if run is None or (run.undoes and not self.unfinished):
+            return None
+        if run.undoes:
+            return RestoreNote(run.undoes, tuple(hosts), done=False, undone=run.ids[-1])
+        return RestoreNote(
+            run.stamp,
+            tuple(hosts),
+            done=self.unfinished is None,
+            task=run.task,
+            source=untrusted.matching(NAME, run.source.rpartition(" ")[2]),
+            cluster_id=run.ids[-1],
+        )
+
+    def followed_by(self, cluster: ClusterSpec, note: RestoreNote) -> RestoreRun:
+        """Return the file that holds a note."""
+        ids = self.ids or (cluster.cluster_id or 0,)
+        new_id = note.undone or note.cluster_id
+        if new_id and new_id not in ids:
+            ids = (*ids, new_id)
+        if note.undone:
+            return RestoreRun("restore --undo", note.aside, note.stamp, note.hosts, ids, undoes=note.stamp)
+        return RestoreRun(
+            "recover" if note.task == "recover" else "restore", note.source, note.stamp, note.hosts, ids
+        )
 
 
 def path_of(cluster: ClusterSpec, kind: Kind) -> str:
@@ -107,19 +115,6 @@ def read_restores(session: Session, *, strict: bool = False) -> Restores:
     unfinished, last = newest("unfinished"), newest("last")
     superseded = unfinished and last and len(unfinished.ids) < len(last.ids)
     return Restores(None if superseded else unfinished, last)
-
-
-def refuse_unfinished(session: Session) -> None:
-    """Refuse another change meanwhile."""
-    if run := read_restores(session).unfinished:
-        raise unfinished_refusal(session.cluster, run)
-
-
-def unfinished_refusal(cluster: ClusterSpec, run: RestoreRun) -> Refused:
-    """Say that this run has to be ended first."""
-    return Refused(
-        Coded("restore-unfinished", f"{run} has not finished; nothing was changed"), run.advice(cluster)
-    )
 
 
 def _read(cluster: ClusterSpec, host: Host) -> dict[str, RestoreRun]:

@@ -1,27 +1,21 @@
-"""Look at the hosts before a restore, and refuse those whose member cannot safely be stopped and started."""
+"""Refuse attached members that cannot safely be stopped, given other data, and started again."""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 
 from .... import scripts
-from ....desired.inventory.model import ClusterSpec
 from ....errors import NotOurs, Problem, Refused, gather, unchanged
 from ....observed.runners import API_SERVER, KUBEADM_ETCD, StaticPod, Stoppable, Unit
-from ....observed.state import ClusterState, Data, HostState
+from ....observed.state import Data, HostState
 from ....remote.host import Command, Host
 from ....values import untrusted
 from ...adoption.installation import said_values
-from ...rollout.checks.safety import refuse_unreachable
-from ...rollout.stability import settled
-from ...session import Session
-from ..attach import find_version
-from ..locate import Located
-from ..observer import AttachedObserver, read_host
-from .record import Restores, read_restores
+from ...attach.locate import Located
+from ...attach.observer import AttachedObserver
+from ..interface import MemberSettings
 
 _RANCHER = "/server/db/etcd"
 _FOR_CONTAINERS = (
@@ -35,74 +29,7 @@ _FOR_RANCHER = (
 )
 
 
-@dataclass(frozen=True)
-class MemberHost:
-    """A member that can be restored in place."""
-
-    member: Located
-    runner: Stoppable
-    api_server: bool
-    """Whether its host has the static pod of an API server that uses it."""
-    bound: str = ""
-    """The units that systemd stops with it."""
-
-
-@dataclass(frozen=True)
-class RestoreHosts:
-    """All hosts, as they were when the task began. The session's cluster has the members' version."""
-
-    session: Session
-    now: ClusterState
-    nodes: Mapping[str, MemberHost]
-    restores: Restores
-
-    @property
-    def cluster(self) -> ClusterSpec:
-        return self.session.cluster
-
-    def data_in(self, folder: str) -> ClusterState:
-        """Observe the hosts as if this folder in the data directory held their member's data."""
-        any_cluster = replace(self.cluster, cluster_id=None)
-
-        def read(host: Host) -> HostState:
-            member = self.nodes[host.name].member
-            data = f"{member.data}/{folder}"
-            there = replace(member, etcd=replace(member.etcd, flags={"data-dir": data}))
-            return replace(
-                read_host(any_cluster, there, host),
-                installed=replace(self.now.installed[host.name], data=data),
-            )
-
-        return ClusterState(self.session.fleet.each(read, doing="observe"))
-
-
-def look(session: Session) -> RestoreHosts:
-    """Raises Refused with all obstacles at once."""
-    observer = session.observer
-    assert isinstance(observer, AttachedObserver)  # noqa: S101 (for the type checker)
-    members = observer.connections.members
-    runners = {name: stoppable(name, member) for name, member in members.items()}
-    _refuse_left_out(session.unreachable)
-    now = observer.examined(settled(session))
-    refuse_unreachable(now)
-    _refuse_bad_certificates(observer)
-    facts = session.fleet.each(lambda host: _facts(host, members[host.name]), doing="observe")
-    found = {name: "; ".join(obstacles(members[name], now.hosts[name], facts[name])) for name in members}
-    if found := {name: said for name, said in found.items() if said}:
-        raise unchanged(
-            Refused("the data cannot be replaced in place", "follow the advice for each host above", found)
-        )
-    nodes = {
-        name: MemberHost(
-            members[name], runners[name], bool(said.get("api_server")), untrusted.line(said.get("bound", ""))
-        )
-        for name, said in facts.items()
-    }
-    cluster = replace(session.cluster, version=find_version(session, members, now) or session.cluster.version)
-    return RestoreHosts(replace(session, cluster=cluster), now, nodes, read_restores(session, strict=True))
-
-
-def _refuse_left_out(problems: Mapping[str, Problem]) -> None:
+def refuse_left_out(problems: Mapping[str, Problem]) -> None:
     if not problems:
         return
     problem = gather(problems, "look for etcd")
@@ -116,7 +43,7 @@ def _refuse_left_out(problems: Mapping[str, Problem]) -> None:
     raise problem
 
 
-def _refuse_bad_certificates(observer: AttachedObserver) -> None:
+def refuse_bad_certificates(observer: AttachedObserver) -> None:
     """A cluster lives on its open connections, and would not form again after a stop."""
     found = {
         name: member.access.lacking
@@ -131,6 +58,18 @@ def _refuse_bad_certificates(observer: AttachedObserver) -> None:
     if found:
         raise unchanged(
             Refused("the members would not connect again after a stop", "`certs` says what to do", found)
+        )
+
+
+def refuse_ambiguous(members: Sequence[MemberSettings]) -> None:
+    """Refuse settings from which no member list can be made."""
+    urls = [url for member in members for url in member.peer_urls]
+    names = {member.name for member in members}
+    if len(set(filter(None, urls))) < len(urls) or len(names) < len(members):
+        listed = " ".join(f"{member.name}={','.join(member.peer_urls)}" for member in members)
+        said = f"each member needs its own name and peer URL, but they have {listed}"
+        raise unchanged(
+            Refused(said, "correct name and initial-advertise-peer-urls in the members' settings")
         )
 
 
@@ -175,7 +114,8 @@ def obstacles(member: Located, host: HostState, facts: Mapping[str, str]) -> Ite
             yield f"{file} is a stray manifest, which can bring a stopped pod back: run `sudo mv -b {file} /root/`"
 
 
-def _facts(host: Host, member: Located) -> dict[str, str]:
+def read_surroundings(host: Host, member: Located) -> dict[str, str]:
+    """Read what `scripts/attach/before_restore.sh` prints."""
     unit = member.etcd.runner.name if isinstance(member.etcd.runner, Unit) else ""
     manifests = (path for pod in (KUBEADM_ETCD, API_SERVER) for path in (pod.manifest, pod.stopped_manifest))
     values = (member.data, member.etcd.user, unit, str(member.endpoint.port), *manifests)

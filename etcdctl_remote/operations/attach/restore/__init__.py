@@ -1,1 +1,0 @@
-"""`restore`, `restore --undo` and `recover` on a cluster that we do not manage."""

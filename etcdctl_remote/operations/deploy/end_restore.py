@@ -1,0 +1,59 @@
+"""How `start` ends an unfinished restore, recovery or undo: it keeps the data that is in place."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...errors import Refused, unchanged
+from ...observed.state import ClusterState
+from ...plan.step import Plan
+from ..installation.interface import Installation
+from ..rollout.restart_member import runner_of
+from ..rollout.restore_state import advise_rerun, marked_back, mixed
+
+
+def refuse_half_swapped(installation: Installation, state: ClusterState) -> None:
+    """Refuse a mix of old and new data without a quorum, where the larger group would silently win, and empty members."""
+    note = installation.unfinished(state)
+    if note is None:
+        return
+    said = f"{note} has not reached every host"
+    rerun = advise_rerun(installation.cluster, note)
+    cluster_ids = mixed(installation.cluster, state)
+    if cluster_ids and not state.has_quorum:
+        hint = (
+            f"{rerun}. If a majority of the hosts has served clients since then, keep their data instead: start etcd on "
+            "those hosts by hand, then run `start` again"
+        )
+        seen = {name: f"has a member of cluster {id:x}" for name, id in cluster_ids.items()}
+        raise unchanged(Refused(said, hint, seen))
+    empty = {name for name, old in installation.moved_aside(note, state).items() if old.started_empty}
+    if empty and state.serving.keys() <= empty:
+        raise unchanged(
+            Refused(said, rerun, dict.fromkeys(sorted(empty), "etcd has started there without data"))
+        )
+
+
+def ended_by(installation: Installation, state: ClusterState, start: Plan) -> Plan:
+    """Extend the plan of `start` so that it ends an unfinished run, and says which data it keeps."""
+    note = installation.unfinished(state)
+    if note is None:
+        return start
+    began = replace(note, undone=0)
+    swapped = installation.moved_aside(note, state)
+    in_use = {host.marker.cluster_id for host in state.serving.values() if host.marker}
+    if swapped and not (marked_back(note, state) or note.undone in in_use):
+        end = installation.mark_done(began)
+        origin = f"the data on {', '.join(swapped)} is from {began}"
+    else:
+        end = installation.delete_note(note, f"Delete the record of {began}")
+        origin = f"the data is from before {began}"
+    joining = [
+        f"{name} is not in the running cluster: {runner_of(state.hosts[name]).advise_stop(name)}, then "
+        f"`replace-node --name {name}`"
+        for name, id in mixed(installation.cluster, state).items()
+        if id not in in_use
+    ]
+    # With a quorum the note goes first: a member that fails to start must not keep `replace-node` refused.
+    stages = (end, *start.stages) if state.has_quorum else (*start.stages, end)
+    return replace(start, stages=stages, notes=(*start.notes, origin, *joining))

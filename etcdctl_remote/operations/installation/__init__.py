@@ -1,0 +1,1 @@
+"""How etcd is installed on the hosts: by us, or by another tool. Procedures ask `interface.py`."""

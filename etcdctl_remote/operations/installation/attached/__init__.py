@@ -1,0 +1,1 @@
+"""The installation of a cluster that another tool runs."""

@@ -1,0 +1,196 @@
+"""Another tool's installation. Its units and manifests end as they were, and nothing is installed for good."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import Self, cast
+
+from ....errors import Refused, unchanged
+from ....observed.runners import API_SERVER, StaticPod
+from ....observed.state import ClusterState, Data
+from ....plan.step import Stage, Step
+from ....plan.steps.api_server import StartApiServer, StopApiServer
+from ....plan.steps.install import InstallRelease
+from ....plan.steps.node import Remove
+from ....plan.steps.restore import PREPARED
+from ....releases.acquire import Archive, for_hosts, planned
+from ....values import untrusted
+from ...attach.locate import Located
+from ...attach.observer import AttachedObserver
+from ...cache import cache_dir
+from ...rollout.checks.safety import refuse_unreachable
+from ...rollout.restore_state import MovedAside, RestoreNote
+from ...rollout.stability import settled
+from ..interface import Installation, MemberSettings
+from . import obstacles, record
+from .record import RestoreRun, Restores
+
+
+@dataclass(frozen=True)
+class AttachedInstallation(Installation):
+    """The host may have no etcdutl, and root runs no file out of a container. So a run brings the official release."""
+
+    archives: Mapping[str, Archive] = field(default_factory=dict)
+    """By architecture."""
+
+    @property
+    def observer(self) -> AttachedObserver:
+        return cast("AttachedObserver", self.session.observer)
+
+    @property
+    def members(self) -> Mapping[str, Located]:
+        return self.observer.connections.members
+
+    def for_rebuild(self, *, moving: bool = False) -> tuple[Self, ClusterState]:
+        for name, member in self.members.items():
+            obstacles.stoppable(name, member)
+        obstacles.refuse_left_out(self.session.unreachable)
+        state = self.observer.examined(settled(self.session))
+        # The owner may have upgraded the members since the inventory was written.
+        cluster = replace(self.cluster, version=self.observer.version(state) or self.cluster.version)
+        return replace(self, session=replace(self.session, cluster=cluster)), state
+
+    def member(self, state: ClusterState, node: str) -> MemberSettings:
+        """A cluster's own member list counts more than the settings, which no member change updates."""
+        located = self.members[node]
+        flags = located.etcd.flags
+        advertised = flags.get("initial-advertise-peer-urls", "http://localhost:2380").split(",")
+        listed = {member.id: member.peer_urls for member in state.members}
+        return MemberSettings(
+            name=flags["name"],
+            peer_urls=listed.get(state.hosts[node].holds or 0) or tuple(map(untrusted.url, advertised)),
+            user=located.etcd.user,
+            data=located.data,
+            initial_cluster=() if state.last_members else tuple(flags.get("initial-cluster", "").split(",")),
+        )
+
+    def with_release(self, state: ClusterState, *, dry_run: bool) -> Self:
+        release = self.cluster.release
+        version = self.cluster.version
+
+        def archive(arch: str) -> Archive:
+            if dry_run:
+                return planned(release, version, arch)
+            return for_hosts(release, version, arch, cache_dir(), self.session.ui.tell)
+
+        return replace(
+            self, archives={arch: archive(arch) for arch in {host.arch for host in state.hosts.values()}}
+        )
+
+    def tool_steps(self, state: ClusterState, node: str) -> Iterator[Step]:
+        archive = self.archives[state.hosts[node].arch]
+        version = str(self.cluster.version)
+        yield InstallRelease(
+            node, version, archive.path, archive.sha256, archive.origin, releases=self.cluster.releases
+        )
+
+    @property
+    def temporary_tools(self) -> tuple[str, ...]:
+        return (self.cluster.releases,)
+
+    def before_outage(self) -> Iterator[Stage]:
+        if self._api_servers:
+            yield Stage("Stop the API servers", tuple(map(StopApiServer, self._api_servers)))
+
+    def start_stages(self, start: Stage, *, after_outage: bool) -> Iterator[Stage]:
+        """The API servers wait only for a quorum: one member that fails must not keep them all down."""
+        stopped = [
+            name
+            for name, manifest in self._api_servers.items()
+            if after_outage or manifest == API_SERVER.stopped_manifest
+        ]
+        if stopped:
+            yield replace(start, until=_has_quorum)
+            yield Stage("Start the API servers", tuple(map(StartApiServer, stopped)), until=start.until)
+        elif start.steps:
+            yield start
+
+    def refuse_unrestorable(self, state: ClusterState) -> None:
+        refuse_unreachable(state)
+        obstacles.refuse_bad_certificates(self.observer)
+        reasons = {
+            name: reason
+            for name, member in self.members.items()
+            if (reason := "; ".join(obstacles.obstacles(member, state.hosts[name], self._surroundings[name])))
+        }
+        if reasons:
+            said = "the data cannot be replaced in place"
+            raise unchanged(Refused(said, "follow the advice for each host above", reasons))
+        obstacles.refuse_ambiguous([self.member(state, name) for name in self.members])
+
+    def rebuild_notes(self, *, auth: bool | None) -> Iterator[str]:
+        if auth:
+            yield "this data has etcd's auth on, with the passwords of its time: tasks then need that root password"
+        if self._api_servers or any(
+            isinstance(each.etcd.runner, StaticPod) for each in self.members.values()
+        ):
+            yield "first stop API servers on other hosts, and pause whatever replaces failed machines, such as Cluster API"
+        for name, facts in self._surroundings.items():
+            if bound := untrusted.line(facts.get("bound", "")):
+                yield f"{name}: systemd stops {bound} with etcd, because of `BindsTo=`. Start that again afterwards"
+
+    def read_note(self, state: ClusterState) -> RestoreNote | None:
+        return self._restores.note(state.hosts)
+
+    def write_note(self, note: RestoreNote, title: str) -> Stage:
+        run = self._restores.followed_by(self.cluster, note)
+        if note.done:
+            return Stage(title, tuple(self._closing(note, run)))
+        return Stage(
+            title, tuple(record.writing(self.cluster, name, run, "unfinished") for name in note.hosts)
+        )
+
+    def delete_note(self, note: RestoreNote, title: str) -> Stage:
+        """If the data is just as an unfinished run found it, the restore before that one can still be undone."""
+        last = self._restores.last
+        if not note.undone and (last is None or last.stamp != note.stamp):
+            return Stage(title, tuple(self._closing(note, None)))
+        undone = replace(self._restores.followed_by(self.cluster, note), undoes=note.stamp)
+        return Stage(title, tuple(self._closing(note, undone)))
+
+    def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
+        made_by_restores = self._restores.ids[1:]
+        moved = {}
+        for name, old in self.observer.data_in(note.aside).items():
+            if old.data is not Data.ABSENT and name in state.hosts:
+                present = state.hosts[name].marker
+                moved[name] = MovedAside(
+                    member=old.data is Data.MEMBER,
+                    cluster_id=old.marker.cluster_id if old.marker else 0,
+                    started_empty=old.data is Data.MEMBER
+                    and present is not None
+                    and present.cluster_id not in made_by_restores,
+                )
+        return moved
+
+    def _closing(self, note: RestoreNote, last: RestoreRun | None) -> Iterator[Step]:
+        unfinished = record.path_of(self.cluster, "unfinished")
+        for name in note.hosts:
+            if last:
+                yield record.writing(self.cluster, name, last, "last")
+            paths = (*self.temporary_tools, f"{self.members[name].data}/{PREPARED}", unfinished)
+            yield Remove(name, "remove this task's working files", paths)
+
+    @cached_property
+    def _restores(self) -> Restores:
+        return record.read_restores(self.session, strict=True)
+
+    @cached_property
+    def _surroundings(self) -> dict[str, dict[str, str]]:
+        return self.session.fleet.each(
+            lambda host: obstacles.read_surroundings(host, self.members[host.name]), doing="observe"
+        )
+
+    @property
+    def _api_servers(self) -> dict[str, str]:
+        """Where the manifest is, on each host whose API server uses its member."""
+        return {
+            name: facts["api_server"] for name, facts in self._surroundings.items() if facts.get("api_server")
+        }
+
+
+def _has_quorum(state: ClusterState) -> str | None:
+    """A member that denies us is ready too: restored data may have other passwords."""
+    return None if state.has_quorum or state.denied else "the members have no quorum"

@@ -1,0 +1,124 @@
+"""What a procedure may ask about the way in which etcd is installed."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, replace
+from typing import Self
+
+from ...desired.inventory.model import ClusterSpec
+from ...observed.state import ClusterState
+from ...plan.step import Stage, Step
+from ...values.secret import Login
+from ..rollout.restore_state import MovedAside, RestoreNote
+from ..session import Session
+
+
+@dataclass(frozen=True)
+class MemberSettings:
+    """What a host's member gets at its next start."""
+
+    name: str
+    peer_urls: tuple[str, ...]
+    user: str
+    data: str
+    wal: str = ""
+    """The directory of its log, if that has one of its own."""
+    config: str = ""
+    """The directory of its marker; empty if it has none."""
+    initial_cluster: tuple[str, ...] = ()
+    """The members that it is known to have had, as `NAME=URL`."""
+
+
+@dataclass(frozen=True)
+class Installation(ABC):
+    """The installation on the hosts of one session. Its methods read and plan, and change no host."""
+
+    session: Session
+
+    @property
+    def cluster(self) -> ClusterSpec:
+        return self.session.cluster
+
+    # -- where its data and tools are ----------------------------------------------------------
+
+    @abstractmethod
+    def for_rebuild(self, *, moving: bool = False) -> tuple[Self, ClusterState]:
+        """Observe all that a rebuild depends on. With `moving`, the hosts may never have been this cluster's."""
+
+    @abstractmethod
+    def member(self, state: ClusterState, node: str) -> MemberSettings: ...
+
+    @abstractmethod
+    def with_release(self, state: ClusterState, *, dry_run: bool) -> Self:
+        """Get the archives that `tool_steps` uploads."""
+
+    @abstractmethod
+    def tool_steps(self, state: ClusterState, node: str) -> Iterable[Step]:
+        """Plan what a host lacks to restore a snapshot. These steps disturb no member."""
+
+    @property
+    def temporary_tools(self) -> tuple[str, ...]:
+        """The paths that `tool_steps` fills for one run only."""
+        return ()
+
+    # -- how all members stop and start. Each member's own commands are its `Runner`'s. --------
+
+    def before_outage(self) -> Iterable[Stage]:
+        """Plan what has to stop before the members get other data."""
+        return ()
+
+    def start_stages(self, start: Stage, *, after_outage: bool) -> Iterable[Stage]:
+        """Complete the stage that starts members. `after_outage` says that this plan has `before_outage` too."""
+        return (start,) if start.steps else ()
+
+    # -- what the next start would get ---------------------------------------------------------
+
+    @abstractmethod
+    def refuse_unrestorable(self, state: ClusterState) -> None:
+        """Refuse hosts whose data must not be replaced, or whose member would not start again."""
+
+    def trial_stages(self, nodes: Collection[str]) -> Iterable[Stage]:
+        """Plan to try the settings that these members would start with, where an observation cannot judge them."""
+        return ()
+
+    def setup_steps(self, state: ClusterState, node: str, identity: bytes) -> Iterable[Step]:
+        """Plan the files that a stopped host needs, to start as a member of a new cluster."""
+        return ()
+
+    def with_certificates(self) -> Self:
+        """Sign and save what `setup_steps` installs. Call it after the confirmation: a declined plan leaves nothing."""
+        return self
+
+    @property
+    def login(self) -> Login | None:
+        """The user and password that new data must have, so that our tasks can log in."""
+        return None
+
+    @abstractmethod
+    def rebuild_notes(self, *, auth: bool | None) -> Iterable[str]:
+        """Say what new data means for this installation. `auth` is its state in that data, if known."""
+
+    # -- where a run is recorded ---------------------------------------------------------------
+
+    @abstractmethod
+    def read_note(self, state: ClusterState) -> RestoreNote | None:
+        """Return the note of the last rebuild; None if there is nothing to finish or to undo."""
+
+    @abstractmethod
+    def write_note(self, note: RestoreNote, title: str) -> Stage: ...
+
+    @abstractmethod
+    def delete_note(self, note: RestoreNote, title: str) -> Stage: ...
+
+    @abstractmethod
+    def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
+        """Return what that run has moved aside. A host where it has moved nothing yet is left out."""
+
+    def unfinished(self, state: ClusterState) -> RestoreNote | None:
+        note = self.read_note(state)
+        return None if note is None or note.done else note
+
+    def mark_done(self, note: RestoreNote) -> Stage:
+        return self.write_note(replace(note, done=True), "Record that the task has finished")

@@ -1,0 +1,49 @@
+"""What a rebuild adds to an error: how to continue, and how to go back."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Problem, Unreachable
+from ...observed.diagnosis.data_loss import INSTEAD
+
+
+def undo_hint(cluster: ClusterSpec) -> str:
+    """Name the undo command. Use it only once the note is written: before that, it would undo an older restore."""
+    return f"run `restore --undo --confirm {cluster.name}` to get the previous data back"
+
+
+@contextmanager
+def hint_on_failure(*undos: str) -> Iterator[None]:
+    """Tell the operator how to continue or undo, on any error in the block and on Ctrl-C."""
+    again = "run the task again: it continues from here"
+    try:
+        yield
+    except Problem as problem:
+        problem.hint, problem.rerun = "; or ".join((problem.with_rerun(again), *undos)), True
+        raise
+    except KeyboardInterrupt as pressed:
+        raise KeyboardInterrupt("; or ".join((again, *undos))) from pressed
+
+
+@contextmanager
+def hint_on_lost_host(task: str, *, managed: bool = True) -> Iterator[None]:
+    """Add to an unreachable host's error what to do if it never comes back. An attached cluster has its own advice."""
+    try:
+        yield
+    except Unreachable as problem:
+        if not managed:
+            raise
+        fix = f"if a host is lost for good, {INSTEAD}, then run `{task}` again"
+        if task not in ("recover", "readdress"):
+            fix = f"{fix}; `start` starts the other members with the data they have now"
+        if problem.hint:
+            fix = (
+                f"{problem.hint}; {fix}"
+                if task == "readdress"
+                else f"{fix}; if the host is not lost: {problem.hint}"
+            )
+        problem.hint = fix
+        raise

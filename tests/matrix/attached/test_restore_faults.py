@@ -1,0 +1,68 @@
+"""Restores under a hand-written unit that fail half-way, or must not begin."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.cluster import attached
+from tests.cluster.attached import changed_after_backup, run
+
+pytestmark = pytest.mark.cluster
+
+DROP_IN = "/etc/systemd/system/etcd.service.d/fail.conf"
+FAIL_NEXT_START = f"printf '[Service]\\nExecStartPre=/bin/false\\n' >{DROP_IN}; systemctl daemon-reload"
+BOOT_BETWEEN_RENAMES = """set -e; cd /var/lib/etcd; mkdir etcdctl-remote.restored; mv member etcdctl-remote.restored/
+rm moved-aside.*/whole; systemctl start --no-block etcd
+timeout 60 sh -c 'until [ -d member/wal ]; do sleep 0.1; done'"""
+
+
+@pytest.fixture
+def etcdctl(lab3, tmp_path):
+    with changed_after_backup(lab3, "kubespray", tmp_path) as owners_etcdctl:
+        yield owners_etcdctl
+
+
+@pytest.fixture
+def restore(lab3):
+    return f"restore --from latest --confirm {lab3.name}"
+
+
+@pytest.fixture
+def undo(lab3):
+    return f"restore --undo --confirm {lab3.name}"
+
+
+def test_an_undo_reaches_back_before_a_restore_that_failed_on_one_host(lab3, etcdctl, restore, undo):
+    execute(lab3.nodes[2], FAIL_NEXT_START)
+    run(lab3, restore, 1)
+    advice = attached.status(lab3)["advice_codes"]
+    execute(lab3.nodes[2], f"rm {DROP_IN}; systemctl daemon-reload")
+    run(lab3, restore)
+    run(lab3, undo)
+    assert etcdctl("get", "precious") == "later"
+    assert advice == ["restore-unfinished"]
+
+
+def test_a_setting_that_etcd_would_reject_stops_no_member(lab3, etcdctl, restore):
+    before = attached.processes(lab3)
+    each(lab3.nodes, lambda node: execute(node, "echo ETCD_HEARTBEAT_INTERVAL=abc >>/etc/etcd.env"))
+    assert "ETCD_HEARTBEAT_INTERVAL" in run(lab3, restore, 4).err
+    assert attached.processes(lab3) == before
+    each(lab3.nodes, lambda node: execute(node, "sed -i '$d' /etc/etcd.env"))
+
+
+def test_a_second_restore_that_has_changed_nothing_leaves_the_first_to_undo(lab3, etcdctl, restore, undo):
+    run(lab3, restore)
+    attached.kill_after(lab3, "restore the snapshot *", restore)
+    run(lab3, undo)
+    assert etcdctl("get", "precious") == "later"
+
+
+@pytest.mark.parametrize("finished", [True, False], ids=["rerun", "undo"])
+def test_a_host_boots_between_the_two_renames(lab3, etcdctl, restore, undo, finished):
+    attached.kill_after(lab3, "move * aside*", restore)
+    execute(lab3.nodes[1], BOOT_BETWEEN_RENAMES)
+    run(lab3, restore if finished else undo)
+    assert etcdctl("get", "precious") == ("kept" if finished else "later")

@@ -1,0 +1,150 @@
+"""A simulated cluster that another tool runs: no marker guards its members, and an API server uses each."""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from dataclasses import dataclass, field, replace
+from urllib.parse import urlsplit
+
+from etcdctl_remote import scripts
+from etcdctl_remote.desired.host.identity import cluster_id, member_id
+from etcdctl_remote.observed.file_state import Marker
+from etcdctl_remote.observed.runners import API_SERVER, Unit
+from etcdctl_remote.observed.state import Data, HostState
+from etcdctl_remote.observed.unit_state import UnitConfig
+from etcdctl_remote.operations.attach.candidates import FoundEtcd
+from etcdctl_remote.operations.attach.certificates import Access
+from etcdctl_remote.operations.attach.connections import AttachedConnections, AttachedMember
+from etcdctl_remote.operations.attach.observer import AttachedObserver
+from etcdctl_remote.operations.local_certificates import StoreAccess
+from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.plan.steps.api_server import StartApiServer, StopApiServer
+from etcdctl_remote.plan.steps.install import InstallRelease
+from etcdctl_remote.plan.steps.node import InstallUnit, Remove, StartEtcd, StopEtcd
+from etcdctl_remote.plan.steps.recover import SnapshotFromData
+from etcdctl_remote.plan.steps.restore import PrepareData, PutBack, SwapData
+from etcdctl_remote.remote.fleet import Fleet
+from tests.simulation.deployment import SimulatedSession
+from tests.simulation.fake_hosts import SimulatedObserver, command_result
+from tests.simulation.machine import DATA
+from tests.simulation.snapshots import SnapshotWorld
+
+RUNNER = Unit("theirs.service")
+
+
+@dataclass
+class AttachedWorld(SnapshotWorld):
+    """The machines keep the files of a deploy, but no observation shows them."""
+
+    stopped_api_servers: set[str] = field(default_factory=set)
+    tools: dict[str, str] = field(default_factory=dict)
+    """Where a run has put etcd's programs, by host."""
+
+    def start(self, name):
+        """Without data, etcd starts an empty member with the IDs of its first start."""
+        machine = self.machines[name]
+        if machine.log is None:
+            machine.token = ""
+            machine.log = []
+        super().start(name)
+
+    def marker(self, name, token):
+        """Return the IDs in a log of the cluster with this token."""
+        token = token or self.machines[name].flag("initial-cluster-token")
+        ids = {each.name: member_id([each.peer], token) for each in self.machines.values()}
+        return Marker("demo", cluster_id(ids.values()), ids[name], name)
+
+    def _host(self, machine, dialled):
+        return replace(
+            super()._host(machine, dialled),
+            installed=UnitConfig(DATA, "", "", "", "", runner=RUNNER),
+            releases=frozenset(),
+            paths={},
+            marker=None if machine.log is None else self.marker(machine.name, machine.token),
+        )
+
+    def _do(self, step):
+        self._check(step)
+        match step:
+            case StopApiServer():
+                self.stopped_api_servers.add(step.host)
+            case StartApiServer():
+                self.stopped_api_servers.discard(step.host)
+            case InstallRelease(releases=folder):
+                self.tools[step.host] = folder
+            case _:
+                super()._do(step)
+        if isinstance(step, Remove) and self.tools.get(step.host) in step.paths:
+            del self.tools[step.host]
+
+    def _check(self, step):
+        assert not isinstance(step, InstallUnit), "the owner's unit was overwritten"
+        if isinstance(step, StartEtcd | StopEtcd):
+            assert step.runner == RUNNER
+        if isinstance(step, PrepareData | SnapshotFromData):
+            assert step.host in self.tools, "the host has no etcdutl"
+        if isinstance(step, SwapData | PutBack):
+            assert self.stopped_api_servers == set(self.machines), "an API server would serve from its caches"
+
+
+@dataclass(frozen=True)
+class AttachedHost:
+    """It answers the commands that read the record of a restore, and the member's surroundings."""
+
+    name: str
+    world: AttachedWorld
+
+    def stream(self, command, stdin, out, err):
+        """It has no database file to send."""
+        return 1
+
+    def run(self, command):
+        if command.script == scripts.load("attach/read"):
+            files = map(self.world.machines[self.name].paths.get, command.args[2:])
+            return command_result("\n".join(_encoded(file.text if file else "") for file in files))
+        assert command.script == scripts.load("attach/before_restore")
+        stopped = self.name in self.world.stopped_api_servers
+        manifest = API_SERVER.stopped_manifest if stopped else API_SERVER.manifest
+        return command_result(f"kubelet={_encoded('runs')}\napi_server={_encoded(manifest)}")
+
+
+@dataclass(frozen=True)
+class SimulatedAttachedObserver(SimulatedObserver, AttachedObserver):
+    world: AttachedWorld
+
+    def data_in(self, folder):
+        hosts = {name: HostState(name) for name in self.world.machines}
+        for (name, stamp), (token, log) in self.world.kept.items():
+            if folder.endswith(f".{stamp}") and log is None:
+                hosts[name] = HostState(name, data=Data.OTHER)
+            elif folder.endswith(f".{stamp}"):
+                hosts[name] = HostState(name, data=Data.MEMBER, marker=self.world.marker(name, token))
+        return hosts
+
+
+class AttachedSession(SimulatedSession):
+    @property
+    def observer(self):
+        members = {name: _member(machine) for name, machine in self.world.machines.items()}
+        usual = vars(super().observer)
+        return SimulatedAttachedObserver(
+            **usual, connections=AttachedConnections(members, None), world=self.world
+        )
+
+
+def attached_session(cluster, world):
+    """Open a session with an inventory that still has the cluster's first ID."""
+    cluster = replace(cluster, managed=False, cluster_id=world.marker("n1", "").cluster_id)
+    fleet = Fleet({name: AttachedHost(name, world) for name in world.machines})
+    return AttachedSession(
+        cluster, fleet, None, UserInterface(), access=StoreAccess(ignored=True), world=world
+    )
+
+
+def _member(machine):
+    flags = {"name": machine.name, "data-dir": DATA, "initial-advertise-peer-urls": machine.peer}
+    return AttachedMember(FoundEtcd(RUNNER, flags), urlsplit("http://127.0.0.1:2379"), Access())
+
+
+def _encoded(text):
+    return b64encode(text.encode()).decode()

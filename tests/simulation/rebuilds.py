@@ -1,0 +1,130 @@
+"""Run `restore`, its undo, `recover` and `start` on a simulated cluster of either installation."""
+
+from __future__ import annotations
+
+from copy import deepcopy
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.operations.backups import drill
+from etcdctl_remote.operations.backups.fetch import FetchedBackup
+from etcdctl_remote.operations.clients import old_keys
+from etcdctl_remote.operations.deploy.start_stop import start
+from etcdctl_remote.operations.installation.attached import installation as attached_installation
+from etcdctl_remote.operations.installation.choice import installation_of
+from etcdctl_remote.operations.recovery import rebuild, recover, restore, resume, undo, undo_renames
+from etcdctl_remote.operations.rollout import stability
+from etcdctl_remote.releases.acquire import Archive
+from tests.simulation.attached import AttachedWorld, attached_session
+from tests.simulation.cluster import Crash
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import Deployment, new_deployment
+from tests.simulation.snapshots import SnapshotWorld
+
+WORLDS = {"ours": SnapshotWorld, "attached": AttachedWorld}
+
+
+@dataclass
+class Operator:
+    """The cluster holds `first` and `second`. The backup `old` holds `first`, and the backup `other` holds `other`."""
+
+    deployment: Deployment
+    folder: Path
+
+    @property
+    def world(self):
+        return self.deployment.world
+
+    def session(self):
+        if isinstance(self.world, AttachedWorld):
+            return attached_session(self.deployment.cluster, self.world)
+        return self.deployment.session()
+
+    def restore(self, backup="old"):
+        return self._run(restore.restore, FetchedBackup(self.folder / backup, backup), self.folder)
+
+    def undo(self):
+        return self._run(undo.undo, self.folder)
+
+    def recover(self, node=""):
+        return self._run(recover.recover, self.folder, node)
+
+    def start(self):
+        return self._run(start)
+
+    def note(self):
+        return installation_of(self.session()).read_note(self.world.observe())
+
+    def copy(self):
+        return replace(self, deployment=replace(self.deployment, world=deepcopy(self.world)))
+
+    def killed_everywhere(self, task):
+        """Yield a copy for each step of the task, in which it was killed before that step."""
+        for steps in range(task(self.copy()).changes):
+            copy = self.copy()
+            copy.kill(task, steps)
+            yield copy
+
+    def kill_before(self, title, task):
+        """Kill the task before the stage whose title begins so."""
+        stages = task(self.copy()).stages
+        place = next(place for place, stage in enumerate(stages) if stage.title.startswith(title))
+        self.kill(task, sum(len(stage.steps) for stage in stages[:place]))
+
+    def kill(self, task, steps):
+        self.world.budget = steps
+        with pytest.raises(Crash):
+            task(self)
+        self.world.budget = None
+
+    def assert_serves(self, *keys):
+        """Every member serves these keys, and no run is unfinished."""
+        assert self.world.holds() == [list(keys)] * len(self.world.machines)
+        assert self.world.observe().serving.keys() == self.world.machines.keys()
+        assert self.note() is None or self.note().done
+        if isinstance(self.world, AttachedWorld):
+            assert not self.world.stopped_api_servers
+            assert not self.world.tools
+
+    def _run(self, operation, *arguments):
+        return operation(self.session(), unattended_consent([], confirm="demo"), *arguments)
+
+
+def new_operator(installation, folder, monkeypatch, size=3):
+    """Simulated data is no file, so whatever reads etcd's files is replaced."""
+    deployment = new_deployment(folder, size)
+    snapshots = {folder / "old": ["first"], folder / "other": ["other"]}
+    for path in snapshots:
+        path.write_text(path.name)
+    deployment.world = WORLDS[installation](**vars(deployment.world), snapshots=snapshots)
+    deployment.world.write("second")
+    for module in (recover, resume, undo):
+        monkeypatch.setattr(module, "read_logs", lambda session, state: session.world.logs(state))
+    for reader in ("in_file", "on_host"):
+        monkeypatch.setattr(old_keys, reader, lambda *given: old_keys.OldKeys(revision=2))
+    monkeypatch.setattr(rebuild, "verify_members", lambda *given: None)
+    monkeypatch.setattr(drill.DrillSite, "possible", False)
+    monkeypatch.setattr(
+        attached_installation, "for_hosts", lambda *given: Archive(Path("etcd.tar.gz"), "0" * 64, 1)
+    )
+    monkeypatch.setattr(stability, "SETTLE", 0.0)
+    monkeypatch.setattr(stability, "INTERVAL", 0.0)
+    _advance_clocks(monkeypatch)
+    return Operator(deployment, folder)
+
+
+def _advance_clocks(monkeypatch):
+    """No two runs begin in the same second."""
+    seconds = count()
+
+    class Clock(datetime):
+        @classmethod
+        def now(cls, tz=None):
+            return datetime.now(tz) + timedelta(seconds=next(seconds))
+
+    for module in (recover, restore, resume, undo, undo_renames):
+        monkeypatch.setattr(module, "datetime", Clock)

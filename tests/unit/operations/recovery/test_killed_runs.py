@@ -1,0 +1,166 @@
+"""Whole runs of restore, undo and recover that are killed or fail, on our installation and on an attached one."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from etcdctl_remote.errors import Failed, Problem, Refused
+from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.operations.consent import Consent
+from tests.simulation.rebuilds import WORLDS, Operator, new_operator
+
+RECORD = "/var/lib/etcdctl-remote/restore-2379.unfinished"
+only_attached = pytest.mark.parametrize("operator", ["attached"], indirect=True)
+
+
+@pytest.fixture
+def size():
+    return 3
+
+
+@pytest.fixture(params=WORLDS)
+def operator(request, tmp_path, monkeypatch, size):
+    return new_operator(request.param, tmp_path, monkeypatch, size)
+
+
+def lose_data(world, *names):
+    for name in names:
+        world.stop(name)
+        world.machines[name].log = None
+
+
+def is_done(operator):
+    return operator.note() and operator.note().done
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [1, 3])
+def test_a_killed_restore_is_finished_by_the_next_and_can_then_be_undone(operator):
+    for killed in operator.killed_everywhere(Operator.restore):
+        if not is_done(killed):
+            killed.restore()
+        killed.assert_serves("first")
+        killed.undo()
+        killed.assert_serves("first", "second")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [1, 3])
+def test_a_killed_restore_is_undone(operator):
+    for killed in operator.killed_everywhere(Operator.restore):
+        if killed.note():
+            killed.undo()
+            killed.assert_serves("first", "second")
+        assert killed.world.has_quorum()
+
+
+@pytest.mark.slow
+def test_a_killed_undo_is_finished_by_the_next(operator):
+    operator.restore()
+    for killed in operator.killed_everywhere(Operator.undo):
+        killed.undo()
+        killed.assert_serves("first", "second")
+        with pytest.raises(Refused, match="has a record of a restore"):
+            killed.undo()
+
+
+@pytest.mark.slow
+def test_a_killed_recovery_is_finished_by_the_next(operator):
+    lose_data(operator.world, "n2", "n3")
+    for killed in operator.killed_everywhere(Operator.recover):
+        if not is_done(killed):
+            killed.recover()
+        killed.assert_serves("first", "second")
+
+
+def test_an_undo_reaches_back_before_a_restore_that_failed_on_one_host(operator):
+    operator.world.machines["n3"].stuck = True
+    with pytest.raises(Problem, match="n3"):
+        operator.restore()
+    operator.world.write("meanwhile")
+    operator.world.machines["n3"].stuck = False
+    operator.restore()
+    operator.assert_serves("first", "meanwhile")
+    operator.undo()
+    operator.assert_serves("first", "second")
+
+
+def test_a_rerun_with_another_backup_says_where_the_newer_writes_stay(operator):
+    operator.kill_before("Record that the task has finished", Operator.restore)
+    operator.world.write("meanwhile")
+    notes = " ".join(operator.restore("other").notes)
+    operator.assert_serves("other")
+    (stamp,) = {stamp for (_, stamp), (_, log) in operator.world.kept.items() if "meanwhile" in log}
+    assert f"moved-aside.{stamp}" in notes
+
+
+def test_the_data_of_one_backup_never_finishes_the_restore_of_another(operator):
+    operator.kill_before("Record that the task has finished", Operator.restore)
+    operator.kill_before("Stop", lambda each: each.restore("other"))
+    operator.restore("other")
+    operator.assert_serves("other")
+
+
+def test_a_second_restore_that_was_still_preparing_leaves_the_first_to_undo(operator):
+    operator.restore()
+    operator.kill_before("Record where", Operator.restore)
+    operator.undo()
+    operator.assert_serves("first", "second")
+
+
+@pytest.mark.parametrize(("title", "keys"), [("Switch", ("first", "second")), ("Start", ("first",))])
+def test_start_ends_a_killed_restore_with_the_data_in_place(operator, title, keys):
+    operator.kill_before(title, Operator.restore)
+    operator.start()
+    operator.assert_serves(*keys)
+
+
+@pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.parametrize(
+    ("task", "keys"), [(Operator.restore, ("first",)), (Operator.undo, ("first", "second"))]
+)
+def test_a_host_boots_between_the_two_renames(operator, task, keys):
+    operator.kill_before("Start", Operator.restore)
+    lose_data(operator.world, "n1")
+    operator.world.start("n1")
+    task(operator)
+    operator.assert_serves(*keys)
+
+
+@only_attached
+@pytest.mark.parametrize("size", [1])
+def test_start_does_not_take_an_empty_member_for_the_restored_one(operator):
+    operator.kill_before("Start", Operator.restore)
+    lose_data(operator.world, "n1")
+    operator.world.start("n1")
+    with pytest.raises(Refused, match="started there without data"):
+        operator.start()
+
+
+@pytest.mark.parametrize("size", [5])
+def test_recover_uses_no_other_survivor_than_the_plan_names(operator, monkeypatch):
+    lose_data(operator.world, "n3", "n4", "n5")
+    with monkeypatch.context() as during_question:
+        during_question.setattr(
+            Consent, "given", lambda *given: operator.world.machines["n1"].log.append("late")
+        )
+        with pytest.raises(Failed, match="run `recover --node n1 --confirm demo`"):
+            operator.recover()
+    assert operator.recover("n1").title == "recover demo from n1"
+    assert operator.note().source == "n1"
+    operator.assert_serves("first", "second", "late")
+
+
+@only_attached
+def test_a_record_that_was_written_before_any_change_hides_no_earlier_restore(operator):
+    """0.4.0 wrote its record first of all."""
+    operator.restore()
+    for machine in operator.world.machines.values():
+        last = json.loads(machine.paths[RECORD.replace("unfinished", "last")].text)
+        begun = last | {"stamp": "20990101T000000", "ids": [*last["ids"], "abc"]}
+        machine.paths[RECORD] = PathState("file", text=json.dumps(begun))
+    assert "that run had not changed any data yet" in operator.undo().notes
+    operator.undo()
+    operator.assert_serves("first", "second")
