@@ -10,7 +10,7 @@ from invoke.program import Program
 
 from .command_line.rewriting import rewritten
 from .command_line.typos import explained
-from .console.std_streams import flushed, hook
+from .console.terminal.std_streams import flushed, hook
 from .tasks.help import print_task, print_tasks
 
 _PARSE_TASKS = Program.parse_tasks

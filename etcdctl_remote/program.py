@@ -15,7 +15,7 @@ from invoke.program import Program
 
 from . import __version__
 from .command_line.rewriting import rewritten
-from .console.std_streams import handle_write_errors, note
+from .console.terminal.std_streams import handle_write_errors, note
 from .tasks import namespace
 from .tasks.completion import candidates
 from .tasks.help import print_task, print_tasks

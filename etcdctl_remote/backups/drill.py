@@ -18,8 +18,8 @@ from pathlib import Path
 from .. import scripts
 from ..desired.layout import Layout
 from ..errors import CommandFailed, Failed
-from ..observed import etcdctl
-from ..observed.unit_state import Client
+from ..observed.host.unit_state import Client
+from ..observed.member import etcdctl
 from ..pki.temporary_root import temporary_root
 from ..plan.requests.choice import member_on
 from ..plan.requests.interface import HASH_WAIT

@@ -131,7 +131,7 @@ class Manifest:
     agreement: Annotated[Agreement | None, having("others", "why")] = None
     """None before format 3, and for the backups that hosts take on their own."""
     last_change: Annotated[str, matching("[ -~]*")] = ""
-    """The hosts' record at that time, as `observed/change_record.py` writes and validates it; empty if they had none."""
+    """The hosts' record at that time, as `observed/host/change_record.py` encodes it; empty if they had none."""
     counted: KeyCount | None = None
     """For a backup that was stored without `content`: read from its file or, by a host's timer, from its member."""
     fell_from: Count = 0

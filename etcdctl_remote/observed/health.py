@@ -16,8 +16,8 @@ from dataclasses import dataclass, replace
 from typing import Literal
 
 from ..values.codes import Coded
-from .member_state import Endpoint
-from .unit_state import UnitState
+from .host.unit_state import UnitState
+from .member.member_state import Endpoint
 
 
 @dataclass(frozen=True)

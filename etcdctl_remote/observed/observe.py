@@ -16,7 +16,7 @@ from ..remote.host import Command, Host
 from ..values import untrusted
 from .diagnosis.overrides import find_overrides
 from .diagnosis.start_sources import read_sources
-from .host_answer import parse, sections
+from .host.answer import parse, sections
 from .state import HostState, clock
 
 ETCDCTL_TIMEOUT = 1.0

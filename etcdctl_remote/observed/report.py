@@ -12,12 +12,12 @@ from .diagnosis.advice import advise, version_key
 from .diagnosis.faults import Fault, diagnose, listed
 from .diagnosis.first_identity import keeps_first_identity
 from .health import EndpointHealth, StatusRow
-from .member_state import CORRUPT
+from .member.member_state import CORRUPT
 from .rows import raised, rows
 from .state import ClusterState, quorum
 
 if TYPE_CHECKING:
-    from .change_record import Record
+    from .host.change_record import Record
 
 State = Literal["healthy", "degraded", "down", "unknown"]
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
+from ..remote.runners import OUR_UNIT
 from ..values.codes import Coded
-from .auth import denial
+from .data.quota import quota_of
 from .diagnosis.first_identity import keeps_first_identity
 from .health import Role, StatusRow
-from .matching import at, member_of, peer_url
-from .member_state import Member
-from .quota import quota_of
-from .runners import OUR_UNIT
+from .member.auth import denial
+from .member.matching import at, member_of, peer_url
+from .member.member_state import Member
 from .state import ClusterState, HostState
 
 

@@ -16,11 +16,11 @@ from functools import cached_property
 from ..etcd_api.denial import DENIAL
 from .diagnosis.log_reader import Failure
 from .diagnosis.next_start import NextStart, Obstacle
-from .file_state import Disk, Marker, Mount, PathState
-from .foreign import Foreign
 from .health import Health
-from .member_state import Endpoint, Member, Wire
-from .unit_state import ClearedKey, UnitConfig, UnitState, WrongDataDir
+from .host.file_state import Disk, Marker, Mount, PathState
+from .host.foreign import Foreign
+from .host.unit_state import ClearedKey, UnitConfig, UnitState, WrongDataDir
+from .member.member_state import Endpoint, Member, Wire
 
 
 def clock() -> float:

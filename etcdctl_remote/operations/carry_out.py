@@ -13,11 +13,11 @@ from ..plan.confirmed import ConfirmedPlan
 from ..plan.permit import refuse_closed_gates
 from ..plan.starts import unsafe_start
 from ..plan.step import Plan, Step
-from .consent import Consent
 from .rollout.canary import with_canary
 from .rollout.checks.replaced_data import refuse_unlinked_log
 from .rollout.trials.peer_links import refuse_unreachable_peers
-from .session import Session
+from .session.consent import Consent
+from .session.session import Session
 
 Operation = Callable[[Session, Consent], Plan]
 

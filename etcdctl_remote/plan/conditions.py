@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
-from ..observed.auth import denial, denials
 from ..observed.diagnosis.obstacles import obstacles_to_stop
 from ..observed.diagnosis.other_clusters import several_clusters
 from ..observed.health import LAG
+from ..observed.host.unit_state import UnitState
+from ..observed.member.auth import denial, denials
 from ..observed.state import ClusterState
-from ..observed.unit_state import UnitState
 from ..values.codes import Coded
 from .step import Gate, Transient
 

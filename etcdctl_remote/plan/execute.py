@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from ..errors import Overdue, Problem, Refused, TimedOut, TooSoon, Unreachable, in_full
-from ..observed.disk import full
+from ..observed.host.disk import full
 from ..observed.state import ClusterState, HostState, clock
 from ..remote.fence import Fenced, StartBy
 from ..remote.fleet import Fleet

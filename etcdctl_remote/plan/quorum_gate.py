@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from enum import Enum, StrEnum
 
 from ..observed.health import LAG, MemberView
-from ..observed.member_state import CORRUPT
+from ..observed.member.member_state import CORRUPT
 from ..observed.state import ClusterState, quorum
 from ..values.codes import Coded
 from .quorum_view import JUST_BOOTED, QuorumView, quorum_view

@@ -6,10 +6,10 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Literal
 
-from ..observed.auth import denials
 from ..observed.diagnosis.other_clusters import several_clusters
 from ..observed.health import MemberView
-from ..observed.member_state import CORRUPT, NO_ID, Member
+from ..observed.member.auth import denials
+from ..observed.member.member_state import CORRUPT, NO_ID, Member
 from ..observed.state import ClusterState, HostState
 from ..values.codes import Coded
 

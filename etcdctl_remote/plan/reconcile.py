@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 
 from ..desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ..desired.layout import Layout
-from ..observed.data_location import directory, has_other_files
-from ..observed.file_state import PathState
+from ..observed.data.location import directory, has_other_files
+from ..observed.host.file_state import PathState
 from ..observed.state import HostState
 from .step import Step
 from .steps.node import InstallUnit, LoadUnit, WriteFiles, titles

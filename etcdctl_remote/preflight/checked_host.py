@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
-from ..observed.findings import Finding, Grade
+from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from .facts import Facts
 

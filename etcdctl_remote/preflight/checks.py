@@ -10,7 +10,7 @@ from pathlib import Path
 
 from ..desired.inventory.model import ClusterSpec
 from ..errors import CommandFailed, Problem, Refused, SudoFailed, bare
-from ..observed.findings import Finding, Grade
+from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host

@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 from .. import scripts
 from ..desired.inventory.model import ClusterSpec
 from ..errors import CommandFailed, Problem, TimedOut
-from ..observed.findings import Finding, Grade
+from ..observed.host.findings import Finding, Grade
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
 

@@ -9,10 +9,10 @@ from dataclasses import dataclass, field, replace
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..desired.layout import Layout
-from ..observed.file_state import PathState
-from ..observed.host_answer import basics, sections
+from ..observed.host.answer import basics, sections
+from ..observed.host.file_state import PathState
+from ..observed.host.unit_state import UnitState
 from ..observed.state import Data
-from ..observed.unit_state import UnitState
 from ..remote.host import Host
 from ..remote.sudo_log import Recording, recording
 from ..values import untrusted

@@ -9,8 +9,8 @@ from statistics import median
 from ..desired.etcd.release import ARCHES
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
-from ..observed.findings import Finding, Grade
-from ..observed.foreign import STAYS
+from ..observed.host.findings import Finding, Grade
+from ..observed.host.foreign import STAYS
 from ..pki.generation import Generation
 from ..pki.profiles import Kind
 from ..values.quantities import size

@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 
 from ..desired.inventory.model import ClusterSpec
-from ..observed.findings import Finding, Grade
+from ..observed.host.findings import Finding, Grade
 from ..pki.profiles import Address
 from .sockets import as_address
 

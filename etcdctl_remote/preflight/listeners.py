@@ -15,7 +15,7 @@ from .. import scripts
 from ..errors import ConnectionLost, Problem
 from ..local.background import start_thread
 from ..observed.certificates.tls import Contexts, answer
-from ..observed.ports import running_tls
+from ..observed.member.ports import running_tls
 from ..remote.host import Command, Held, Host, Listener, Tunnel
 from ..values import untrusted
 from .facts import Facts

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
-from ..observed.findings import Finding, Grade
+from ..observed.host.findings import Finding, Grade
 from ..pki.profiles import Address
 from .connections import Connection
 from .facts import Facts

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ..desired.etcd.settings import SKIP_SAN
 from ..desired.inventory.model import ClusterSpec, NodeSpec
-from ..observed.findings import Finding, Grade
+from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..pki.profiles import Kind
 from .connections import Connection, Trial

@@ -8,7 +8,7 @@ from pathlib import Path
 from ..desired.etcd.release import arch_of
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Problem
-from ..observed.findings import Finding, Grade
+from ..observed.host.findings import Finding, Grade
 from ..releases import acquire
 from ..releases.distribution import Offer, offer
 from ..remote.fleet import Fleet

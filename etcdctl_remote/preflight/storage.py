@@ -10,8 +10,8 @@ from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..observed.diagnosis.data_loss import HOLDS, NOT_OURS, shared_with_others
 from ..observed.diagnosis.obstacles import chown_command
-from ..observed.findings import Finding, Grade
-from ..observed.foreign import STAYS
+from ..observed.host.findings import Finding, Grade
+from ..observed.host.foreign import STAYS
 from ..observed.state import Data
 from ..values.quantities import size
 from .checked_host import GIB, MIB, CheckedHost

@@ -11,7 +11,7 @@ from ..desired.host.spec import Platform
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..errors import CommandFailed, Problem, TimedOut
-from ..observed.findings import Finding, Grade
+from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
 from ..remote import units
 from ..remote.fleet import HOSTS, Fleet

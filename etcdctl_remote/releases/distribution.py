@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from .. import scripts
 from ..desired.inventory.model import Version
 from ..errors import UsageError
-from ..observed.host_answer import BUILD, sections
+from ..observed.host.answer import BUILD, sections
 from ..remote.fleet import Fleet
 from ..remote.host import Command, Host
 from ..values import untrusted

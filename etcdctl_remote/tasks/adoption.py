@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..errors import Failed, UsageError
-from ..operations.cache import work_folder
-from ..operations.duties import Duties
+from ..operations.session.cache import work_folder
+from ..operations.session.duties import Duties
 from .certificate_store import passphrase_from
 from .runner.flags import command, helps, inventory_path
 from .runner.inventory_choice import DEFAULT
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from ..desired.inventory.model import ClusterSpec
     from ..operations.adoption.look import LookRequest
     from ..operations.certificates.init import Imports
-    from ..operations.session import Session
+    from ..operations.session.session import Session
     from ..pki.keyring import Passphrase
 
 ADOPT = Duties("adopt", clients=None, keeps_schedule=False, needs_users=False, adopts=True)
@@ -58,7 +58,7 @@ def attach(
 
     Example: `etcdctl-remote attach --cluster k8s --user ops --host cp1`
     """
-    from ..console.attached import document, table
+    from ..console.views.attached import document, table
     from ..desired.inventory import attached
     from ..desired.inventory.init import SshFlags
     from ..operations.adoption.look import LookRequest
@@ -141,7 +141,7 @@ def adopt(
 
 
 def _look(asked: ChangeFlags, request: LookRequest) -> None:
-    from ..console.adoption import survey_document, survey_table
+    from ..console.views.adoption import survey_document, survey_table
     from ..operations.adoption.look import look
 
     path, written = Path(asked.inventory or DEFAULT).expanduser(), not asked.dry_run
@@ -152,7 +152,7 @@ def _look(asked: ChangeFlags, request: LookRequest) -> None:
 
 
 def _look_attached(asked: ChangeFlags, cluster: ClusterSpec, root: Passphrase) -> None:
-    from ..console.adoption import survey_document, survey_table
+    from ..console.views.adoption import survey_document, survey_table
     from ..operations.adoption.look import look_attached
 
     out, written = screen(asked.output), not asked.dry_run
@@ -180,7 +180,7 @@ def _end(asked: ChangeFlags, *, undo: bool) -> None:
 def _backup(session: Session) -> None:
     """Take the backup that comes before the first restart, as `backup` does."""
     from ..backups.open import opened
-    from ..console.backup_results import saved
+    from ..console.views.backup_results import saved
     from ..operations.backups.save import BackupRequest, backup, refuse_locked_out
 
     refuse_locked_out(session.cluster)

@@ -9,8 +9,8 @@ from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..operations.cache import work_folder
-from ..operations.duties import looking
+from ..operations.session.cache import work_folder
+from ..operations.session.duties import looking
 from .runner.flags import command, helps, inventory_path
 from .runner.running import changing_without_question, screen, user_interface
 from .schedule import backup_schedule
@@ -44,8 +44,8 @@ def backup_save(
     Example: `etcdctl-remote backup`
     """
     from ..backups.open import opened as stores_of
-    from ..console.backup_results import saved, saved_document
-    from ..console.progress import progress
+    from ..console.run.progress import progress
+    from ..console.views.backup_results import saved, saved_document
     from ..desired.inventory.reader import load
     from ..operations.backups.save import BackupRequest, refuse_locked_out, sealed_pki
     from ..operations.backups.save import backup as operation
@@ -90,8 +90,8 @@ def backup_verify(
     Example: `etcdctl-remote backup.verify --all`
     """
     from ..backups.open import opened as stores_of
-    from ..console.backup_results import verified, verified_document
-    from ..console.progress import progress
+    from ..console.run.progress import progress
+    from ..console.views.backup_results import verified, verified_document
     from ..operations.backups.verify import verify as operation
     from .runner.open_session import session
 
@@ -127,10 +127,10 @@ def backup_list(
     Example: `etcdctl-remote backup.list --check`
     """
     from ..backups.open import opened
-    from ..console.backup_list import BackupsView, document
+    from ..console.views.backup_list import BackupsView, document
     from ..desired.inventory.reader import load
     from ..operations.backups.list import listed, write_metrics
-    from ..operations.prometheus import writable
+    from ..operations.session.prometheus import writable
 
     out = screen(output)
     file = Path(metrics).expanduser() if metrics else None
@@ -160,8 +160,8 @@ def backup_prune(
     Example: `etcdctl-remote backup.prune --dry-run`
     """
     from ..backups.open import opened
-    from ..console.ask import TerminalAsker
-    from ..console.backup_list import BackupsView, pruned, question
+    from ..console.terminal.ask import TerminalAsker
+    from ..console.views.backup_list import BackupsView, pruned, question
     from ..operations.backups.list import listed
     from ..operations.backups.prune import Pruned, prune, staying
     from .runner.open_session import recorded

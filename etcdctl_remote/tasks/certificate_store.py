@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..errors import UsageError
-from ..operations.duties import StoreUse, looking
-from ..operations.user_interface import UserInterface
+from ..operations.session.duties import StoreUse, looking
+from ..operations.session.user_interface import UserInterface
 from ..values.quantities import counted
 from .runner.flags import helps, inventory_path
 from .runner.running import changing_without_question, screen, user_interface
 
 if TYPE_CHECKING:
-    from ..console.output import Output
+    from ..console.terminal.output import Output
     from ..pki.keyring import Ask, Passphrase
 
 RESTORE = looking("certs.restore", "command", StoreUse.REPLACES)
@@ -189,7 +189,7 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
 
 
 def _restore_from_shared(inventory: str, out: Output, ui: UserInterface) -> None:
-    from ..operations.records.shared_store import restore_from_shared
+    from ..operations.team.shared_store import restore_from_shared
     from .runner.open_session import session
 
     with session(inventory_path(inventory), RESTORE, ui=ui, arguments={"from_shared": True}) as opened:

@@ -13,8 +13,8 @@ from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError, collecting, refuse_mistakes
-from ..operations.duties import Duties, StoreUse, looking, refuse_attached
-from ..operations.user_interface import UserInterface
+from ..operations.session.duties import Duties, StoreUse, looking, refuse_attached
+from ..operations.session.user_interface import UserInterface
 from .certificate_store import certs_backup, certs_init, certs_restore
 from .runner.flags import command, helps, inventory_path
 from .runner.running import (
@@ -59,7 +59,7 @@ def certs_list(
 
     Example: `etcdctl-remote certs --fail-within 30d`
     """
-    from ..console.certificates import CertificatesView, document
+    from ..console.views.certificates import CertificatesView, document
     from ..operations.certificates import metrics as textfile
     from ..operations.certificates.list import certs as operation
 
@@ -78,7 +78,7 @@ def _monitoring(
     within: str | None, fail_within: str | None, metrics: str
 ) -> tuple[timedelta | None, timedelta | None, Path | None]:
     """Parse the flags of `certs`, and report all mistakes at once."""
-    from ..operations.prometheus import writable
+    from ..operations.session.prometheus import writable
 
     file = Path(metrics).expanduser() if metrics else None
     wrong: list[UsageError] = []
@@ -129,7 +129,7 @@ def certs_issue(
 
     Example: `etcdctl-remote certs.issue --name billing --out billing-certs`
     """
-    from ..console import applications
+    from ..console.views import applications
     from ..operations.certificates.issue import issue as operation
     from ..pki.clients.applications import IssueOptions
     from .runner.open_session import changing_store
@@ -164,7 +164,7 @@ def certs_export(
 
     Example: `etcdctl-remote certs.export --out client`
     """
-    from ..console import applications
+    from ..console.views import applications
     from ..operations.certificates.export import export as operation
     from ..pki.clients.applications import IssueOptions
     from .runner.open_session import addressed, changing_store

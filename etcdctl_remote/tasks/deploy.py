@@ -11,7 +11,7 @@ from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError
-from ..operations.duties import Duties, Job, StoreUse, looking, rebuilding, upkeep
+from ..operations.session.duties import Duties, Job, StoreUse, looking, rebuilding, upkeep
 from .runner.deferred import Deferred
 from .runner.flags import command, helps, inventory_path
 from .runner.printed_commands import naming
@@ -81,8 +81,8 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
 
     Example: `etcdctl-remote check`
     """
-    from ..console.progress import progress
-    from ..observed.findings import Grade, document
+    from ..console.run.progress import progress
+    from ..observed.host.findings import Grade, document
     from ..operations.deploy.check import check as operation
     from .runner.open_session import session
 
@@ -94,7 +94,7 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
             failing = any(finding.result is Grade.FAIL for finding in findings)
             if failing and opened.journal:
                 opened.journal.exit = 1
-    from ..console.reports import findings_grid, findings_table
+    from ..console.views.reports import findings_grid, findings_table
 
     out.result((findings_grid if out.width else findings_table)(findings), document(findings))
     if failing:

@@ -10,15 +10,15 @@ from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
 from ..errors import Problem, UsageError
-from ..operations.cache import work_folder
-from ..operations.duties import looking
+from ..operations.session.cache import work_folder
+from ..operations.session.duties import looking
 from .recovery import fetched
 from .runner.flags import command, helps, inventory_path
 from .runner.running import look, screen, user_interface
 
 if TYPE_CHECKING:
-    from ..console.output import Output
-    from ..observed.wal_size import WalSize
+    from ..console.terminal.output import Output
+    from ..observed.data.wal_size import WalSize
 
 DEEPEST = 20
 
@@ -34,7 +34,7 @@ def diagnose(context: Context, inventory: str = "", output: str = "text", since:
 
     Example: `etcdctl-remote diagnose --since 30m`
     """
-    from ..console.diagnosis import DiagnosisView, document
+    from ..console.views.diagnosis import DiagnosisView, document
     from ..operations.diagnose.diagnose import diagnose as operation
 
     seconds = max(1, int(parse_duration(since, "--since").total_seconds()))
@@ -70,7 +70,7 @@ def usage(
     """
     from dataclasses import replace
 
-    from ..console.usage import UsageView, document
+    from ..console.views.usage import UsageView, document
     from ..desired.inventory.reader import load
     from ..operations.diagnose.usage import usage as operation
     from ..values.untrusted import typed_key
@@ -90,8 +90,8 @@ def usage(
 
 
 def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path, WalSize | None]:
-    from ..console.progress import progress
-    from ..observed.wal_size import measure
+    from ..console.run.progress import progress
+    from ..observed.data.wal_size import measure
     from ..operations.backups.save import fresh_snapshot
     from ..operations.members.arguments import known
     from .runner.open_session import session
@@ -121,7 +121,7 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
 
     Example: `etcdctl-remote compare`
     """
-    from ..console.comparison import document, table
+    from ..console.views.comparison import document, table
     from ..operations.compare.compare import compare as operation
     from ..operations.rollout.stability import settled
     from .runner.open_session import session

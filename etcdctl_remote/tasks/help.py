@@ -188,7 +188,7 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
     elif name in namespace and name not in topics():
         print_task(program, name)
     elif found := look_up(topic):
-        from ..console.manual import show
+        from ..console.views.manual import show
 
         page, text = found
         show(text, page)

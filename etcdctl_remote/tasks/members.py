@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..operations.cache import work_folder
-from ..operations.duties import Duties, Job, upkeep
+from ..operations.session.cache import work_folder
+from ..operations.session.duties import Duties, Job, upkeep
 from .runner.flags import command, helps, inventory_path
 from .runner.running import ChangeFlags, change, changing, look, screen
 
 if TYPE_CHECKING:
-    from ..operations.consent import Consent
-    from ..operations.session import Session
+    from ..operations.session.consent import Consent
+    from ..operations.session.session import Session
     from ..plan.step import Plan
 
 
@@ -28,7 +28,7 @@ def members(context: Context, inventory: str = "", output: str = "text") -> None
 
     Example: `etcdctl-remote members`
     """
-    from ..console.members import members_document, members_table
+    from ..console.views.members import members_document, members_table
     from ..operations.status.members import members as operation
 
     found = look("members", operation, inventory, output)

@@ -10,7 +10,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..errors import Problem, UsageError
-from ..operations.duties import looking, refuse_attached
+from ..operations.session.duties import looking, refuse_attached
 from .runner.flags import command, helps, inventory_path
 from .runner.printed_commands import commands, naming
 from .runner.running import screen, user_interface
@@ -27,7 +27,7 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
 
     Example: `etcdctl-remote overview prod.yaml test.yaml`
     """
-    from ..console.overview import OverviewRow, document
+    from ..console.views.overview import OverviewRow, document
     from ..operations.status.overview import Summary, inventories, summary
     from ..remote.fleet import HOSTS, Fleet
     from .runner.open_session import session

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..errors import UsageError
-from ..operations.cache import work_folder
-from ..operations.duties import rebuilding, upkeep
+from ..operations.session.cache import work_folder
+from ..operations.session.duties import rebuilding, upkeep
 from .runner.flags import helps, inventory_path
 from .runner.running import ChangeFlags, change, changing, consent_on, screen, user_interface
 
 if TYPE_CHECKING:
-    from ..console.output import Output
+    from ..console.terminal.output import Output
     from ..operations.backups.fetch import FetchedBackup
     from ..plan.step import Plan
 
@@ -115,7 +115,7 @@ def _restore_keys(
     foreign: bool,
     overwrite: bool,
 ) -> None:
-    from ..observed.keys import Selection
+    from ..observed.data.keys import Selection
     from ..operations.recovery.restore_keys import KeyRequest, restore_keys
     from ..values.untrusted import typed_key
 
@@ -134,7 +134,7 @@ def fetched(
     inventory: str, out: Output, source: str, folder: Path, *, foreign: bool, with_pki: bool = False
 ) -> FetchedBackup:
     """Fetch a backup into `folder` and check it. Contacts no node."""
-    from ..console.transfer_progress import transfer_progress
+    from ..console.run.transfer_progress import transfer_progress
     from ..desired.inventory.reader import load
     from ..operations.backups.fetch import Fetcher, located
 

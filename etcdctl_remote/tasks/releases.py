@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..errors import UsageError
-from ..operations.duties import Duties
+from ..operations.session.duties import Duties
 from .runner.flags import command, helps, inventory_path
 from .runner.running import ChangeFlags, change, changing, look, screen
 
 if TYPE_CHECKING:
-    from ..operations.consent import Consent
-    from ..operations.session import Session
+    from ..operations.session.consent import Consent
+    from ..operations.session.session import Session
     from ..plan.step import Plan
 
 
@@ -29,7 +29,7 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
 
     Example: `etcdctl-remote versions`
     """
-    from ..console.versions import versions_document, versions_table
+    from ..console.views.versions import versions_document, versions_table
     from ..operations.status.versions import looked_up
     from ..releases import newer_patches
 

@@ -11,7 +11,7 @@ from invoke.context import Context
 
 from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError, collecting, refuse_mistakes
-from ..operations.duties import Duties, Job
+from ..operations.session.duties import Duties, Job
 from .runner.deferred import Deferred
 from .runner.flags import helps, inventory_path
 from .runner.running import ChangeFlags, change, changing

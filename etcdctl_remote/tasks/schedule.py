@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..operations.duties import upkeep
+from ..operations.session.duties import upkeep
 from .runner.flags import command, helps, inventory_path
 from .runner.running import ChangeFlags, change, look, screen
 
 if TYPE_CHECKING:
-    from ..operations.consent import Consent
-    from ..operations.session import Session
+    from ..operations.session.consent import Consent
+    from ..operations.session.session import Session
     from ..plan.step import Plan
 
 
@@ -80,7 +80,7 @@ def backup_schedule(
 
 
 def _show(inventory: str, output: str) -> None:
-    from ..console.schedule import schedule_document, schedule_table
+    from ..console.views.schedule import schedule_document, schedule_table
     from ..operations.backups.schedule import show as operation
 
     found = look("backup.schedule", lambda opened: operation(opened, _program()), inventory, output)

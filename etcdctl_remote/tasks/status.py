@@ -12,14 +12,14 @@ from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError
-from ..operations.duties import StoreUse, looking
+from ..operations.session.duties import StoreUse, looking
 from .runner.deferred import Deferred
 from .runner.flags import command, helps, inventory_path
 from .runner.running import look, screen, user_interface
 
 if TYPE_CHECKING:
     from ..observed.report import HealthReport, Status
-    from ..operations.session import Session
+    from ..operations.session.session import Session
 
 
 @command
@@ -39,7 +39,7 @@ def health(context: Context, inventory: str = "", output: str = "text") -> None:
         return health
 
     found = look("health", operation, inventory, output, StoreUse.UNCHECKED)
-    from ..console.reports import health_document, health_table
+    from ..console.views.reports import health_document, health_table
 
     screen(output).result(health_table(found), health_document(found))
     if not found.healthy:
@@ -67,14 +67,14 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
     if watch:
         return _watch(inventory, output)
     found = look("status", operation, inventory, output)
-    from ..console.reports import status_document, status_table
+    from ..console.views.reports import status_document, status_table
 
     out = screen(output)
     return out.result(status_table(found, terminal=bool(out.width)), status_document(found))
 
 
 def _watch(inventory: str, output: str) -> None:
-    from ..console.watch import show
+    from ..console.views.watch import show
     from ..operations.watch.watch import Passwords, watching
     from .runner.open_session import session
 
@@ -111,7 +111,7 @@ def may(
 
     Example: `etcdctl-remote may --act restart --node n2`
     """
-    from ..console.verdicts import verdict_document, verdict_table
+    from ..console.views.may import verdict_document, verdict_table
     from ..operations.status.gate import may as operation
     from ..operations.status.gate import refuse_bad
 
@@ -137,7 +137,7 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
 
     Example: `etcdctl-remote etcdctl -c 'member list -w table'`
     """
-    from ..console.passthrough import passthrough
+    from ..console.terminal.passthrough import passthrough
     from ..operations.status.etcdctl import run_etcdctl as operation
     from ..operations.status.etcdctl import split, verb
     from .runner.open_session import session
@@ -185,7 +185,7 @@ def logs(
 
     Example: `etcdctl-remote logs --level warn --since 1h`
     """
-    from ..observed.log_entry import LEVELS
+    from ..observed.member.log_entry import LEVELS
     from ..operations.status.logs import SEARCHED, LogFilter, elsewhere, streams
     from .runner.open_session import session
 
@@ -201,7 +201,7 @@ def logs(
     with session(
         inventory_path(inventory), looking("logs", store=StoreUse.UNCHECKED), ui=user_interface(out)
     ) as opened:
-        from ..console import logs as view
+        from ..console.views import logs as view
 
         found = {
             name: (view.LogLine(*fields) for fields in entries)
@@ -240,7 +240,7 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
 
     Example: `etcdctl-remote audit --last 5`
     """
-    from ..console import history
+    from ..console.views import audit as history
     from ..plan.entries import backwards
     from ..plan.journal import beside
 

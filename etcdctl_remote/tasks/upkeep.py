@@ -10,7 +10,7 @@ from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
 from ..errors import UsageError
-from ..operations.duties import upkeep
+from ..operations.session.duties import upkeep
 from .runner.flags import command, helps, inventory_path
 from .runner.running import ChangeFlags, change, changing, look, screen
 
@@ -94,7 +94,7 @@ def alarms_list(context: Context, inventory: str = "", output: str = "text") -> 
 
     Example: `etcdctl-remote alarms`
     """
-    from ..console.alarms import alarms_document, alarms_table
+    from ..console.views.alarms import alarms_document, alarms_table
     from ..operations.status.alarms import alarms as operation
 
     found = look("alarms", operation, inventory, output)

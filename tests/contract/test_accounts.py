@@ -9,9 +9,9 @@ import pytest
 from etcdctl_remote.etcd_api.gateway import Denied, Token, encoded
 from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.observed import accounts
-from etcdctl_remote.observed.accounts import MARK, READ, READWRITE, Permission
 from etcdctl_remote.observed.certificates.tls import HTTP2
+from etcdctl_remote.observed.clients import accounts
+from etcdctl_remote.observed.clients.accounts import MARK, READ, READWRITE, Permission
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.operations.auth.changes import DISABLE, ENABLE, Account, granting, removing
 from etcdctl_remote.pki.profiles import Kind

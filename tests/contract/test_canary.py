@@ -16,8 +16,8 @@ from etcdctl_remote.etcd_api.gateway import Gateway
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.operations.rollout import canary as operation
 from etcdctl_remote.operations.rollout.canary import PREFIX, Canary, with_canary
-from etcdctl_remote.operations.session import Session
-from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.operations.session.session import Session
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.canary import CanaryReport
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage

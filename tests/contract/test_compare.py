@@ -15,7 +15,7 @@ from etcdctl_remote.backups.differences import Difference
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd_files.wal import Tail
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.observed import etcdctl
+from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor, without_odd
 from etcdctl_remote.operations.compare import hashes

@@ -14,8 +14,8 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.local.background import result_within, started
-from etcdctl_remote.observed import etcdctl
-from etcdctl_remote.observed.answers import SECONDS, Answers, MemberConnections
+from etcdctl_remote.observed.member import etcdctl
+from etcdctl_remote.observed.member.answers import SECONDS, Answers, MemberConnections
 from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.contract.tls_member import LoopbackHost, TlsMember, running_member

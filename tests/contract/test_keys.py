@@ -14,9 +14,9 @@ import pytest
 from etcdctl_remote.errors import Damaged
 from etcdctl_remote.etcd_files.revisions import Revisions
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.observed import keys
-from etcdctl_remote.observed.keys import KeyValue, Selection, text
-from etcdctl_remote.observed.quota import LARGEST
+from etcdctl_remote.observed.data import keys
+from etcdctl_remote.observed.data.keys import KeyValue, Selection, text
+from etcdctl_remote.observed.data.quota import LARGEST
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.diagnose.usage import usage

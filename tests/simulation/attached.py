@@ -8,22 +8,22 @@ from urllib.parse import urlsplit
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
-from etcdctl_remote.observed.file_state import Marker
-from etcdctl_remote.observed.runners import API_SERVER, Unit
+from etcdctl_remote.observed.host.file_state import Marker
+from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import Data, HostState
-from etcdctl_remote.observed.unit_state import UnitConfig
-from etcdctl_remote.operations.attach.candidates import FoundEtcd
-from etcdctl_remote.operations.attach.certificates import Access
-from etcdctl_remote.operations.attach.connections import AttachedConnections, AttachedMember
-from etcdctl_remote.operations.attach.observer import AttachedObserver
-from etcdctl_remote.operations.local_certificates import StoreAccess
-from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.operations.installation.attached.certificates import Access
+from etcdctl_remote.operations.installation.attached.connections import AttachedConnections, AttachedMember
+from etcdctl_remote.operations.installation.attached.observer import AttachedObserver
+from etcdctl_remote.operations.installation.discovery.candidates import FoundEtcd
+from etcdctl_remote.operations.session.local_certificates import StoreAccess
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.steps.api_server import StartApiServer, StopApiServer
 from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.node import InstallUnit, Remove, StartEtcd, StopEtcd
 from etcdctl_remote.plan.steps.recover import SnapshotFromData
 from etcdctl_remote.plan.steps.restore import PrepareData, PutBack, SwapData
 from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.remote.runners import API_SERVER, Unit
 from tests.simulation.deployment import SimulatedSession
 from tests.simulation.fake_hosts import SimulatedObserver, command_result
 from tests.simulation.machine import DATA

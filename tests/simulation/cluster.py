@@ -19,8 +19,8 @@ from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed, Problem
-from etcdctl_remote.observed.file_state import PathState
-from etcdctl_remote.observed.member_state import Endpoint, Member, Served, Wire
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.observed.member.member_state import Endpoint, Member, Served, Wire
 from etcdctl_remote.observed.state import ClusterState, HostState, clock, quorum
 from etcdctl_remote.plan.step import Plan, Stage, Step
 from etcdctl_remote.plan.steps.data import DeleteData, MoveAside, SetAside

@@ -13,9 +13,9 @@ from cryptography import x509
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.render import FOUNDING
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.observed.file_state import Marker, PathState
+from etcdctl_remote.observed.host.file_state import Marker, PathState
+from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.observed.unit_state import UnitConfig, UnitState
 from etcdctl_remote.pki import chain
 
 MARKER = "/etc/etcd/member"

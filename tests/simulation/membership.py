@@ -13,7 +13,7 @@ from pathlib import Path
 
 from etcdctl_remote.desired.host.identity import Identity, cluster_id, member_id
 from etcdctl_remote.desired.host.spec import FileSpec
-from etcdctl_remote.observed.member_state import Member
+from etcdctl_remote.observed.member.member_state import Member
 from etcdctl_remote.observed.state import HostState, quorum
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan as deploy_plan

@@ -12,10 +12,10 @@ import pytest
 
 from etcdctl_remote.operations.backups import drill
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.clients import old_keys
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.installation.attached import installation as attached_installation
 from etcdctl_remote.operations.installation.choice import installation_of
+from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.operations.recovery import rebuild, recover, restore, resume, undo, undo_renames
 from etcdctl_remote.operations.rollout import stability
 from etcdctl_remote.releases.acquire import Archive

@@ -14,7 +14,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed, Refused
-from etcdctl_remote.observed.member_state import Endpoint, Wire
+from etcdctl_remote.observed.member.member_state import Endpoint, Wire
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from etcdctl_remote.etcd_files.wal import HardState, Tail
-from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.plan.step import Step

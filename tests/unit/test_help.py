@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from etcdctl_remote.console.manual import rendered
-from etcdctl_remote.console.style import plain
+from etcdctl_remote.console.terminal.style import plain
+from etcdctl_remote.console.views.manual import rendered
 from etcdctl_remote.tasks import namespace
 from etcdctl_remote.tasks.help import GROUPS, look_up, sections, topics
 from tests.unit.program import CHECKOUT, LOADED, run

@@ -12,7 +12,7 @@ from tests.unit.prose import uses
 ALLOWED = {
     ("errors.py", "bare"): "leaves out the host's name where the host is named beside the message",
     ("errors.py", "_hints"): "folds hints that differ only in an `ssh` or `mkdir` command for their host",
-    ("console/stage_numbers.py", "_name"): "finds a running stage in the shown plan, to number it",
+    ("console/run/stage_numbers.py", "_name"): "finds a running stage in the shown plan, to number it",
 }
 """They only change what is shown: if a text is reworded, it is shown in full, or without its number."""
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from invoke.exceptions import Exit
 
-from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.tasks.runner.flags import reported
 from etcdctl_remote.tasks.runner.open_session import recorded
 from etcdctl_remote.tasks.runner.signals import AGAIN, SAME_SIGNAL, terminable

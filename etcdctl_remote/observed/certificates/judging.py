@@ -13,7 +13,7 @@ from datetime import timedelta
 from ...pki.clients.issued import Issued
 from ...pki.inspect import Leaf, is_ca
 from ...pki.profiles import Kind
-from ..member_state import Served
+from ..member.member_state import Served
 from . import fitness
 from .fitness import BUNDLES, DEPLOY, ROTATE, ROTATE_CA, bundle, held_bundle
 from .intermediates import intermediates

@@ -20,8 +20,8 @@ from ...pki.inspect import Leaf
 from ...pki.profiles import Kind
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ..host_answer import sections
-from ..member_state import Served, Wire
+from ..host.answer import sections
+from ..member.member_state import Served, Wire
 from ..observe import END
 from . import wire
 

@@ -23,7 +23,7 @@ from ...pki.authority import Credential
 from ...pki.generation import Generation, Slot
 from ...pki.profiles import Kind
 from ...remote.host import Host, Tunnel
-from ..member_state import Served, Wire
+from ..member.member_state import Served, Wire
 from .tls import offering
 
 LINK_SECONDS = 1.2

@@ -8,12 +8,12 @@ from ...desired.etcd.versions import newest
 from ...desired.inventory.model import ClusterSpec, Version
 from ...values.codes import Coded, coded
 from ...values.quantities import size
-from .. import auth
-from ..alarms import NOSPACE, standing
+from ..data.quota import NEARLY, advise_raising, quota_of
+from ..data.v2_store import leaving_v2
 from ..health import StatusRow
-from ..quota import NEARLY, advise_raising, quota_of
+from ..member import auth
+from ..member.alarms import NOSPACE, standing
 from ..state import ClusterState, quorum
-from ..v2_store import leaving_v2
 from . import attached, data_loss
 from .faults import Diagnosis, Fault, diagnose
 from .obstacles import obstacles

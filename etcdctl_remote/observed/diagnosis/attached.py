@@ -7,9 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from ...desired.inventory.model import ClusterSpec
 from ...values.codes import Coded
-from ..disk import few_inodes, full
 from ..health import StatusRow
-from ..matching import name_argument
+from ..host.disk import few_inodes, full
+from ..member.matching import name_argument
 from ..state import ClusterState, Data, HostState
 from .log_patterns import Topic
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
-from ..matching import at, peer_url
-from ..member_state import Member
+from ..member.matching import at, peer_url
+from ..member.member_state import Member
 from ..state import ClusterState, HostState
 
 

@@ -7,8 +7,8 @@ from urllib.parse import urlsplit
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...local.installed import page
-from ..disk import hidden_data
 from ..health import StatusRow
+from ..host.disk import hidden_data
 from ..state import ClusterState, Data, HostState, quorum
 from . import attached
 from .log_patterns import Topic

@@ -13,11 +13,11 @@ from ...errors import Problem
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...remote.host import Command, Host
-from .. import etcdctl
 from ..certificates import wire
-from ..member_state import Member
+from ..host.unit_state import YOUNG
+from ..member import etcdctl
+from ..member.member_state import Member
 from ..state import ClusterState, HostState
-from ..unit_state import YOUNG
 from .log_reader import Failure, find_failure
 from .split import describe_split
 

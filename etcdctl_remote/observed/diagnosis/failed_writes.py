@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec
 from ...values.codes import Coded
-from ..disk import full
+from ..host.disk import full
 from ..state import ClusterState, HostState, quorum
 from .attached import OWNER
 from .log_patterns import Topic

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from ...desired.host.identity import member_id
 from ...desired.inventory.model import ClusterSpec
 from ...values.codes import Coded
-from .. import matching
-from ..disk import few_inodes, hidden_data
 from ..health import StatusRow
-from ..member_state import Member
+from ..host.disk import few_inodes, hidden_data
+from ..member import matching
+from ..member.member_state import Member
 from ..rows import rows
 from ..state import ClusterState, Data, HostState
 from . import attached, data_loss

@@ -9,9 +9,9 @@ import shlex
 from dataclasses import dataclass
 
 from ...desired.host import identity
+from ...remote.runners import Runner, Unit
 from ...values.codes import Coded, code_of
 from ...values.quantities import counted
-from ..runners import Runner, Unit
 from ..state import ClusterState, HostState
 
 CAUSE = (

@@ -7,10 +7,10 @@ examined (`Observer.examined`), which adds the journals.
 from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec
-from ..disk import full
-from ..ports import rebinding
+from ..host.disk import full
+from ..host.unit_state import YOUNG
+from ..member.ports import rebinding
 from ..state import ClusterState
-from ..unit_state import YOUNG
 from . import data_loss
 from .log_patterns import Topic
 from .next_start import Obstacle

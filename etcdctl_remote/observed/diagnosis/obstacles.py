@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from ...desired.etcd import settings
 from ...desired.layout import Layout
 from ...values.quantities import size
-from ..disk import FEWEST_INODES, SEGMENT, full
+from ..host.disk import FEWEST_INODES, SEGMENT, full
 from ..state import Data, HostState
 from .log_patterns import Topic
 from .log_reader import RECENT

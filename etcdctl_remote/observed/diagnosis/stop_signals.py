@@ -11,9 +11,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
+from ...remote.runners import Container, Runner, StaticPod, Unit
 from ...values.quantities import counted, seconds
-from ..log_events import SIGNALS, EventKind, Log
-from ..runners import Container, Runner, StaticPod, Unit
+from ..member.log_events import SIGNALS, EventKind, Log
 from ..state import HostState
 
 WINDOW = 1200

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec
 from ..health import StatusRow
-from ..matching import name_argument
+from ..member.matching import name_argument
 from ..rows import rows
 from ..state import ClusterState, Data
 

@@ -24,8 +24,8 @@ from ...values.secret import Secret
 from ..certificates import from_hosts
 from ..certificates.backup import signing_key_file, staged, swap_in
 from ..certificates.init import Imports, imported
-from ..session import Session
-from .certificate_files import PORTS
+from ..installation.discovery.certificate_files import PORTS
+from ..session.session import Session
 from .installation import Installation, read_files
 from .survey import Found, refusing
 

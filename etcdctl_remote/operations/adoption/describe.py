@@ -18,7 +18,7 @@ from ...desired.inventory import words
 from ...desired.inventory.model import KeyType, PkiSpec
 from ...desired.inventory.relations import fitting_key
 from ...desired.layout import Layout
-from ...observed.member_state import Member
+from ...observed.member.member_state import Member
 from ...pki.profiles import Kind
 from ...values import untrusted
 from .installation import Installation

@@ -13,9 +13,9 @@ from ...plan.steps.node import Remove
 from ...preflight.packages import with_package_warnings
 from ...values.codes import Coded
 from ..carry_out import carry_out
-from ..consent import Consent
 from ..rollout.checks.safety import refuse_unreachable
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import state
 
 NOTE = "afterwards `adopt --undo` is no longer possible. The old certificate folders and etcdctl stay"

@@ -18,15 +18,15 @@ from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Refused
 from ...etcd_api.denial import DENIAL
-from ...observed.host_answer import BUILD, sections, with_answers
+from ...observed.host.answer import BUILD, said_values, sections, with_answers
+from ...observed.host.unit_state import UnitState
 from ...observed.state import HostState
-from ...observed.unit_state import UnitState
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.secret import Login
-from . import config
-from .certificate_files import IMPORT, CertificateFiles, certificate_files, key_names
+from ..installation.discovery import config
+from ..installation.discovery.certificate_files import IMPORT, CertificateFiles, certificate_files, key_names
 
 OLDEST = Version(3, 4, 0)
 
@@ -203,12 +203,6 @@ def read_process(output: str) -> Installation:
         timers=tuple(map(untrusted.clean, said.get("host", {}).get("timers", "").split())),
         releases=tuple(map(untrusted.clean, said.get("host", {}).get("releases", "").splitlines())),
     )
-
-
-def said_values(lines: Sequence[str]) -> dict[str, str]:
-    """Read the lines that `lib/say.sh` prints."""
-    pairs = (line.partition("=") for line in lines)
-    return {key: (untrusted.decoded(value) or b"").decode("utf-8", "replace") for key, _, value in pairs}
 
 
 def _version(text: str) -> Version:

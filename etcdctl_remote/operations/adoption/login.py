@@ -6,7 +6,7 @@ It logs in with a password: the members' certificates may be an application's to
 from __future__ import annotations
 
 from ...errors import Failed
-from ...observed.accounts import MARK
+from ...observed.clients.accounts import MARK
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.auth import ChangeAuth
@@ -14,7 +14,7 @@ from ...values.secret import Login
 from ..auth import admin
 from ..auth.changes import Account, Change, granting
 from ..carry_out import announced
-from ..session import Session
+from ..session.session import Session
 
 
 def create(session: Session, now: ClusterState, ours: Login, root: Login) -> None:

@@ -21,7 +21,7 @@ from ...pki.keyring import Passphrase
 from ...remote.fleet import Fleet
 from ...values.codes import Coded
 from ..deploy.init import anchored, refuse_existing, write_new
-from ..user_interface import UserInterface
+from ..session.user_interface import UserInterface
 from . import obstacles
 from .describe import merged, own_entry
 from .inventory import HEAD, inventory_text, parsed, ssh_section

@@ -10,7 +10,7 @@ from ...desired.layout import Layout
 from ...pki.generation import Generation
 from ...pki.shared_secrets import USER
 from ...values.codes import Coded
-from ..clients.patroni import PAUSE_FOR_3_4
+from ..patroni.patroni import PAUSE_FOR_3_4
 from ..rollout.desired_state import DesiredState
 from .installation import Installation
 from .survey import Found

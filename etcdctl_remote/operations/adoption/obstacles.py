@@ -23,9 +23,9 @@ from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ...values.codes import Coded, code_of
 from ..certificates.from_hosts import refuse_logged_output
+from ..installation.discovery.certificate_files import PORTS
 from ..rollout.checks import host_setup
 from . import state
-from .certificate_files import PORTS
 from .describe import LOCAL, describe, differences, own_entry
 from .forced_start import forced_start
 from .installation import Installation

@@ -20,7 +20,7 @@ from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import DesiredState
 from ..rollout.restart_member import order
 from ..rollout.stability import settled
-from ..session import Session
+from ..session.session import Session
 
 RECORD = (
     Layout.UNIT,

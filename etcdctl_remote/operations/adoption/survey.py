@@ -12,17 +12,12 @@ from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ...values.codes import Coded
 from ...values.secret import Login
+from ..installation.discovery.root_password import LOST_PASSWORD, root_login
 from ..rollout.stability import look_again
 from .installation import Installation, look
 
 Found = Mapping[str, Installation]
 """By node; by SSH host while there is no inventory."""
-
-LOST_PASSWORD = (
-    "If it is lost, move the data to a new cluster: stop the applications and etcd, copy member/snap/db from the data "  # noqa: S105
-    "directory of the last leader to this computer, and run `restore --from FILE --foreign` with an inventory of other "
-    "hosts. On one of those, `sudo /usr/local/bin/etcdctl.sh user passwd root` then sets a new password"
-)
 
 
 @dataclass(frozen=True)
@@ -46,11 +41,6 @@ def survey(fleet: Fleet, names: Collection[str], password: Passphrase) -> HostSu
             f"run the task again with the right one; `--root-password` says where it is read from. {LOST_PASSWORD}",
         )
     return seen
-
-
-def root_login(password: Passphrase) -> Login:
-    """Return root's login. The password is read once, and never stored."""
-    return Login("root", password.get("of etcd's root user"))
 
 
 def _survey(fleet: Fleet, names: Collection[str], root: Login | None) -> HostSurvey:

@@ -19,8 +19,8 @@ from dataclasses import replace
 from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.layout import Layout
 from ...errors import Failed, Problem
+from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState, Data, HostState
-from ...observed.unit_state import UnitConfig
 from ...pki.generation import Generation
 from ...pki.keyring import Passphrase
 from ...plan.reconcile import writing
@@ -32,19 +32,20 @@ from ...preflight.packages import with_package_warnings
 from ...values.quantities import counted
 from ..carry_out import carry_out, confirmed, take_back
 from ..certificates.init import Imports
-from ..consent import Consent
+from ..installation.discovery.root_password import root_login
 from ..rollout import apply
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import DesiredState, stale
 from ..rollout.install import release_steps
 from ..rollout.restart_member import order
 from ..rollout.trials.new_settings import refuse_unstartable
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.session import Session, resolved
 from . import certificates, login, notes, obstacles, refusals, state
 from .forced_start import refuse_forced_start
 from .installation import Installation
 from .restarts import give_back_stage, take_over_stage
-from .survey import Found, root_login, survey
+from .survey import Found, survey
 
 BACKUP = "a backup with a test restore is taken before the first member restarts; it includes the canary's test keys"
 WARNING = "never run the old playbook or installer on these hosts again: it would overwrite our unit and restart members"

@@ -13,17 +13,17 @@ from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...errors import Refused
-from ...observed.disk import hidden_data
+from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import EndRecord, RestorePrograms
 from ...plan.steps.node import Remove
 from ...values.codes import Coded
 from ..carry_out import carry_out
-from ..consent import Consent
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.restart_member import order
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import login, state
 from .forced_start import refuse_forced_start
 from .restarts import give_back_stage

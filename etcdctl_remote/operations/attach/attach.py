@@ -27,12 +27,12 @@ from ...values import untrusted
 from ..adoption.inventory import parsed, ssh_section
 from ..adoption.look import LookRequest, named_hosts
 from ..deploy.init import anchored, refuse_existing, write_new
-from ..session import Session
-from ..user_interface import UserInterface
-from .connections import AttachedConnections, AttachedMember
-from .first_identity import KeepsFirstIdentity, examine_identity
-from .observer import AttachedObserver
-from .session import denied, find_members, with_members
+from ..installation.attached.connections import AttachedConnections, AttachedMember
+from ..installation.attached.first_identity import KeepsFirstIdentity, examine_identity
+from ..installation.attached.observer import AttachedObserver
+from ..installation.attached.session import denied, find_members, with_members
+from ..session.session import Session
+from ..session.user_interface import UserInterface
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
 Members = Mapping[str, AttachedMember]

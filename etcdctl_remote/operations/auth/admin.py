@@ -13,10 +13,11 @@ from ...errors import Failed, Refused, in_full
 from ...etcd_api.gateway import ERRORS, Denied, Gateway, MemberApi, Token, opening
 from ...etcd_api.grpc import Grpc
 from ...etcd_api.responses import LIMIT
-from ...observed import accounts, auth
-from ...observed.accounts import Accounts
 from ...observed.certificates import tls
 from ...observed.certificates.wire import reached
+from ...observed.clients import accounts
+from ...observed.clients.accounts import Accounts
+from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...pki.authority import Credential
 from ...pki.clients.issued import issued, named
@@ -28,7 +29,7 @@ from ...plan.steps.auth import ChangeAuth
 from ...values.codes import Coded
 from ...values.secret import Login
 from ..rollout.lost_certificates import require_certificates
-from ..session import Session
+from ..session.session import Session
 from .changes import Change
 
 SECONDS = 10.0

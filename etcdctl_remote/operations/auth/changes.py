@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
-from ...observed.accounts import MARK, ROLE_PREFIX, Accounts, Permission
+from ...observed.clients.accounts import MARK, ROLE_PREFIX, Accounts, Permission
 from ...pki.shared_secrets import password
 from ...plan.steps.auth import Request
 from ...values import untrusted

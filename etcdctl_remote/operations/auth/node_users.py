@@ -11,16 +11,16 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
-from ...observed import auth
+from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.step import Plan
 from ...plan.steps.auth import ChangeAuth
 from ..carry_out import announced, carry_out
-from ..consent import Consent
 from ..rollout.stability import SHORT_SETTLE, settled
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import admin, tokens
 from .changes import Account, granting
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...desired.layout import Layout
-from ..session import Session
+from ..session.session import Session
 
 FIX = "To avoid that, set `auth: true` in the inventory and run `deploy` first, which changes to JWT tokens"
 AT_RESTART = (

@@ -23,7 +23,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Problem, UsageError
 from ...local.background import result_within, started
-from ...observed.member_state import Endpoint
+from ...observed.member.member_state import Endpoint
 from ...observed.state import ClusterState
 from ...plan.entries import entries
 from ...plan.events import Baseline

@@ -18,10 +18,10 @@ from ...desired.layout import Layout
 from ...errors import Failed, Refused, Unreachable
 from ...observed.state import ClusterState, HostState
 from ...values.quantities import counted
-from ..cache import cache_dir, spool_dir
 from ..compare.hashes import may_hash
-from ..progress import LAPTOP
-from ..session import Session
+from ..session.cache import cache_dir, spool_dir
+from ..session.progress import LAPTOP
+from ..session.session import Session
 
 
 @dataclass(frozen=True)

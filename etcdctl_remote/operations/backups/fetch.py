@@ -31,7 +31,7 @@ from ...pki.archive import LARGEST
 from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
 from ...values.untrusted import URL, line
-from ..duties import BackupRecord
+from ..session.duties import BackupRecord
 from .copies import CHANGED, Copy, latest, named
 
 LATEST = "latest"

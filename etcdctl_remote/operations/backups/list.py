@@ -17,8 +17,8 @@ from ...backups.store import BackupStore
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
 from ...remote.fleet import Fleet
-from .. import prometheus
-from ..prometheus import Sample
+from ..session import prometheus
+from ..session.prometheus import Sample
 
 _HELP = {
     "backup_store_up": "1 if the backup location could be read, else 0.",

@@ -10,7 +10,7 @@ from ...backups.manifest import Manifest
 from ...backups.store import BackupStore
 from ...errors import Problem
 from ...plan.events import Listener, StepDone, StepFailed, StepStarted
-from ..consent import Declined
+from ..session.consent import Declined
 from .copies import some
 from .list import Listings, StoreListing
 

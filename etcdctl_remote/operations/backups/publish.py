@@ -15,8 +15,8 @@ from ...backups.spool import write
 from ...desired.inventory.summary import recipient_key
 from ...errors import Problem
 from ...values.codes import Coded, coded
-from ..progress import StageReporter
-from ..session import Session
+from ..session.progress import StageReporter
+from ..session.session import Session
 from .signing import sign_and_record
 
 

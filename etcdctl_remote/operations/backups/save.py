@@ -34,19 +34,19 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Damaged, Failed, Problem, Refused, UsageError
 from ...etcd_files.revisions import Revisions
 from ...local.disk import exclusive
-from ...observed.runners import StaticPod
 from ...observed.state import ClusterState
 from ...pki.archive import StoreArchive, pack, tree
 from ...pki.keyring import decrypt, encrypt, identities
 from ...pki.store import Store
 from ...plan.requests.choice import member_on
+from ...remote.runners import StaticPod
 from ...values.codes import Coded
 from ...values.quantities import age
 from ...values.secret import Secret
-from ..cache import work_folder
-from ..progress import StageReporter
 from ..rollout.stability import settled
-from ..session import Session
+from ..session.cache import work_folder
+from ..session.progress import StageReporter
+from ..session.session import Session
 from .baselines import baseline_of, newest_backups, observed_fall, read_baselines
 from .drill import DrillSite, compared
 from .publish import Saved, publish

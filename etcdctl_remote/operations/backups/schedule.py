@@ -27,11 +27,11 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.timer import TakeBackup
 from ...values.quantities import size
 from ..carry_out import carry_out
-from ..consent import Consent
-from ..ownership import may_change, refuse_other_store
 from ..rollout.stability import settled
 from ..rollout.uninstall import unschedule_steps
-from ..session import Session
+from ..session.consent import Consent
+from ..session.ownership import may_change, refuse_other_store
+from ..session.session import Session
 
 LATE = 2
 """Intervals without a new backup that count as late. One node may miss its turn; then the next one takes over."""

@@ -9,7 +9,7 @@ from ...backups.provenance import signed
 from ...errors import Problem
 from ...pki.backup_key import FILE
 from ...plan.events import BackedUp
-from ..session import Session
+from ..session.session import Session
 
 
 def sign_and_record(session: Session, found: Manifest) -> Manifest:

@@ -12,14 +12,14 @@ from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Refused
 from ...etcd_api.denial import DENIAL
-from ...observed import auth
 from ...observed.health import LAG
+from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...plan.quorum_view import quorum_view
 from ...plan.steps import snapshot
 from ..compare.compare import compare_serving
 from ..compare.comparison import Comparison
-from ..progress import StageReporter
+from ..session.progress import StageReporter
 
 
 @dataclass(frozen=True)

@@ -21,7 +21,7 @@ from ...values.untrusted import digits, line
 from ..compare.compare import compare_files
 from ..compare.refusals import refusal
 from ..rollout.checks.release import version_of
-from ..session import Session
+from ..session.session import Session
 
 HEAD = 1 << 10
 """The maximum size of the two header lines that come before a file."""

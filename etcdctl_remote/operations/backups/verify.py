@@ -22,9 +22,9 @@ from ...desired.inventory.model import Version
 from ...errors import Damaged, Problem, Refused, UsageError
 from ...observed.state import ClusterState
 from ...values.codes import Coded
-from ..progress import LAPTOP, StageReporter
 from ..rollout.stability import SHORT_SETTLE, settled
-from ..session import Session
+from ..session.progress import LAPTOP, StageReporter
+from ..session.session import Session
 from .copies import some
 from .drill import DrillSite, describe
 from .fetch import Fetcher

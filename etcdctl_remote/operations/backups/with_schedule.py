@@ -14,8 +14,8 @@ from ...plan.step import Fact, Plan
 from ...plan.steps.node import WriteFiles
 from ...plan.steps.timer import InstallTimer, TakeBackup
 from ..carry_out import Operation, Sequel, announced
-from ..consent import Consent
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import schedule
 
 AFTERWARDS = Fact(

@@ -20,7 +20,7 @@ from ...plan.steps import snapshot
 from ..compare.compare import compare_files
 from ..compare.comparison import Comparison
 from ..rollout.checks.release import version_of
-from ..session import Session
+from ..session.session import Session
 from .source import Taken, agreement
 from .surviving_logs import Survivor, read_logs, snapshot_step
 

@@ -15,7 +15,7 @@ from ...etcd_api.gateway import NO_USER, STATUS
 from ...observed.certificates.wire import own, shown
 from ...pki.profiles import Kind
 from ...pki.store import Store
-from ..session import Session
+from ..session.session import Session
 from .issue import Issuance
 
 

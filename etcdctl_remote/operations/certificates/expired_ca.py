@@ -21,8 +21,6 @@ from ...plan.reconcile import files
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd, StartEtcd
 from ..carry_out import carry_out
-from ..consent import Consent
-from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply
 from ..rollout.checks.data_stayed import data_stayed
 from ..rollout.checks.safety import refuse_non_members
@@ -31,7 +29,9 @@ from ..rollout.plan_notes import with_unsigned
 from ..rollout.restart_member import RESTART_DEADLINE
 from ..rollout.switch_certificates import running_with_other_cas
 from ..rollout.trials.new_certificates import refuse_invalid_leaves
-from ..session import Session
+from ..session.consent import Consent
+from ..session.laptop_clock import refuse_wrong_clock
+from ..session.session import Session
 
 COST = "all members restart together: clients that are still connected lose service for some seconds"
 SECRETS_STAY = (

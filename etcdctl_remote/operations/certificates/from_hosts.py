@@ -30,10 +30,10 @@ from ...pki.generation import Generation
 from ...pki.store import Store
 from ...remote.host import Command, Host
 from ...remote.sudo_log import LOOK, recording
-from ..ownership import has_our_name
 from ..rollout import lost_certificates
 from ..rollout.switch_certificates import other_secrets
-from ..session import Session
+from ..session.ownership import has_our_name
+from ..session.session import Session
 from .backup import signing_key_file, staged, swap_in
 
 UNKNOWN = (

@@ -24,9 +24,9 @@ from ...pki.profiles import Profile, node_profiles
 from ...pki.reading import seen
 from ...pki.resealing import PROTECTION, reseal, wrongly_protected
 from ...pki.store import Store
-from ..ownership import has_our_name
 from ..rollout import lost_certificates
-from ..session import Session
+from ..session.ownership import has_our_name
+from ..session.session import Session
 
 
 @dataclass(frozen=True)

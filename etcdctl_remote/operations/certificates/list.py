@@ -16,7 +16,7 @@ from ...pki.resealing import protection_warnings
 from ...pki.rotation import waits
 from ..clients import report
 from ..clients.deliver import departed
-from ..session import Session
+from ..session.session import Session
 
 
 def certs(session: Session, within: timedelta | None = None) -> CertReport:

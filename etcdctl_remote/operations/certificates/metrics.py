@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ...observed.certificates.verdicts import MILD, CertReport, Row
-from .. import prometheus
-from ..prometheus import Sample
+from ..session import prometheus
+from ..session.prometheus import Sample
 
 _HELP = {
     "certificate_not_after_timestamp_seconds": "When the certificate seen at this place expires.",

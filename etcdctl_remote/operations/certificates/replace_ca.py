@@ -31,14 +31,14 @@ from ...plan.step import Detail, Plan, Stage
 from ..auth import node_users
 from ..carry_out import carry_out
 from ..clients import ca_replacement
-from ..consent import Asker, Consent
-from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, planner, switch_certificates
 from ..rollout.desired_state import DesiredState, as_deployed
 from ..rollout.lost_certificates import refuse_lacking, require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.stability import look_again
-from ..session import Session, resolved
+from ..session.consent import Asker, Consent
+from ..session.laptop_clock import refuse_wrong_clock
+from ..session.session import Session, resolved
 from . import expired_ca
 from .applications import Applications, Transition
 

@@ -13,7 +13,7 @@ from ...pki.generation import Generation
 from ...pki.profiles import Kind, Profile
 from ...remote.host import Host
 from ..rollout.stability import look_again
-from ..session import Session
+from ..session.session import Session
 
 PROTOCOLS: Mapping[Port, tuple[Protocol, ...]] = {"client": ("h2", "http/1.1"), "peer": ("http/1.1",)}
 """What each port speaks."""

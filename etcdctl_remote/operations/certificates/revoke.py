@@ -26,12 +26,12 @@ from ...plan.step import Plan
 from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..clients import moving
-from ..consent import Consent
 from ..rollout import apply, planner, switch_certificates
 from ..rollout.checks.quorum_refusals import lost_quorum
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import SEALED, with_unsigned
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.session import Session, resolved
 from .revocation import RevokeOptions, found, listed, where_listed
 from .revocation_check import prove
 

@@ -18,15 +18,15 @@ from ...pki.authority import plain_name
 from ...pki.generation import Generation
 from ...plan.step import Plan
 from ..carry_out import carry_out
-from ..consent import Consent
-from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, planner
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.switch_certificates import running_with_other_cas
 from ..rollout.trials.new_certificates import refuse_rejected_leaves
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.laptop_clock import refuse_wrong_clock
+from ..session.session import Session, resolved
 from . import expired_ca, rotate
 
 

@@ -30,8 +30,6 @@ from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.node import WriteFiles
 from ..carry_out import carry_out
-from ..consent import Consent
-from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, switch_certificates
 from ..rollout.checks.data_stayed import data_stayed
 from ..rollout.checks.safety import refuse_non_members
@@ -42,7 +40,9 @@ from ..rollout.restart_member import RESTART_DEADLINE, start_steps
 from ..rollout.stability import look_again, settled
 from ..rollout.trials.new_certificates import refuse_rejected_leaves
 from ..rollout.verify import paths
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.laptop_clock import refuse_wrong_clock
+from ..session.session import Session, resolved
 from . import expired_ca
 
 

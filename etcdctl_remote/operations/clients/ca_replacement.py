@@ -9,8 +9,8 @@ from ...pki.generation import Generation, State
 from ...plan.step import Plan
 from ...values.codes import Coded
 from ..carry_out import announced
-from ..duties import Job
-from ..session import Session
+from ..session.duties import Job
+from ..session.session import Session
 from .deliver import STEPS, deliver
 
 

@@ -25,10 +25,11 @@ from ...remote.host import Host
 from ...remote.local import ThisComputer
 from ..auth.admin import Admin
 from ..auth.changes import DISABLE, ENABLE, Change
-from ..duties import Job
-from ..progress import LAPTOP
-from ..session import Session
-from . import desired, notes, patroni, planner, state, trial
+from ..patroni import patroni
+from ..session.duties import Job
+from ..session.progress import LAPTOP
+from ..session.session import Session
+from . import desired, notes, planner, state, trial
 from .desired import DesiredClients
 from .state import ClientState, Place
 

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 
 from ...desired.client_files import ClientFiles, ClientSecrets, client_files
 from ...desired.inventory.model import ClientSpec, ClusterSpec
-from ...observed.accounts import READ, READWRITE, ROLE_PREFIX, Accounts, Permission
+from ...observed.clients.accounts import READ, READWRITE, ROLE_PREFIX, Accounts, Permission
 from ...pki import shared_secrets
 from ...pki.clients import client_certificates, passwords
 from ...pki.clients.issued import Issued
@@ -19,8 +19,8 @@ from ...values import untrusted
 from ...values.secret import Login, Secret
 from ..auth import node_users
 from ..auth.changes import ROOT, Account
-from ..duties import Job
-from ..session import Session
+from ..session.duties import Job
+from ..session.session import Session
 
 RETIRED = "@retired"
 """Follows a client's name in the file of passwords. No client's own name has an `@`."""

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...errors import Problem, bare
-from ...observed.findings import Finding, Grade
+from ...observed.host.findings import Finding, Grade
 from ...preflight.host_checks import RECORDED
-from ..session import Session
-from . import notes, patroni
+from ..patroni import patroni
+from ..session.session import Session
+from . import notes
 from .state import directories, places_of
 
 

@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 
 from ...desired.client_files import ENDPOINTS
 from ...errors import Failed, Refused, unchanged
-from ...observed.connections import connected
+from ...observed.clients.connections import connected
 from ...observed.state import ClusterState, Data
 from ...plan.events import Waiting
 from ...plan.permit import disturbance
@@ -27,11 +27,12 @@ from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...plan.steps.restore import SwapData
 from ...values.codes import Coded
 from ..carry_out import announced, confirmed
-from ..duties import Job
-from ..progress import StageReporter
+from ..patroni import patroni
 from ..rollout.stability import settled
-from ..session import Session
-from . import patroni, state
+from ..session.duties import Job
+from ..session.progress import StageReporter
+from ..session.session import Session
+from . import state
 from .deliver import STEPS, deliver
 from .state import Place
 

@@ -7,16 +7,16 @@ from collections.abc import Iterator
 
 from ...desired.client_files import CURRENT, ENDPOINTS, PASSWORD
 from ...desired.inventory.model import ClientSpec
-from ...observed import auth
-from ...observed.accounts import MARK, ROLE_PREFIX, Accounts
-from ...observed.connections import connected, is_this_computer
-from ...observed.ports import ports_of
+from ...observed.clients.accounts import MARK, ROLE_PREFIX, Accounts
+from ...observed.clients.connections import connected, is_this_computer
+from ...observed.member import auth
+from ...observed.member.ports import ports_of
 from ...plan.step import Fact, Plan
 from ...remote.host import Host
 from ...values import untrusted
 from ...values.codes import Coded
 from ..auth.changes import ROOT
-from ..session import Session
+from ..session.session import Session
 from .desired import DesiredClients, client_of
 from .planner import Deliveries
 from .state import ClientState, Place, places_of

@@ -9,9 +9,9 @@ from pathlib import Path
 from ...desired.client_files import CA, CERTIFICATE, CURRENT, ENDPOINTS, LOADED, PASSWORD, ClientFiles
 from ...desired.host.spec import DirSpec, LinkSpec
 from ...desired.inventory.model import ClientSpec
-from ...observed import auth
-from ...observed.accounts import MARK
-from ...observed.delivered import Delivered
+from ...observed.clients.accounts import MARK
+from ...observed.clients.delivered import Delivered
+from ...observed.member import auth
 from ...pki import shared_secrets
 from ...pki.clients.client_certificates import signers
 from ...pki.generation import State

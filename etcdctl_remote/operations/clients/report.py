@@ -10,10 +10,10 @@ from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClientSpec
 from ...observed.certificates import fitness
 from ...observed.certificates.verdicts import APPLICATION, DISK, Flaw, Row, Survey, Validity, worst_first
-from ...observed.delivered import Delivered
+from ...observed.clients.delivered import Delivered
 from ...pki.clients.issued import Issued
 from ...pki.inspect import Leaf
-from ..session import Session
+from ..session.session import Session
 from .state import directories, places_of
 
 RENEW = "`rotate-certs`"

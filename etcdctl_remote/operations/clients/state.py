@@ -9,16 +9,16 @@ from typing import NamedTuple
 from ...desired.client_files import SOURCE, source
 from ...desired.inventory.model import ClientSpec, ClusterSpec
 from ...errors import Problem, Refused, answered, bare
-from ...observed import delivered
-from ...observed.accounts import Accounts
-from ...observed.delivered import Delivered
+from ...observed.clients import delivered
+from ...observed.clients.accounts import Accounts
+from ...observed.clients.delivered import Delivered
 from ...observed.state import ClusterState
 from ...values.secret import Login
 from ..auth import admin, tokens
 from ..auth.admin import Admin, NoRootAccess
-from ..progress import LAPTOP
 from ..rollout.stability import settled
-from ..session import Session
+from ..session.progress import LAPTOP
+from ..session.session import Session
 
 
 class Place(NamedTuple):

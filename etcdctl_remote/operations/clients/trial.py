@@ -8,10 +8,10 @@ from contextlib import closing
 from ...desired.inventory.model import ClientSpec
 from ...errors import in_full
 from ...etcd_api.gateway import AUTHENTICATE, ERRORS, STATUS, Denied, MemberApi
-from ...observed.accounts import Permission
+from ...observed.clients.accounts import Permission
 from ...values.secret import Login
 from ..auth import admin
-from ..session import Session
+from ..session.session import Session
 from .desired import DesiredClients
 from .state import ClientState
 

@@ -10,13 +10,13 @@ from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..auth import tokens
 from ..carry_out import Operation, Sequel, announced
-from ..consent import Consent
-from ..duties import Job
-from ..session import Session
-from . import patroni
+from ..patroni import patroni
+from ..patroni.resume import resume
+from ..session.consent import Consent
+from ..session.duties import Job
+from ..session.session import Session
 from .deliver import STEPS, deliver, departed, forecast, survey
 from .moving import EndpointChange
-from .resume_patroni import resume
 from .state import Place
 
 AFTERWARDS = Fact("at the end, any client whose files or user are out of date is updated and reloaded")

@@ -7,9 +7,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from ...observed.state import ClusterState, Data, HostState
-from ..cache import work_folder
 from ..rollout.membership import gate_name, nodes_by_id
-from ..session import Session
+from ..session.cache import work_folder
+from ..session.session import Session
 from .comparison import Comparison
 from .databases import Databases
 from .hashes import by_hashes

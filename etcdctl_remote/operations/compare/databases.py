@@ -17,7 +17,7 @@ from ...errors import Failed, Unreachable, bare
 from ...etcd_files.bbolt import Malformed
 from ...observed.state import ClusterState
 from ...plan.steps import snapshot
-from ..session import Session
+from ..session.session import Session
 from .comparison import Comparison
 
 SHOWN = 10

@@ -9,12 +9,12 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from ...errors import Failed, Unreachable, bare
-from ...observed.member_state import CORRUPT
+from ...observed.host.unit_state import UnitConfig
+from ...observed.member.member_state import CORRUPT
 from ...observed.state import ClusterState
-from ...observed.unit_state import UnitConfig
 from ...plan.requests.choice import member_on
 from ...remote.host import Host
-from ..session import Session
+from ..session.session import Session
 from .comparison import Comparison
 
 LARGEST = 128 << 20

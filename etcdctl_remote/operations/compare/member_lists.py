@@ -8,7 +8,7 @@ from collections.abc import Collection
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.diagnosis.attached import OWNER
-from ...observed.member_state import Member
+from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
 
 

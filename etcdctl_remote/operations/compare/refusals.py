@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...errors import Refused, unchanged
 from ...observed.state import ClusterState
-from ..session import Session
+from ..session.session import Session
 from .compare import compare_hashes, compare_serving
 from .comparison import Comparison, advise
 

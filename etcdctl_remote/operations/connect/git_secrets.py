@@ -20,7 +20,7 @@ from ...pki.clients.issued import issued
 from ...pki.store import Store
 from ...values import untrusted
 from ...values.quantities import counted
-from ..user_interface import UserInterface
+from ..session.user_interface import UserInterface
 
 SECONDS = 5.0
 _DATA = "change the secrets that your applications keep in etcd"

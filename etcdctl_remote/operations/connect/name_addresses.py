@@ -15,7 +15,7 @@ from ...errors import Problem, UsageError, answered
 from ...pki.profiles import Kind, split_names
 from ...preflight.names import addresses
 from ...remote.host import Command, Host
-from ..session import Session
+from ..session.session import Session
 
 
 def certified(session: Session) -> dict[str, str]:

@@ -13,15 +13,15 @@ from ... import scripts
 from ...desired.layout import Layout
 from ...errors import NotOurs, answered
 from ...local.installed import page
-from ...observed.host_answer import parse
+from ...observed.host.answer import parse
 from ...observed.observe import Question, command
 from ...observed.state import HostState
 from ...remote.host import Command, Host
-from .. import ownership
-from ..duties import Duties, StoreUse
 from ..rollout import lost_certificates
 from ..rollout.checks.identity import look_command, refuse_adoption
-from ..session import Session
+from ..session import ownership
+from ..session.duties import Duties, StoreUse
+from ..session.session import Session
 
 SECONDS = 10.0
 """Seconds for a host to report its cluster. A slower host is left to the task, which may be there to fix it."""

@@ -5,19 +5,19 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...plan.step import Plan
-from ..attach.session import follow_cluster_id
 from ..auth import node_users
 from ..backups.with_schedule import with_schedule
 from ..carry_out import Operation, Sequel
-from ..clients import patroni
-from ..clients.resume_patroni import resume
 from ..clients.with_clients import with_clients
-from ..consent import Consent
-from ..duties import Duties
 from ..installation.attached.record import read_restores
-from ..records import inventory_check, old_store
+from ..installation.attached.session import follow_cluster_id
+from ..patroni import patroni
+from ..patroni.resume import resume
 from ..rollout.restore_state import note_at_login, refuse_task
-from ..session import Session
+from ..session.consent import Consent
+from ..session.duties import Duties
+from ..session.session import Session
+from ..team import inventory_check, old_store
 
 
 def perform(session: Session, consent: Consent, duties: Duties, operation: Operation) -> Plan:

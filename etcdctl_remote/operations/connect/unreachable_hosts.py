@@ -8,11 +8,11 @@ from copy import copy
 
 from ...errors import HostKeyRefused, LoginFailed, Problem, Unreachable, gather
 from ...observed.diagnosis.vacancies import vacancies
-from ...observed.matching import member_of
+from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ..rollout import lost_certificates
 from ..rollout.stability import SHORT_SETTLE, settled
-from ..session import Session
+from ..session.session import Session
 
 
 def problem(session: Session) -> Problem:

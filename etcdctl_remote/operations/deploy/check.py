@@ -10,18 +10,18 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import NotOurs, Problem, Unreachable, bare
 from ...observed.diagnosis.member import describe_cause, find_cause
 from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
-from ...observed.findings import Finding, Grade
+from ...observed.host.findings import Finding, Grade
 from ...observed.state import ClusterState
 from ...plan.journal import operator
 from ...preflight import checks
 from ...preflight.release import LAPTOP
 from ...remote.lock import beside
-from ..cache import cache_dir
 from ..clients.findings import findings as client_findings
-from ..progress import StageReporter
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..rollout.trials.connection_faults import wrong_certificates
-from ..session import Session
+from ..session.cache import cache_dir
+from ..session.progress import StageReporter
+from ..session.session import Session
 
 PARTS = 4
 """The slow parts of a check: the hosts, the unit, the connections and the disks."""

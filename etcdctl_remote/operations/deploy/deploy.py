@@ -20,11 +20,11 @@ from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...preflight.packages import package_warnings
 from ..carry_out import carry_out
-from ..consent import Consent
 from ..rollout import apply, planner
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import open_metrics, with_unsigned
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.session import Session, resolved
 from . import enable_tls
 from .destroyed import destroyed_note
 from .former_backups import backups_note

@@ -20,14 +20,14 @@ from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...values.codes import Coded
 from ..carry_out import carry_out
-from ..consent import Consent
-from ..ownership import may_change, refuse_foreign, refuse_other_store
 from ..rollout.checks.misplaced_data import moved
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.restart_member import stop_all_stages
 from ..rollout.uninstall import OURS, installed, kept_log_files, uninstall_steps
-from ..session import Session
+from ..session.consent import Consent
+from ..session.ownership import may_change, refuse_foreign, refuse_other_store
+from ..session.session import Session
 from .destroyed import half_moved
 
 NOT_ETCD = {Data.OTHER: "files that are not etcd's; any `moved-aside.*` there is kept too"}

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from ...desired.host.identity import Identity
 from ...desired.inventory.model import ClusterSpec
 from ...errors import answered
-from ...observed.moved_data import read_moved
+from ...observed.data.moved_data import read_moved
 from ...observed.state import ClusterState, Data, quorum
-from ..ownership import identity_of
-from ..session import Session
+from ..session.ownership import identity_of
+from ..session.session import Session
 
 Moved = Mapping[str, Mapping[str, Identity]]
 """By node and date: whose data lies aside."""

@@ -16,15 +16,15 @@ from urllib.parse import urlsplit
 from ...desired.host.listeners import client_urls
 from ...desired.inventory.model import ClientTls
 from ...errors import Refused
-from ...observed.plain_clients import SECONDS, Seen, plain_clients, watch
-from ...observed.ports import ports_of, running_tls
+from ...observed.clients.plain_clients import SECONDS, Seen, plain_clients, watch
+from ...observed.member.ports import ports_of, running_tls
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...remote.host import Host
 from ...values.codes import Coded
 from ..rollout import apply, planner
 from ..rollout.desired_state import DesiredState, as_deployed
-from ..session import Session
+from ..session.session import Session
 
 
 def first_state(want: DesiredState, now: ClusterState) -> DesiredState:

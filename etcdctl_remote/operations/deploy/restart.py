@@ -22,7 +22,6 @@ from ...plan import conditions
 from ...plan.step import Gate, Plan
 from ..auth import tokens
 from ..carry_out import carry_out
-from ..consent import Consent
 from ..rollout import apply
 from ..rollout.checks.data_stayed import data_stayed
 from ..rollout.checks.safety import refuse_non_members
@@ -30,7 +29,8 @@ from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.restart_member import order, refuse_obstacles, restart_stages
 from ..rollout.stability import settled
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.session import Session, resolved
 
 
 def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:

@@ -11,21 +11,21 @@ from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.member import describe_cause, find_cause, unhealthy_notes
 from ...observed.diagnosis.obstacles import MASKED, damaged_database, missing_files, obstacles_to_stop
 from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
-from ...observed.disk import hidden_data
+from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...values.codes import code_of
 from ..carry_out import carry_out
-from ..consent import Consent
 from ..installation.choice import installation_of
 from ..installation.interface import Installation
-from ..ownership import may_change, refuse_foreign, refuse_other_store
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.restart_member import refuse_obstacles, start_steps, stop_all_stages
 from ..rollout.stability import settled
-from ..session import Session
+from ..session.consent import Consent
+from ..session.ownership import may_change, refuse_foreign, refuse_other_store
+from ..session.session import Session
 from .end_restore import ended_by, refuse_half_swapped
 
 UP = ("active", "activating")

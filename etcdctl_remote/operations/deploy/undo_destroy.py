@@ -26,14 +26,14 @@ from ...plan.steps.data import ASIDE, MoveBack
 from ...plan.steps.node import WriteFiles
 from ...values.codes import Coded
 from ..carry_out import carry_out
-from ..clients import old_keys
-from ..clients.pause_patroni import changed_leaders, stale_leaders
-from ..consent import Consent
+from ..patroni import old_keys
+from ..patroni.pause import changed_leaders, stale_leaders
 from ..rollout import apply, planner
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.session import Session, resolved
 from .destroyed import Destroyed, destroys, moved_data
 
 

@@ -15,16 +15,16 @@ from ...desired.etcd.logs import only_files
 from ...errors import bare, in_full
 from ...etcd_api.gateway import ERRORS, Gateway
 from ...local.background import started
-from ...observed import log_events, metrics
 from ...observed.certificates.tls import HTTP1
 from ...observed.certificates.wire import reached
-from ...observed.log_events import Log
+from ...observed.data.wal_size import WalSize, measure
+from ...observed.member import log_events, metrics
+from ...observed.member.log_events import Log
 from ...observed.state import ClusterState, HostState
-from ...observed.wal_size import WalSize, measure
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ..rollout.stability import SHORT_SETTLE, settled
-from ..session import Session
+from ..session.session import Session
 from ..status.stop_signals import find_told_to_stop
 from ..status.write_trial import write_faults
 from .evidence import Evidence, MemberEvidence, Samples

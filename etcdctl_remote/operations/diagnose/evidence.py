@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
 from ...desired.inventory.model import ClusterSpec
-from ...observed.log_events import Log
-from ...observed.wal_size import WalSize
+from ...observed.data.wal_size import WalSize
+from ...observed.member.log_events import Log
 
 _COUNTER = re.compile(r"^([-\w.:,\[\]%]{1,200}) ([0-9]{1,20}(?:\.[0-9]{1,9})?)$", re.M | re.A)
 

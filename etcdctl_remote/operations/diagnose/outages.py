@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from ...desired.inventory.model import ClusterSpec
-from ...observed.alarms import standing
 from ...observed.diagnosis.faults import listed
 from ...observed.diagnosis.stop_signals import ToldToStop
 from ...observed.health import StatusRow
+from ...observed.host.unit_state import YOUNG, UnitState
+from ...observed.member.alarms import standing
 from ...observed.rows import rows
 from ...observed.state import ClusterState
-from ...observed.unit_state import YOUNG, UnitState
 from ...values.quantities import counted
 from .rules import CauseKind, FoundCause, Sign
 

@@ -11,9 +11,9 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from ...observed import wal_size
+from ...observed.data import wal_size
 from ...observed.diagnosis.attached import OWNER, advise_settings
-from ...observed.log_events import SLOW, EventKind, LogEvent
+from ...observed.member.log_events import SLOW, EventKind, LogEvent
 from ...preflight import latency
 from ...values import untrusted
 from ...values.quantities import counted, seconds, size

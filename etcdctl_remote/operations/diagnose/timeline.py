@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ...observed.log_events import SLOW, EventKind, LogEvent
+from ...observed.member.log_events import SLOW, EventKind, LogEvent
 from ...values.quantities import counted, seconds
 from .evidence import Evidence, MemberEvidence
 

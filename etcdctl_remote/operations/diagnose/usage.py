@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from ...errors import Failed
 from ...etcd_files.revisions import Revisions
-from ...observed.wal_size import WalSize
+from ...observed.data.wal_size import WalSize
 
 BRANCHES = 10
 """Prefixes that are kept below each one: the largest."""

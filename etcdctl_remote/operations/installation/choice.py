@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..session import Session
+from ..session.session import Session
 from .interface import Installation
 from .ours import OurInstallation
 

@@ -12,7 +12,7 @@ from ...observed.state import ClusterState
 from ...plan.step import Stage, Step
 from ...values.secret import Login
 from ..rollout.restore_state import MovedAside, RestoreNote
-from ..session import Session
+from ..session.session import Session
 
 
 @dataclass(frozen=True)

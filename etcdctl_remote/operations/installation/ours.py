@@ -22,7 +22,7 @@ from ..rollout.install import installing
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import MovedAside, RestoreNote
 from ..rollout.trials.new_settings import trial_starts
-from ..session import Session, resolved
+from ..session.session import Session, resolved
 from .interface import Installation, MemberSettings
 
 _HARMLESS = (CreateUser, InstallRelease, UnpackPackage)

@@ -18,19 +18,19 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
 from ...observed.diagnosis.vacancies import vacancies
-from ...observed.matching import member_of
+from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage
 from ...preflight.packages import with_package_warnings
 from ..auth import node_users
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
-from ..consent import Consent
 from ..rollout import apply, membership, pending_change
 from ..rollout.checks.member_list import refuse_misplaced
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import initial_cluster, new_hosts
 from .join import Joiner, join, unaddable
 

@@ -10,8 +10,8 @@ from ...desired.host.render import systemd
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...observed.matching import peer_url
-from ...observed.member_state import Member
+from ...observed.member.matching import peer_url
+from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, HostState
 from ...plan.reconcile import unit_step
 from ...plan.step import Stage, Step

@@ -13,8 +13,8 @@ from ...desired.host.identity import Identity
 from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version
 from ...observed.health import LAG
-from ...observed.matching import at
-from ...observed.member_state import Member
+from ...observed.member.matching import at
+from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Gate, Stage

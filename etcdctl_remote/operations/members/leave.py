@@ -15,8 +15,8 @@ from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed
 from ...observed import rows
-from ...observed.matching import peer_url
-from ...observed.member_state import Member
+from ...observed.member.matching import peer_url
+from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, HostState
 from ...pki.generation import Generation
 from ...plan import conditions
@@ -25,11 +25,11 @@ from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Gate, Stage, StageKind, Step
 from ...plan.steps.membership import RemoveMember
 from ...plan.steps.node import StopEtcd
-from ..ownership import may_change
 from ..rollout import membership
 from ..rollout.restart_member import led_by_another
 from ..rollout.uninstall import uninstall_steps
-from ..session import Session
+from ..session.ownership import may_change
+from ..session.session import Session
 from .target import Target
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
-from ...observed.matching import member_of
-from ...observed.member_state import Member
+from ...observed.member.matching import member_of
+from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
 from ...plan.permit import planned, without_recent_boots
 from ...plan.quorum_gate import Act, Intent
@@ -13,11 +13,11 @@ from ...plan.quorum_view import JUST_BOOTED, quorum_view
 from ...plan.step import Fact, Gate, Plan, Stage, Transient
 from ...plan.steps.leadership import MoveLeader
 from ..carry_out import carry_out
-from ..consent import Consent
 from ..rollout import membership
 from ..rollout.observe_members import observe_members
 from ..rollout.restart_member import HAND_OVER
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 
 
 def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:

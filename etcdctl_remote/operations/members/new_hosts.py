@@ -8,7 +8,7 @@ from datetime import timedelta
 
 from ...desired.inventory.model import NodeSpec
 from ...errors import HostKeyRefused, Refused, Unreachable, bare
-from ...observed.matching import advise_peer_url, at, member_of
+from ...observed.member.matching import advise_peer_url, at, member_of
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Due
 from ...plan.step import Plan
@@ -20,7 +20,7 @@ from ..rollout.checks.safety import refuse_unfit_hosts
 from ..rollout.desired_state import DesiredState
 from ..rollout.switch_certificates import refuse_other_secrets
 from ..rollout.trials.new_settings import refuse_unstartable
-from ..session import Session
+from ..session.session import Session
 
 
 @dataclass(frozen=True)

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
-from ...observed.matching import member_of
-from ...observed.member_state import Member
+from ...observed.member.matching import member_of
+from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan.permit import planned
@@ -16,11 +16,11 @@ from ...plan.step import Fact, Gate, Plan, Stage
 from ...plan.steps.membership import PromoteMember
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
-from ..consent import Consent
 from ..rollout import membership
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import initial_cluster
 
 DEADLINE = 120.0

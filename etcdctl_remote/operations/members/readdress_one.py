@@ -15,14 +15,14 @@ from dataclasses import replace
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
-from ...observed.matching import member_of
+from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...plan.step import Plan
-from ..consent import Consent
 from ..rollout import apply, membership
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import DesiredState
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.session import Session, resolved
 from . import readdress_rolling, ssh_address
 
 

@@ -17,7 +17,6 @@ from ...plan.step import Plan
 from ...values.codes import Coded
 from ..backups.surviving_logs import Survivor, choose, furthest, read_logs, without_odd
 from ..carry_out import carry_out
-from ..consent import Consent
 from ..installation.choice import installation_of
 from ..recovery import other_members, resume, revisions
 from ..recovery.rebuild import Rebuild
@@ -29,7 +28,8 @@ from ..recovery.recover import (
     refuse_quorum,
 )
 from ..rollout.checks.quota import refuse_beyond_quota
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 
 MOVE = "readdress"
 """The task in the note on the hosts."""

@@ -22,8 +22,8 @@ from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.diagnosis.data_loss import majority_readdressed, moved
-from ...observed.matching import at, member_of
-from ...observed.ports import as_running, rebinding
+from ...observed.member.matching import at, member_of
+from ...observed.member.ports import as_running, rebinding
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, node_profiles
@@ -35,14 +35,14 @@ from ...preflight.packages import with_package_warnings
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ..carry_out import announced, carry_out
-from ..consent import Consent
 from ..deploy.deploy import deploy
 from ..rollout import apply, membership, planner
 from ..rollout.checks.safety import refuse_unreachable, refuse_wiped
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import unfinished
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.session import Session, resolved
 from .readdress_rebuild import MOVE, readdress_rebuild
 from .target import refuse_ambiguous
 

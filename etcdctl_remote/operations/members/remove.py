@@ -22,8 +22,8 @@ from datetime import UTC, datetime
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import UsageError
-from ...observed.matching import member_of
-from ...observed.member_state import Member
+from ...observed.member.matching import member_of
+from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.reading import was_node
@@ -31,13 +31,13 @@ from ...plan.permit import planned
 from ...plan.step import Fact, Plan, Stage
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
-from ..consent import Consent
 from ..rollout import membership, pending_change
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.uninstall import kept_log_files
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import initial_cluster, leave
 from .leave import Leaver
 from .remove_dead import remove_dead

@@ -23,10 +23,10 @@ from ...plan.steps.membership import RemoveMember
 from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
-from ..consent import Consent
 from ..rollout import membership
 from ..rollout.observe_members import observe_members
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import leave
 from .target import Target, find
 

@@ -22,7 +22,7 @@ from datetime import UTC, datetime
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
-from ...observed.data_location import other_data_dir
+from ...observed.data.location import other_data_dir
 from ...observed.diagnosis.data_loss import advise_start
 from ...observed.diagnosis.faults import has_data_only
 from ...observed.health import MemberView
@@ -38,7 +38,6 @@ from ...values.codes import coded
 from ..auth import node_users
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
-from ..consent import Consent
 from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
@@ -46,7 +45,8 @@ from ..rollout.pending_change import PendingChange, Task
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restart_member import once_handed_over
 from ..rollout.uninstall import move_aside
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import initial_cluster, leave, new_hosts, replaced_member
 from .join import Joiner, join, unaddable
 from .leave import Leaver

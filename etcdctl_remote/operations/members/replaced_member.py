@@ -7,20 +7,20 @@ from dataclasses import dataclass, replace
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
 from ...errors import UsageError
-from ...observed.data_location import has_other_files
+from ...observed.data.location import has_other_files
 from ...observed.diagnosis.data_loss import data_paths
-from ...observed.matching import member_of
-from ...observed.member_state import Member
+from ...observed.host.unit_state import UnitState
+from ...observed.member.matching import member_of
+from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, Data, HostState
-from ...observed.unit_state import UnitState
 from ...pki.reading import was_node
 from ...plan.quorum_view import quorum_view
-from ..ownership import may_change
 from ..rollout import membership, pending_change
 from ..rollout.desired_state import DesiredState
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.uninstall import OURS
-from ..session import Session
+from ..session.ownership import may_change
+from ..session.session import Session
 from .leave import Leaver
 from .target import Target, find, is_unknown
 

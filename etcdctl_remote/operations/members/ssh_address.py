@@ -13,7 +13,7 @@ from ...errors import Problem, Refused
 from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ..session import Session
+from ..session.session import Session
 
 
 def host_written(cluster: ClusterSpec, name: str) -> bool:

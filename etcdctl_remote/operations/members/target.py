@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused, UsageError
-from ...observed.matching import advise_name, member_of, peer_url
-from ...observed.member_state import Member
+from ...observed.member.matching import advise_name, member_of, peer_url
+from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
 from ..rollout.membership import claimed_ids, gate_name, nodes_by_id
 

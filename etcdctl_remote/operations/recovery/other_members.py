@@ -8,14 +8,14 @@ from itertools import product
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.certificates.wire import LINK_SECONDS, own, responds, shown_at
-from ...observed.matching import peer_url
+from ...observed.member.matching import peer_url
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...values import untrusted
 from ..installation.interface import Installation
 from ..rollout.membership import gate_name, nodes_by_id
-from ..session import Session
+from ..session.session import Session
 
 
 def _unlisted(installation: Installation, state: ClusterState) -> dict[str, str]:

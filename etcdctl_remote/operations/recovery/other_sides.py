@@ -23,8 +23,8 @@ from ...values import untrusted
 from ...values.quantities import counted
 from ..backups.save import back_up_stopped_member
 from ..backups.surviving_logs import Survivor
-from ..cache import work_folder
-from ..session import Session
+from ..session.cache import work_folder
+from ..session.session import Session
 
 LONGEST_PREFIX = 60
 

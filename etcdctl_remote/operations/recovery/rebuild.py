@@ -28,17 +28,17 @@ from ...plan.steps.node import Remove
 from ...plan.steps.restore import PREPARED, Places, PrepareData, SwapData
 from ...values.secret import Login
 from ..carry_out import take_back
-from ..clients import resume_patroni
-from ..clients.old_keys import OldKeys
-from ..clients.pause_patroni import Pause
 from ..deploy.start_stop import DEADLINE
 from ..installation.interface import Installation, MemberSettings
+from ..patroni.old_keys import OldKeys
+from ..patroni.pause import Pause
+from ..patroni.resume import resume as resume_patroni
 from ..rollout import pending_change
 from ..rollout.checks.replaced_data import v2_dangers
 from ..rollout.restart_member import runner_of, start_steps, stop_all_stages
 from ..rollout.restore_state import RestoreNote, stamp_of
 from ..rollout.stability import settled
-from ..session import Session
+from ..session.session import Session
 from . import other_members, revisions
 from .verify_members import verify_members
 
@@ -267,7 +267,7 @@ def switch_and_verify(session: Session, job: Rebuild, switch: Plan, expected: Co
         verify_members(session, after or settled(session), expected, job.command if expected else ())
     except Failed:
         # A majority may serve, and PostgreSQL must not wait for the repair of one member.
-        for note in resume_patroni.resume(session, Plan("")).notes:
+        for note in resume_patroni(session, Plan("")).notes:
             session.ui.warn(note)
         raise
     revisions.tell_restarts(session)

@@ -44,12 +44,12 @@ from ..backups.surviving_logs import (
     without_odd,
 )
 from ..carry_out import carry_out
-from ..clients import old_keys
-from ..clients.pause_patroni import Pause
-from ..consent import Consent
 from ..installation.choice import installation_of
+from ..patroni import old_keys
+from ..patroni.pause import Pause
 from ..rollout.checks.quota import refuse_beyond_quota
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import other_members, rebuild, resume, revisions
 from .hints import hint_on_failure, undo_hint
 from .other_sides import Side, find_sides, save_sides

@@ -12,7 +12,7 @@ Dangers, and what is done about them:
   inventory runs.
 - Watchers miss changes if revisions go back. Revisions are raised above all that were seen, and older ones are marked as
   compacted, so that clients list again.
-- An old leader key makes Patroni promote a replica. It does not come back: see `pause_patroni`.
+- An old leader key makes Patroni promote a replica. It does not come back: see `patroni/pause.py`.
 - The backup may be forged. The plan and the question warn if no signature or journal proves its origin.
 - The restore may be a mistake, or be interrupted. The old data is moved aside, and `restore --undo` brings it back. A
   second run continues the first, and keeps the same old data. If that backup is in place already, it only finishes.
@@ -32,12 +32,12 @@ from ...values.codes import Coded
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
 from ..carry_out import carry_out
-from ..clients import old_keys
-from ..clients.pause_patroni import Pause
-from ..consent import Consent
 from ..installation.choice import installation_of
+from ..patroni import old_keys
+from ..patroni.pause import Pause
 from ..rollout.checks.quota import refuse_beyond_quota
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.session import Session, resolved
 from . import backup_checks, other_members, rebuild, resume, revisions
 from .hints import hint_on_failure, undo_hint
 from .rebuild import Rebuild

@@ -16,7 +16,7 @@ from ...plan.step import Plan
 from ...values.codes import Coded
 from ..backups.fetch import FetchedBackup
 from ..certificates import backup as certs_backup
-from ..consent import Consent
+from ..session.consent import Consent
 
 
 def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str:

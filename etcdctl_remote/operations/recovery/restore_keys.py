@@ -22,10 +22,11 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused, UsageError, in_full, unchanged
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...etcd_files.revisions import Revisions
-from ...observed import keys, patroni
-from ...observed.keys import KeyValue, Selection
-from ...observed.patroni import Scopes
-from ...observed.quota import advise_raising, quota_of
+from ...observed.clients import patroni
+from ...observed.clients.patroni import Scopes
+from ...observed.data import keys
+from ...observed.data.keys import KeyValue, Selection
+from ...observed.data.quota import advise_raising, quota_of
 from ...observed.state import ClusterState
 from ...plan.step import Fact, PlainLines, Plan, Stage
 from ...plan.steps.keys import WriteKeys
@@ -35,10 +36,10 @@ from ...values.quantities import counted, size
 from ..auth import admin
 from ..backups.fetch import FetchedBackup
 from ..carry_out import carry_out
-from ..clients.patroni import in_cluster
-from ..consent import Consent
+from ..patroni.patroni import in_cluster
 from ..rollout.observe_members import observe_members
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.session import Session, resolved
 from .backup_checks import refuse_other_cluster
 
 LARGEST = 256 << 20

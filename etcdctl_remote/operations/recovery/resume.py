@@ -13,11 +13,11 @@ from datetime import UTC, datetime, timedelta
 from ...observed.state import ClusterState, Data
 from ...plan.step import Plan
 from ..backups.surviving_logs import Survivor, read_logs, refuse_unread
-from ..consent import Consent
 from ..deploy.start_stop import start
 from ..installation.interface import Installation
 from ..rollout.restore_state import MovedAside, RestoreNote, is_back, mixed
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 
 IN_USE = timedelta(hours=1)
 """A cluster that is up this long after its restore started is in use, even if the note says unfinished."""

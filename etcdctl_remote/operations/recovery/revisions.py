@@ -9,7 +9,7 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...observed.state import ClusterState
 from ...plan.steps.restore import RAISE
-from ..session import Session
+from ..session.session import Session
 
 JUMP = 10_000_000
 """The minimum gap above the old revisions. It covers writes during the confirmation, and after it."""

@@ -9,7 +9,7 @@ from ...backups.drill import NoRoom, Restored
 from ...errors import Refused
 from ..backups.drill import DrillSite, describe
 from ..backups.fetch import FetchedBackup
-from ..progress import StageReporter
+from ..session.progress import StageReporter
 
 
 def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> Restored | None:

@@ -32,13 +32,11 @@ from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
 from ...values.codes import Coded
 from ..backups.surviving_logs import Survivor, furthest, read_logs, snapshot_step, without_odd
-from ..cache import spool_dir
 from ..carry_out import carry_out
-from ..clients import old_keys
-from ..clients.old_keys import OldKeys
-from ..clients.pause_patroni import Pause, changed_leaders, stale_leaders
-from ..consent import Consent
 from ..installation.choice import installation_of
+from ..patroni import old_keys
+from ..patroni.old_keys import OldKeys
+from ..patroni.pause import Pause, changed_leaders, stale_leaders
 from ..rollout.restore_state import (
     MovedAside,
     RestoreNote,
@@ -46,7 +44,9 @@ from ..rollout.restore_state import (
     marked_back,
     stamp_of,
 )
-from ..session import Session
+from ..session.cache import spool_dir
+from ..session.consent import Consent
+from ..session.session import Session
 from . import other_members, rebuild, resume, revisions
 from .hints import hint_on_failure
 from .rebuild import Rebuild

@@ -17,13 +17,13 @@ from ...plan.steps.node import StartEtcd
 from ...plan.steps.restore import Places, PutBack
 from ...values.codes import Coded
 from ..carry_out import announced, carry_out
-from ..consent import Consent
 from ..deploy.start_stop import plan_whole_start
 from ..installation.choice import installation_of
 from ..installation.interface import Installation
 from ..rollout import restore_state
 from ..rollout.restore_state import MovedAside, RestoreNote
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import rebuild, revisions
 
 WATCHERS = Coded("revisions-go-back", f"revisions go back: {revisions.RESTART}")

@@ -11,9 +11,9 @@ from ...errors import Failed
 from ...observed.state import ClusterState
 from ..auth import node_users
 from ..backups.drill import describe
-from ..clients import old_keys
 from ..compare.hashes import may_hash
-from ..session import Session
+from ..patroni import old_keys
+from ..session.session import Session
 from .revisions import first_revision
 
 

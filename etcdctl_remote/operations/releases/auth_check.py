@@ -9,14 +9,15 @@ from ...desired.etcd import advisories, advisory_table, versions
 from ...desired.inventory.model import Version
 from ...errors import CommandFailed, Refused
 from ...etcd_api.denial import DENIAL
-from ...observed import auth
+from ...observed.host.unit_state import UnitConfig
+from ...observed.member import auth
 from ...observed.state import ClusterState
-from ...observed.unit_state import UnitConfig
 from ...plan.step import Plan
 from ...remote.host import Command, Host
 from ..auth import tokens
-from ..clients import moving, patroni
-from ..session import Session
+from ..clients import moving
+from ..patroni import patroni
+from ..session.session import Session
 
 
 def client_warnings(session: Session, target: Version) -> Plan:

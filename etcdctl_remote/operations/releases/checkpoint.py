@@ -18,7 +18,7 @@ from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade
 from ...plan.version_conditions import agreed_on
-from ..session import Session
+from ..session.session import Session
 from .steps import RERUN, ReleaseChange, newest_etcdctl
 
 

@@ -26,12 +26,12 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.release import EnableDowngrade
 from ..carry_out import carry_out
 from ..clients import moving
-from ..consent import Consent
 from ..rollout import apply
 from ..rollout.apply import all_archives
 from ..rollout.rolling import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.session import Session, resolved
 from . import steps
 from .auth_check import refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory

@@ -9,7 +9,7 @@ from ...desired.inventory import editing, reader
 from ...desired.inventory.model import Version
 from ...errors import Failed, Problem, UsageError
 from ...plan.events import Reached
-from ..session import Session
+from ..session.session import Session
 
 V2 = "enable-v2"
 

@@ -13,8 +13,8 @@ from dataclasses import replace
 
 from ...desired.inventory.model import Version
 from ...errors import Failed, Locked, Refused
+from ...observed.data.v2_store import SNAPSHOT_COUNT, V2Key
 from ...observed.state import ClusterState
-from ...observed.v2_store import SNAPSHOT_COUNT, V2Key
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import REMOVE_V2_ACCOUNTS, AddEntries, AwaitSnapshot
 from ...plan.steps.v2_keys import RemoveV2Keys, refuse_written
@@ -22,7 +22,7 @@ from ...values.codes import Coded
 from ..rollout import membership
 from ..rollout.desired_state import as_deployed
 from ..rollout.rolling import rolling
-from ..session import Session
+from ..session.session import Session
 from .inventory_version import record_v2_off
 from .restarts import observe_serving, restart_members
 from .steps import RERUN, ReleaseChange, v2_checks

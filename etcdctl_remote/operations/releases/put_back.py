@@ -18,14 +18,13 @@ from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Failed, Interrupted, Problem
+from ...observed.host.unit_state import UnitState
 from ...observed.state import ClusterState, HostState
-from ...observed.unit_state import UnitState
 from ...plan import conditions, version_conditions
 from ...plan.permit import risks, within
 from ...plan.reconcile import files
 from ...plan.step import Plan
 from ..carry_out import carry_out, take_back
-from ..consent import Consent
 from ..rollout.checks.data_stayed import data_stayed
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.desired_state import stale, without_bootstrap_flags
@@ -33,7 +32,8 @@ from ..rollout.restart_member import restart_stages
 from ..rollout.stability import settled
 from ..rollout.trials.peer_links import refuse_partitioned
 from ..rollout.verify import paths
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from .steps import RERUN, ReleaseChange, installed, replaceable
 
 

@@ -17,7 +17,7 @@ from ..rollout import apply
 from ..rollout.rolling import rolling
 from ..rollout.stability import awaited
 from ..rollout.verify import converged, refuse_stalled
-from ..session import Session
+from ..session.session import Session
 from .put_back import fallback, put_back
 from .steps import RERUN, ReleaseChange, installed, refuse_unsafe_change, running_releases
 

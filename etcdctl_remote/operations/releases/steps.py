@@ -28,7 +28,7 @@ from ..rollout.checks.safety import refuse_unsafe
 from ..rollout.desired_state import DesiredState
 from ..rollout.install import release_steps
 from ..rollout.trials.new_settings import trial_starts
-from ..session import Session
+from ..session.session import Session
 
 SNAPSHOTS = "snapshots"
 """A folder next to the inventory, with a subfolder for each cluster."""

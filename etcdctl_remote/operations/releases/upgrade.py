@@ -24,22 +24,22 @@ from datetime import UTC, datetime
 from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.inventory.model import Version
 from ...errors import Failed, Refused
+from ...observed.data.v2_store import leaving_v2
 from ...observed.state import ClusterState
-from ...observed.v2_store import leaving_v2
 from ...plan import version_conditions
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import CancelDowngrade, RewriteMembers
 from ...values.codes import coded
 from ..carry_out import carry_out
-from ..clients import patroni
-from ..consent import Consent
+from ..patroni import patroni
 from ..rollout import apply, membership
 from ..rollout.apply import all_archives
 from ..rollout.desired_state import as_deployed, stale
 from ..rollout.rolling import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.session import Session, resolved
 from . import checkpoint, leave_v2, steps, v2_usage
 from .auth_check import client_warnings, refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory

@@ -11,14 +11,14 @@ from functools import partial
 from pathlib import Path
 
 from ...errors import Refused
+from ...observed.data.v2_store import V2Api, V2Files, V2Key, read_files, serves_v2
 from ...observed.state import ClusterState
-from ...observed.v2_store import V2Api, V2Files, V2Key, read_files, serves_v2
 from ...plan.steps.v2_keys import written
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import counted
 from ..auth import admin
-from ..session import Session
+from ..session.session import Session
 
 WATCH = 11
 """Seconds to watch for writes. Patroni writes every 10 s by default."""

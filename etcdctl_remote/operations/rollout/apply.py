@@ -18,8 +18,8 @@ from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...preflight import checks, unit
 from ...releases.acquire import Archive, for_hosts, look, planned
 from ...releases.distribution import Source, packages
-from ..cache import cache_dir
-from ..session import Session
+from ..session.cache import cache_dir
+from ..session.session import Session
 from .checks.member_list import moving
 from .checks.safety import refuse_unsafe
 from .desired_state import DesiredState

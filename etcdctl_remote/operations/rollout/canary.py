@@ -22,7 +22,7 @@ from ...desired.host.listeners import loopback
 from ...errors import ConnectionLost, in_full, worded
 from ...etcd_api.gateway import ERRORS, STATUS, Closing, MemberApi, decoded, encoded
 from ...local.background import start_thread
-from ...observed.answers import MemberConnections
+from ...observed.member.answers import MemberConnections
 from ...observed.state import clock
 from ...pki.profiles import Kind
 from ...plan.canary import CanaryReport, Tally
@@ -30,7 +30,7 @@ from ...plan.events import Watched
 from ...plan.permit import disturbance
 from ...plan.step import Plan
 from ...plan.steps.reboot import Reboot
-from ..session import Session
+from ..session.session import Session
 
 PREFIX = "/etcdctl-remote/canary/"
 PAUSE = 0.05

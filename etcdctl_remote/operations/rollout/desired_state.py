@@ -12,9 +12,9 @@ from ...desired.host.render import FOUNDING
 from ...desired.host.spec import HostSpec, Platform
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
-from ...observed.file_state import PathState
+from ...observed.host.file_state import PathState
+from ...observed.host.unit_state import UnitState
 from ...observed.state import ClusterState, HostState
-from ...observed.unit_state import UnitState
 from ...pki.generation import Generation
 from ...releases.distribution import Packages, Source
 

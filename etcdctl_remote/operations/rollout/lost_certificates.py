@@ -18,7 +18,7 @@ from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.entries import entries
 from ...plan.journal import beside, lines
-from ..session import Session
+from ..session.session import Session
 from .desired_state import DesiredState
 
 FROM_HOSTS = "`certs.restore --from-hosts`"

@@ -7,8 +7,8 @@ from collections.abc import Callable, Collection, Sequence
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed, Refused
 from ...observed.diagnosis import data_loss
-from ...observed.matching import at, member_of
-from ...observed.member_state import Member
+from ...observed.member.matching import at, member_of
+from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan.permit import risks
 from ...plan.quorum_view import quorum_view

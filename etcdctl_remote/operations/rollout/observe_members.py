@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
-from ..ownership import refuse_other_store
-from ..session import Session
+from ..session.ownership import refuse_other_store
+from ..session.session import Session
 from .lost_certificates import require_certificates
 from .membership import refuse_no_quorum
 from .stability import settled

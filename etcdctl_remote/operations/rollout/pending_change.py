@@ -20,7 +20,7 @@ from ...plan.step import Stage, silently
 from ...plan.steps.node import Remove, WriteFiles
 from ...values import untrusted
 from ...values.codes import Coded
-from ..session import Session
+from ..session.session import Session
 
 
 class Task(StrEnum):

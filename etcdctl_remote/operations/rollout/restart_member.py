@@ -9,7 +9,6 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, unchanged
 from ...observed.certificates import wire
 from ...observed.diagnosis.obstacles import obstacles
-from ...observed.runners import OUR_UNIT, Stoppable
 from ...observed.state import ClusterState, HostState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
@@ -21,6 +20,7 @@ from ...plan.step import Gate, Stage, Step
 from ...plan.steps.leadership import MoveLeader
 from ...plan.steps.membership import MoveMember
 from ...plan.steps.node import RestartAsUser, RestartEtcd, StartEtcd, StopEtcd
+from ...remote.runners import OUR_UNIT, Stoppable
 from ...values.codes import Coded
 from . import membership
 

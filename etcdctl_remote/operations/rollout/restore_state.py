@@ -16,13 +16,13 @@ from ...desired.host.identity import Identity
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.words import NAME
 from ...errors import Refused, Unreachable
-from ...observed.file_state import PathState
+from ...observed.host.file_state import PathState
 from ...observed.state import ClusterState, Data
 from ...plan.steps.data import ASIDE
 from ...plan.steps.restore import IDENTITY
 from ...values.codes import Coded
-from ..duties import Duties
-from ..session import Session
+from ..session.duties import Duties
+from ..session.session import Session
 
 TASKS = {"restore": "restore", "recover": "recovery", "readdress": "address change"}
 """The tasks that rebuild a cluster, and their names in messages."""

@@ -7,9 +7,9 @@ from dataclasses import replace
 from functools import partial
 
 from ...desired.host.spec import HostSpec
-from ...observed.data_location import directory
-from ...observed.etcdctl import argv
-from ...observed.member_state import Member
+from ...observed.data.location import directory
+from ...observed.member.etcdctl import argv
+from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.step import Plan, Stage, Step

@@ -13,7 +13,7 @@ from typing import TypeVar
 from ...errors import TimedOut
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan.step import Gate
-from ..session import Session
+from ..session.session import Session
 
 SETTLE = 10.0
 """Seconds for an election that is under way: up to two election timeouts, and some more."""

@@ -8,14 +8,14 @@ from ...desired.etcd import logs
 from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...observed.data_location import has_other_files, is_link
+from ...observed.data.location import has_other_files, is_link
 from ...observed.diagnosis.data_loss import data_paths
 from ...observed.state import Data, HostState
 from ...plan.step import Step
 from ...plan.steps.data import DeleteData, Holds, MoveAside
 from ...plan.steps.node import ForgetUnit, Remove
 from ...plan.steps.timer import ForgetTimer
-from ..ownership import identity_of
+from ..session.ownership import identity_of
 
 OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
 """What deploy and etcd put into a data directory; anything else stays where it is."""

@@ -11,7 +11,7 @@ from ...observed.diagnosis.member import describe_unhealthy
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan
 from ...values.codes import Coded
-from ..session import Session
+from ..session.session import Session
 from .desired_state import DesiredState
 from .planner import plan
 from .stability import look_again, settled

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ...observed.alarms import Alarm, standing
+from ...observed.member.alarms import Alarm, standing
 from ...observed.rows import rows
 from ..rollout.stability import SHORT_SETTLE, settled
-from ..session import Session
+from ..session.session import Session
 
 
 @dataclass(frozen=True)

@@ -10,9 +10,9 @@ from typing import BinaryIO
 from ... import scripts
 from ...desired.layout import Layout
 from ...errors import UsageError, none_reached, on
-from ...observed.etcdctl import argv
+from ...observed.member.etcdctl import argv
 from ...remote.host import Command
-from ..session import Session
+from ..session.session import Session
 
 GATED = {
     "defrag": "defrag",

@@ -15,7 +15,7 @@ from ...plan.quorum_gate import Act, Intent, Verdict
 from ...plan.quorum_view import QuorumView, quorum_view
 from ...values.codes import coded
 from ..rollout.stability import settled
-from ..session import Session
+from ..session.session import Session
 
 
 @dataclass(frozen=True)

@@ -12,17 +12,17 @@ from ... import scripts
 from ...desired.inventory.model import NodeSpec
 from ...errors import Problem, Unreachable, answered, bare, in_full, none_reached
 from ...etcd_api.gateway import ERRORS
-from ...observed import answers, etcdctl
 from ...observed.diagnosis.split import describe_split
-from ...observed.etcdctl import argv
 from ...observed.health import EndpointHealth
-from ...observed.member_state import Endpoint
+from ...observed.member import answers, etcdctl
+from ...observed.member.etcdctl import argv
+from ...observed.member.member_state import Endpoint
 from ...observed.report import HealthReport
 from ...observed.state import ClusterState
 from ...remote.host import Command, Host
 from ...values.codes import Coded
 from ..backups.baselines import local_baselines, reported_fall
-from ..session import Session
+from ..session.session import Session
 from .write_trial import write_faults
 
 TIMEOUT = 5

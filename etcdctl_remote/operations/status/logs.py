@@ -9,11 +9,11 @@ from dataclasses import dataclass
 
 from ...desired.etcd.logs import only_files
 from ...errors import at
-from ...observed.log_entry import LogEntry
-from ...observed.runners import OUR_UNIT, Runner
+from ...observed.member.log_entry import LogEntry
 from ...remote.host import Host
+from ...remote.runners import OUR_UNIT, Runner
 from ...values import untrusted
-from ..session import Session
+from ..session.session import Session
 from .etcdctl import choose
 
 Entry = tuple[int, str, str]

@@ -10,13 +10,13 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...observed.diagnosis.faults import diagnose, listed
 from ...observed.health import StatusRow
-from ...observed.matching import peer_url
-from ...observed.member_state import Member
+from ...observed.member.matching import peer_url
+from ...observed.member.member_state import Member
 from ...observed.rows import rows
 from ...observed.state import ClusterState
 from ..rollout import pending_change
 from ..rollout.stability import SHORT_SETTLE, settled
-from ..session import Session
+from ..session.session import Session
 
 Role = Literal["leader", "voter", "learner", "unstarted", "ghost", "not a member"]
 

@@ -15,7 +15,7 @@ from ...desired.inventory.reader import load
 from ...errors import Problem, Unreachable, UsageError
 from ...observed.report import Status
 from ..backups.list import Listings, listed
-from ..session import Session
+from ..session.session import Session
 from .status import status
 
 _KEYS = re.compile(rb"^[\"']?(cluster|nodes)[\"']? *:", re.M)

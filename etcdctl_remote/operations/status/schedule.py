@@ -9,7 +9,7 @@ from ...backups.on_nodes import OnNode, look
 from ...observed.state import ClusterState
 from ...values.codes import Coded
 from ..backups.schedule import LATE, is_late, usual
-from ..session import Session
+from ..session.session import Session
 
 
 def schedule_faults(session: Session, now: ClusterState) -> Iterator[Coded]:

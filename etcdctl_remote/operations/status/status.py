@@ -10,7 +10,6 @@ from ...desired.inventory.model import ClusterSpec, TlsSpec
 from ...desired.layout import Layout
 from ...errors import NotOurs
 from ...local.background import started
-from ...observed import log_events
 from ...observed.certificates import attached
 from ...observed.certificates.fitness import bundle
 from ...observed.certificates.on_node import NodeCertificates
@@ -20,7 +19,8 @@ from ...observed.diagnosis.data_loss import never_deployed
 from ...observed.diagnosis.failed_writes import WriteFault
 from ...observed.diagnosis.other_clusters import describe_clone
 from ...observed.diagnosis.stop_signals import ToldToStop
-from ...observed.log_events import SLOW, Log
+from ...observed.member import log_events
+from ...observed.member.log_events import SLOW, Log
 from ...observed.report import Status
 from ...observed.report import status as report
 from ...observed.state import ClusterState
@@ -33,14 +33,14 @@ from ...values.codes import Coded, coded
 from ..backups.baselines import local_baselines, observed_fall
 from ..deploy.destroyed import destroyed_note
 from ..deploy.former_backups import backups_note
-from ..records import inventory_check, store_check
 from ..rollout import lost_certificates, pending_change, restore_state
 from ..rollout.checks.host_setup import unguarded
 from ..rollout.checks.identity import CONTINUE, describe_adoption
 from ..rollout.checks.member_list import misnamed
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..rollout.trials.connection_faults import connection_faults
-from ..session import Session
+from ..session.session import Session
+from ..team import inventory_check, store_check
 from .stop_signals import find_told_to_stop
 from .write_trial import write_faults
 
@@ -124,8 +124,8 @@ def _after_restore(session: Session, now: ClusterState, advice: tuple[Coded, ...
     """For an attached cluster. An unfinished restore replaces the usual advice, which would start members by hand."""
     if not session.cluster.restored_ids:
         return advice
-    from ..clients.resume_patroni import still_paused  # noqa: PLC0415
     from ..installation.attached.record import read_restores  # noqa: PLC0415 (slow to load)
+    from ..patroni.resume import still_paused  # noqa: PLC0415
 
     note = read_restores(session).note(now.hosts)
     if note and not note.done:
@@ -185,7 +185,7 @@ def _paused(session: Session, held: Generation | None, now: ClusterState) -> Ite
     """Ask only a cluster that has been rebuilt: it has a restore's note, or not its first id."""
     first_id = held and held.formed and held.formed.cluster_id in now.cluster_ids
     if held and not now.denied and (not first_id or restore_state.read_note(session.cluster, now)):
-        from ..clients.resume_patroni import still_paused  # noqa: PLC0415 (slow to load)
+        from ..patroni.resume import still_paused  # noqa: PLC0415 (slow to load)
 
         yield from still_paused(session)
 

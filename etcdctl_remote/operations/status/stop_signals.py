@@ -9,14 +9,14 @@ from functools import partial
 from ... import scripts
 from ...desired.layout import Layout
 from ...errors import answered
-from ...observed import log_events
 from ...observed.diagnosis.stop_signals import WINDOW, Kubelet, StopEvidence, ToldToStop, told_to_stop
-from ...observed.runners import StaticPod
+from ...observed.member import log_events
 from ...observed.state import ClusterState, HostState
 from ...remote.host import Command, Host
 from ...remote.lock import busy_file
+from ...remote.runners import StaticPod
 from ...values import untrusted
-from ..session import Session
+from ..session.session import Session
 
 TASK_DELAY = 5.0
 """Seconds from the start of a task's command to the stop that it causes."""

@@ -16,7 +16,7 @@ from ...values.codes import Coded, coded
 from ..rollout.checks.release import release_of, unreleased_advice, version_of
 from ..rollout.checks.safety import refuse_unreachable
 from ..rollout.stability import SHORT_SETTLE, settled
-from ..session import Session
+from ..session.session import Session
 
 
 @dataclass(frozen=True)

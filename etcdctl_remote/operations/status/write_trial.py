@@ -20,7 +20,7 @@ from ...observed.state import ClusterState
 from ...plan.requests.choice import member_on
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ..session import Session
+from ..session.session import Session
 
 QUICK = 1.0
 """Seconds for the answer over an open connection. After that a second test write gets all of `WAIT`."""

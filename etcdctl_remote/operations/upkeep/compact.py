@@ -24,11 +24,11 @@ from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.upkeep import Compact
 from ...values.codes import Coded
 from ..carry_out import carry_out
-from ..consent import Consent
-from ..laptop_clock import denied, refuse_wrong_clock
 from ..rollout import membership
 from ..rollout.observe_members import observe_members
-from ..session import Session
+from ..session.consent import Consent
+from ..session.laptop_clock import denied, refuse_wrong_clock
+from ..session.session import Session
 from . import revision_times
 
 KUBERNETES = "compact_rev_key"

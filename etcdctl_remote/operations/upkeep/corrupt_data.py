@@ -10,7 +10,7 @@ from __future__ import annotations
 from functools import partial
 
 from ...errors import Refused
-from ...observed.member_state import CORRUPT, NO_ID
+from ...observed.member.member_state import CORRUPT, NO_ID
 from ...observed.rows import raised
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
@@ -19,10 +19,10 @@ from ..carry_out import carry_out
 from ..compare.compare import compare_hashes, compare_serving
 from ..compare.comparison import Comparison, advise_replacement
 from ..compare.refusals import refusal
-from ..consent import Consent
 from ..rollout import membership
 from ..rollout.canary import connect
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 
 
 def refuse_different(session: Session, consent: Consent, now: ClusterState) -> str:

@@ -17,17 +17,17 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec
-from ...observed.quota import wasted
+from ...observed.data.quota import wasted
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.permit import risks
 from ...plan.step import Fact, Plan
 from ...values.quantities import size
 from ..carry_out import carry_out
-from ..consent import Consent
 from ..rollout import membership
 from ..rollout.observe_members import observe_members
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import defrag_steps, defrag_time
 from .defrag_steps import DefragLimits, DefragState
 

@@ -13,10 +13,9 @@ from dataclasses import dataclass, replace
 from ...desired.etcd import advisories, advisory_table
 from ...desired.inventory.model import Version
 from ...errors import Failed, Problem, Refused, gather
-from ...observed.database_copies import DatabaseCopies, look
+from ...observed.data.database_copies import DatabaseCopies, look
 from ...observed.diagnosis.attached import OWNER
 from ...observed.diagnosis.data_loss import describe_missing, runs_without_data, runs_without_data_advice
-from ...observed.runners import StaticPod
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.events import Defragmented, Event, StepDone, broadcast
@@ -24,11 +23,12 @@ from ...plan.permit import planned, within
 from ...plan.quorum_gate import Act, Intent, Risk
 from ...plan.step import Plan, Stage
 from ...plan.steps.upkeep import Defragment, RemoveCopies
+from ...remote.runners import StaticPod
 from ...values.quantities import seconds, size
 from ..rollout import membership
 from ..rollout.restart_member import led_by_another, order
 from ..rollout.stability import settled
-from ..session import Session
+from ..session.session import Session
 from . import defrag_time
 from .defrag_time import Measurement
 

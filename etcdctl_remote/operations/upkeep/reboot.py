@@ -20,7 +20,7 @@ from functools import cache
 from pathlib import Path
 
 from ...errors import Problem, Refused, unchanged
-from ...observed.boot import Boot, read_boot
+from ...observed.host.boot import Boot, read_boot
 from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan.permit import planned
@@ -30,7 +30,6 @@ from ...plan.steps.node import StartEtcd
 from ...plan.steps.reboot import Reboot, RunCommand, StopForReboot, stay_stopped
 from ..auth import tokens
 from ..carry_out import carry_out
-from ..consent import Consent
 from ..deploy.restart import refuse_too_few, refuse_unfit
 from ..rollout import apply
 from ..rollout.checks.data_stayed import data_stayed
@@ -38,7 +37,8 @@ from ..rollout.checks.safety import refuse_non_members
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.restart_member import order, refuse_obstacles, restart_stages
-from ..session import Session, resolved
+from ..session.consent import Consent
+from ..session.session import Session, resolved
 
 _AFTERWARDS = (
     "a member that was stopped starts by itself, once your command or the reboot has ended. A new run takes every host "

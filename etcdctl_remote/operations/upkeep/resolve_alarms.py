@@ -20,10 +20,10 @@ from functools import partial
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
-from ...observed.alarms import NOSPACE
+from ...observed.data.quota import NEARLY, advise_raising, filled, full, quota_of
 from ...observed.diagnosis.vacancies import vacancies
-from ...observed.member_state import CORRUPT
-from ...observed.quota import NEARLY, advise_raising, filled, full, quota_of
+from ...observed.member.alarms import NOSPACE
+from ...observed.member.member_state import CORRUPT
 from ...observed.rows import raised
 from ...observed.state import ClusterState, Data
 from ...plan.permit import Permit, risks
@@ -33,11 +33,11 @@ from ...plan.steps.upkeep import DisarmAlarms, ProveWrites
 from ...values.codes import Coded, coded
 from ...values.quantities import size
 from ..carry_out import carry_out
-from ..consent import Consent
 from ..rollout import membership
 from ..rollout.observe_members import observe_members
 from ..rollout.restart_member import order
-from ..session import Session
+from ..session.consent import Consent
+from ..session.session import Session
 from . import compact, defrag_steps
 from .corrupt_data import refuse_different
 from .defrag_steps import DefragLimits, DefragState

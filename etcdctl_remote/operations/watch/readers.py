@@ -13,12 +13,12 @@ from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, bare, in_fu
 from ...etcd_api.gateway import ERRORS, Gateway
 from ...etcd_api.responses import DIAL_SECONDS
 from ...local.background import start_thread
-from ...observed import answers
 from ...observed.certificates.tls import HTTP1
+from ...observed.member import answers
 from ...remote.fleet import Fleet
 from ...remote.host import Host, Tunnel
 from ...values.secret import Secret
-from ..session import Session
+from ..session.session import Session
 from ..status.status import days_left
 from .timeline import Counters, MemberReading
 

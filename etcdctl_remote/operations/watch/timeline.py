@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from itertools import pairwise
 
-from ...observed import metrics
-from ...observed.member_state import Endpoint, Member
-from ...observed.metrics import Buckets
+from ...observed.member import metrics
+from ...observed.member.member_state import Endpoint, Member
+from ...observed.member.metrics import Buckets
 from ...observed.report import State, cluster_state
 from ...observed.state import quorum
 

@@ -15,7 +15,7 @@ from ...errors import Failed, Problem
 from ...local.background import start_thread
 from ...values.secret import Secret
 from ..backups.list import Listings, StoreListing, listed
-from ..session import Session
+from ..session.session import Session
 from .readers import NodeReader
 from .timeline import STALE, MemberReading, Timeline
 

@@ -11,10 +11,10 @@ from ...errors import CommandFailed, Problem, worded
 from ...etcd_api import protobuf
 from ...etcd_api.gateway import ALARM, ERRORS, STATUS, Denied, encoded
 from ...etcd_api.grpc import Grpc
-from ...observed import answers, auth, etcdctl
-from ...observed.answers import READ
-from ...observed.member_state import Member
-from ...observed.unit_state import Connect
+from ...observed.host.unit_state import Connect
+from ...observed.member import answers, auth, etcdctl
+from ...observed.member.answers import READ
+from ...observed.member.member_state import Member
 from ...remote.host import Command, Host
 from ...values import untrusted
 from .interface import COMPACTED, HASH_WAIT, LEADERLESS, MAX_WAIT, RAISED

@@ -11,8 +11,8 @@ from ... import scripts
 from ...desired.layout import Layout
 from ...errors import CommandFailed, Failed
 from ...etcd_api.denial import DENIAL
-from ...observed import auth, etcdctl
-from ...observed.member_state import Member
+from ...observed.member import auth, etcdctl
+from ...observed.member.member_state import Member
 from ...remote import compression
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...observed.unit_state import Client
+from ...observed.host.unit_state import Client
 from ...remote.host import Host
 from .by_etcdctl import ByEtcdctl
 from .interface import Requests

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
-from ...observed.member_state import Member
+from ...observed.member.member_state import Member
 
 MAX_WAIT = 3600
 """Seconds to wait for work that etcd finishes in any case: a shorter timeout would not stop it."""

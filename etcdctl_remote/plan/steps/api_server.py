@@ -7,8 +7,8 @@ from typing import Literal
 
 from ... import scripts
 from ...errors import TimedOut
-from ...observed.runners import API_SERVER
 from ...remote.host import Command, Host
+from ...remote.runners import API_SERVER
 from ..step import Progress
 
 SECONDS = 120

@@ -8,7 +8,7 @@ from typing import Literal
 from ... import scripts
 from ...desired.host.identity import Identity
 from ...errors import CommandFailed, Refused
-from ...observed.data_directory import read_contents
+from ...observed.data.directory import read_contents
 from ...observed.state import Data
 from ...remote.host import Command, Host
 from ..step import Progress

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from ...errors import Failed, in_full
 from ...etcd_api.gateway import ERRORS, MemberApi
-from ...observed.keys import KeyValue, text
+from ...observed.data.keys import KeyValue, text
 from ...remote.host import Host
 from ...values.quantities import counted
 from ..step import Progress, adding_up

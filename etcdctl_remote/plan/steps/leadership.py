@@ -6,8 +6,8 @@ from dataclasses import dataclass
 
 from ...errors import CommandFailed
 from ...etcd_api.denial import DENIAL
+from ...observed.host.unit_state import Client
 from ...observed.state import ClusterState
-from ...observed.unit_state import Client
 from ...remote.host import Host
 from ...values import untrusted
 from ..requests.choice import member_on

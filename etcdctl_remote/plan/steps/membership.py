@@ -9,9 +9,9 @@ from ... import scripts
 from ...desired.host.identity import Identity
 from ...desired.host.spec import FileSpec
 from ...errors import CommandFailed, Failed, Refused, TooSoon
-from ...observed import etcdctl as answers
-from ...observed.member_state import Member
-from ...observed.unit_state import Client
+from ...observed.host.unit_state import Client
+from ...observed.member import etcdctl as answers
+from ...observed.member.member_state import Member
 from ...remote import files
 from ...remote.host import Command, Host
 from ..requests.by_etcdctl import ByEtcdctl

@@ -12,9 +12,9 @@ from ...desired.host import service
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ...desired.layout import Layout
 from ...errors import CommandFailed
-from ...observed.runners import OUR_UNIT, Stoppable
 from ...remote import files, units
 from ...remote.host import Command, Host
+from ...remote.runners import OUR_UNIT, Stoppable
 from ..step import Progress
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from ... import scripts
 from ...desired.layout import Layout
 from ...errors import CommandFailed, ConnectionLost, Failed, HostKeyRefused, Problem, Unreachable, bare
-from ...observed.boot import read_boot
+from ...observed.host.boot import read_boot
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ..step import Progress

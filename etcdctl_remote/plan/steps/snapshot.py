@@ -24,7 +24,7 @@ from typing import BinaryIO
 
 from ... import scripts
 from ...errors import Damaged, Failed, Refused, unchanged
-from ...observed.unit_state import Client
+from ...observed.host.unit_state import Client
 from ...remote import compression
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host

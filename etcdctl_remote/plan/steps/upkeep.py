@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from ... import scripts
 from ...errors import CommandFailed, Failed, Refused, worded
 from ...etcd_api.gateway import ALARM, ERRORS, MemberApi
-from ...observed import database_copies
-from ...observed.member_state import CORRUPT
-from ...observed.unit_state import Client
+from ...observed.data import database_copies
+from ...observed.host.unit_state import Client
+from ...observed.member.member_state import CORRUPT
 from ...remote.host import Command, Host
 from ...values.quantities import seconds, size
 from ..requests.choice import member_on

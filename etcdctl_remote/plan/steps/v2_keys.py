@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 from ...errors import Failed, Refused
 from ...local import durable, gitignore
-from ...observed.v2_store import V2Api, V2Key
+from ...observed.data.v2_store import V2Api, V2Key
 from ...remote.host import Host
 from ...values import untrusted
 from ..step import Progress

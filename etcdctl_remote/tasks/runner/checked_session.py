@@ -15,14 +15,14 @@ from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, Refused, UsageError, gather
 from ...local.background import started
-from ...observed.answers import MemberConnections
-from ...observed.change_record import Records
+from ...observed.host.change_record import Records
+from ...observed.member.answers import MemberConnections
 from ...operations.connect import git_secrets, interface_addresses, name_addresses, unreachable_hosts
 from ...operations.connect.ownership_checks import refuse_others
-from ...operations.duties import Duties, Mode, StoreUse
-from ...operations.records.store_check import judged, read_records
-from ...operations.session import Session
-from ...operations.user_interface import UserInterface
+from ...operations.session.duties import Duties, Mode, StoreUse
+from ...operations.session.session import Session
+from ...operations.session.user_interface import UserInterface
+from ...operations.team.store_check import judged, read_records
 from ...plan.journal import operator
 from ...remote.fleet import Fleet
 from ...remote.lock import hold, hold_most
@@ -38,7 +38,7 @@ def checked(session: Session, path: Path, duties: Duties) -> AbstractContextMana
 @contextmanager
 def _attached(session: Session, duties: Duties) -> Iterator[Session]:
     """There is no store to judge, and the hosts get no record."""
-    from ...operations.attach.session import attached
+    from ...operations.installation.attached.session import attached
 
     if duties.mode != "read":
         git_secrets.guard(session.cluster, session.ui)
@@ -72,7 +72,7 @@ def _managed(session: Session, duties: Duties) -> Iterator[Session]:
         if duties.store is not StoreUse.UNCHECKED:
             session = judged(session, duties, read_records(session, duties) if changes else records())
         if changes and session.journal:
-            from ...operations.records.recorder import Recorder
+            from ...operations.team.recorder import Recorder
 
             recorder = Recorder(session, duties, session.journal)
             yield replace(session, guards=replace(session.guards, record_change=recorder.before_steps))
@@ -84,7 +84,7 @@ def _managed(session: Session, duties: Duties) -> Iterator[Session]:
 def _first_records(session: Session, duties: Duties) -> Callable[[], Records]:
     """Start reading the hosts' records where they are needed before the lock, and catch up with a shared store."""
     if session.cluster.pki.shared and duties.store is not StoreUse.REPLACES:
-        from ...operations.records.shared_store import catch_up
+        from ...operations.team.shared_store import catch_up
 
         found = read_records(session, duties)
         catch_up(session, duties, found)

@@ -18,7 +18,7 @@ from invoke.exceptions import Exit
 from invoke.parser.argument import Argument
 from invoke.tasks import Task
 
-from ...console.std_streams import ensure_streams
+from ...console.terminal.std_streams import ensure_streams
 from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError, unwrapped
 from ...values.secret import redacted
 from .inventory_choice import ENVIRONMENT, inventory_path
@@ -89,8 +89,8 @@ def reported(output: str, *, changes: bool = False) -> Iterator[None]:
     except (Exit, BrokenPipeError):
         raise
     except (Exception, KeyboardInterrupt) as ended:
-        from ...console.failures import show
-        from ...console.output import Output
+        from ...console.terminal.failures import show
+        from ...console.terminal.output import Output
 
         problem = _problem(unwrapped(ended), changes)
         keys = ("backup",) if isinstance(problem, BadInventory) else ()  # a section, and also a task

@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING
 from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Interrupted, Problem, Unreachable, unwrapped
-from ...operations.duties import Duties, StoreUse, looking, refuse_attached
-from ...operations.user_interface import UserInterface
+from ...operations.session.duties import Duties, StoreUse, looking, refuse_attached
+from ...operations.session.user_interface import UserInterface
 from ...pki.keyring import Keyring, Passphrase
 from .deferred import Deferred, load
 
 if TYPE_CHECKING:
-    from ...operations.session import Session
+    from ...operations.session.session import Session
     from ...plan.journal import Journal
 
 
@@ -63,8 +63,8 @@ def session(
             meanwhile=partial(load, _checked, *needs),
         )
         stack.enter_context(closing(fleet))
-        from ...operations.local_certificates import StoreAccess
-        from ...operations.session import Session
+        from ...operations.session.local_certificates import StoreAccess
+        from ...operations.session.session import Session
 
         connected = Session(
             cluster, fleet, journal, ui, unreachable, access=StoreAccess(keys, root_password=root)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from .inventory_choice import inventory_flag
 
 if TYPE_CHECKING:
-    from ...console.commands import Commands
+    from ...console.terminal.commands import Commands
 
 _FLAG = ContextVar("inventory_flag", default="")
 
@@ -27,7 +27,7 @@ def naming(inventory: str) -> Iterator[None]:
 
 def commands(but: Collection[str] = ()) -> Commands:
     """Return what completes the commands of the running task. `init` is left alone: it refuses a file that exists."""
-    from ...console.commands import Commands
+    from ...console.terminal.commands import Commands
     from .. import namespace
 
     if not (flag := _FLAG.get()):

@@ -15,16 +15,16 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ...operations.duties import Duties, StoreUse, looking
-from ...operations.user_interface import UserInterface
+from ...operations.session.duties import Duties, StoreUse, looking
+from ...operations.session.user_interface import UserInterface
 from .deferred import Deferred
 from .flags import ShortFlagTask, command, inventory_path
 from .printed_commands import commands
 
 if TYPE_CHECKING:
-    from ...console.output import Output
-    from ...operations.consent import Consent
-    from ...operations.session import Session
+    from ...console.terminal.output import Output
+    from ...operations.session.consent import Consent
+    from ...operations.session.session import Session
     from ...plan.canary import CanaryReport
     from ...plan.events import Event, Listener
     from ...plan.step import Plan
@@ -107,7 +107,7 @@ def _perform() -> Callable[[Session, Consent, Duties, Operation], Plan]:
 
 def screen(output: str) -> Output:
     """Return the output for the chosen format."""
-    from ...console.output import Output
+    from ...console.terminal.output import Output
 
     return Output("json" if output == "json" else "text", commands=commands())
 
@@ -140,8 +140,8 @@ def change(
 
     With `quiet`, print nothing if there is nothing to do (for cron).
     """
-    from ...console.progress import progress
-    from ...console.stage_numbers import StageNumbers
+    from ...console.run.progress import progress
+    from ...console.run.stage_numbers import StageNumbers
     from ...plan.events import broadcast
     from .open_session import session
 
@@ -199,7 +199,7 @@ def canary_listener(out: Output) -> Iterator[CanaryListener]:
         yield seen
     except BaseException:
         if seen.report:
-            from ...console.canary import summary
+            from ...console.run.canary import summary
 
             out.note(summary(seen.report, seen.stopped))
         raise
@@ -209,8 +209,8 @@ def finish(
     out: Output, todo: Plan, done: str, seen: CanaryReport | None = None, stopped: Collection[str] = ()
 ) -> None:
     """Show the result and the canary's report. Exit 1 if the plan was incomplete or the canary saw harm."""
-    from ...console import canary
-    from ...console.plans import document
+    from ...console.run import canary
+    from ...console.run.plans import document
 
     if todo.left_out or not todo:
         tell_notes(out, todo.notes)
@@ -234,7 +234,7 @@ def tell_notes(out: Output, notes: Iterable[str]) -> None:
 
 def user_interface(out: Output, listen: Listener | None = None) -> UserInterface:
     """Connect an operation to the screen. It can ask for a password only if there is a terminal."""
-    from ...console.ask import TerminalAsker
+    from ...console.terminal.ask import TerminalAsker
 
     asker = TerminalAsker(out)
     password = asker.password if asker.present else None
@@ -252,9 +252,9 @@ def consent_on(
     diffs: bool = False,
 ) -> Consent:
     """Show the plan and give it to the `followers` before asking, so that the journal also has declined plans."""
-    from ...console.ask import TerminalAsker
-    from ...console.plans import PlanView
-    from ...operations.consent import Consent
+    from ...console.run.plans import PlanView
+    from ...console.terminal.ask import TerminalAsker
+    from ...operations.session.consent import Consent
 
     def show(todo: Plan) -> None:
         out.inform(PlanView(todo, diffs))
@@ -266,7 +266,7 @@ def consent_on(
 
 def show_plan(out: Output, todo: Plan, *, diffs: bool = True) -> None:
     """Show a plan as the result. Exit 1 if the plan would leave a member out or unhealthy."""
-    from ...console.plans import PlanView, document
+    from ...console.run.plans import PlanView, document
 
     out.result(PlanView(todo, diffs), document(todo))
     if todo.incomplete:

@@ -15,10 +15,10 @@ from etcdctl_remote.backups.differences import History, differences
 from etcdctl_remote.backups.raw import complete
 from etcdctl_remote.etcd_files.stored_cluster import stored_cluster
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.observed.keys import Selection
+from etcdctl_remote.observed.data.keys import Selection
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.clients import old_keys
 from etcdctl_remote.operations.diagnose.usage import usage
+from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.operations.recovery.restore_keys import keys_in_backup
 from etcdctl_remote.plan.step import silently
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot

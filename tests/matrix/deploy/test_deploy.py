@@ -16,7 +16,7 @@ from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, Shape
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.operations.duties import looking
+from etcdctl_remote.operations.session.duties import looking
 from etcdctl_remote.tasks.runner.open_session import session
 from tests.cluster import drive
 

@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
-from etcdctl_remote.observed.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.preflight import checks
 from tests.cluster.connections import connected
 from tests.cluster.latency import delayed

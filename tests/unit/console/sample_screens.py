@@ -10,7 +10,9 @@ from etcdctl_remote.backups.listing import Listing
 from etcdctl_remote.backups.manifest import Content
 from etcdctl_remote.backups.on_nodes import OnNode
 from etcdctl_remote.backups.retention import Decision
-from etcdctl_remote.console import (
+from etcdctl_remote.console.run import plans
+from etcdctl_remote.console.terminal.style import plain
+from etcdctl_remote.console.views import (
     adoption,
     alarms,
     attached,
@@ -19,32 +21,31 @@ from etcdctl_remote.console import (
     certificates,
     comparison,
     diagnosis,
-    history,
     members,
     overview,
-    plans,
     reports,
     schedule,
     usage,
-    verdicts,
     versions,
     watch,
 )
-from etcdctl_remote.console.style import plain
+from etcdctl_remote.console.views import (
+    audit as history,
+)
+from etcdctl_remote.console.views import (
+    may as verdicts,
+)
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
-from etcdctl_remote.observed.alarms import Alarm
 from etcdctl_remote.observed.certificates.verdicts import CertReport, Flaw, Row, Validity
-from etcdctl_remote.observed.findings import Finding, Grade
 from etcdctl_remote.observed.health import EndpointHealth, MemberView, StatusRow
-from etcdctl_remote.observed.member_state import Endpoint
+from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.member.alarms import Alarm
+from etcdctl_remote.observed.member.member_state import Endpoint
 from etcdctl_remote.observed.report import HealthReport, Status
-from etcdctl_remote.observed.runners import KUBEADM_MANIFEST, StaticPod
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.adoption.look import FoundCluster
 from etcdctl_remote.operations.attach.attach import Attached
-from etcdctl_remote.operations.attach.candidates import FoundEtcd
-from etcdctl_remote.operations.attach.locate import Located
 from etcdctl_remote.operations.backups.list import Listings, StoreListing
 from etcdctl_remote.operations.backups.schedule import ScheduleReport
 from etcdctl_remote.operations.backups.verify import Verification, Verified
@@ -53,6 +54,8 @@ from etcdctl_remote.operations.diagnose.diagnose import Findings
 from etcdctl_remote.operations.diagnose.evidence import Evidence
 from etcdctl_remote.operations.diagnose.timeline import Moment
 from etcdctl_remote.operations.diagnose.usage import Share, Usage, tree
+from etcdctl_remote.operations.installation.discovery.candidates import FoundEtcd
+from etcdctl_remote.operations.installation.discovery.locate import Located
 from etcdctl_remote.operations.status.alarms import Alarms
 from etcdctl_remote.operations.status.gate import GateAnswer
 from etcdctl_remote.operations.status.members import MemberRow, Members
@@ -66,6 +69,7 @@ from etcdctl_remote.plan.quorum_gate import Act, Verdict
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.releases.newer_patches import Published
+from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, StaticPod
 from tests.unit.backups.manifests import NOW, manifest
 from tests.unit.observed.certificates.certificate_states import generation
 from tests.unit.operations.adoption.installations import installation

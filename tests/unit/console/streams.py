@@ -6,7 +6,7 @@ import io
 from collections.abc import Mapping
 from typing import Literal
 
-from etcdctl_remote.console.output import Output
+from etcdctl_remote.console.terminal.output import Output
 
 
 class Terminal(io.StringIO):

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdctl_remote.console.clean import clean, escaped, one_line
+from etcdctl_remote.console.terminal.clean import clean, escaped, one_line
 
 
 @pytest.mark.parametrize(

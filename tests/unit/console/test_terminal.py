@@ -9,15 +9,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdctl_remote.console.diff_words import in_words
-from etcdctl_remote.console.lines import clipped, fitted, visible
-from etcdctl_remote.console.logs import LogLine, ReadableLog
-from etcdctl_remote.console.plans import PlanView
-from etcdctl_remote.console.reports import findings_grid
-from etcdctl_remote.console.style import ansi, plain
-from etcdctl_remote.console.tables import Table
-from etcdctl_remote.observed.findings import Finding, Grade
-from etcdctl_remote.observed.log_entry import LogEntry
+from etcdctl_remote.console.run.diff_words import in_words
+from etcdctl_remote.console.run.plans import PlanView
+from etcdctl_remote.console.terminal.lines import clipped, fitted, visible
+from etcdctl_remote.console.terminal.style import ansi, plain
+from etcdctl_remote.console.terminal.tables import Table
+from etcdctl_remote.console.views.logs import LogLine, ReadableLog
+from etcdctl_remote.console.views.reports import findings_grid
+from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.member.log_entry import LogEntry
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests.unit.console.streams import terminals

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote import console
-from etcdctl_remote.console.style import plain
-from etcdctl_remote.console.tables import Table
+from etcdctl_remote.console.terminal.style import plain
+from etcdctl_remote.console.terminal.tables import Table
 from tests.unit.console.sample_screens import LONG, SHORT, WIDTH, screens
 from tests.unit.syntax import nodes_of
 

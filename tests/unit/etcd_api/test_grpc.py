@@ -10,7 +10,7 @@ from hyperframe import frame
 
 from etcdctl_remote.etcd_api import grpc, protobuf, stream
 from etcdctl_remote.etcd_api.gateway import Closing
-from etcdctl_remote.observed.keys import text
+from etcdctl_remote.observed.data.keys import text
 
 RANGE = "/v3/kv/range"
 PING = frame.PingFrame().serialize()

@@ -6,11 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
-from etcdctl_remote.observed.file_state import Marker
-from etcdctl_remote.observed.member_state import Endpoint, Member
+from etcdctl_remote.observed.host.file_state import Marker
+from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
+from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.report import Status, status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.observed.unit_state import UnitConfig, UnitState
 
 BLANK_HOST = HostState("n4", data=Data.ABSENT)
 NAMES = ("n1", "n2", "n3")

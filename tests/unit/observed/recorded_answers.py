@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcdctl_remote.observed.host_answer import parse
+from etcdctl_remote.observed.host.answer import parse
 from etcdctl_remote.observed.state import HostState
 
-DATA = Path(__file__).parent / "data"
+DATA = Path(__file__).parent / "recorded"
 ANSWERS = {path.stem: path.read_text("utf-8") for path in sorted(DATA.glob("*.txt"))}
 
 

@@ -5,8 +5,8 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdctl_remote.errors import TimedOut
-from etcdctl_remote.observed import links
-from etcdctl_remote.observed.links import AGAIN, MOST, LinkProbe, questionable
+from etcdctl_remote.observed.member import links
+from etcdctl_remote.observed.member.links import AGAIN, MOST, LinkProbe, questionable
 from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.observed.certificates.tls_servers import OURS

@@ -19,12 +19,12 @@ from hypothesis import strategies as st
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec, Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.observed.file_state import Marker, PathState
-from etcdctl_remote.observed.host_answer import parse
-from etcdctl_remote.observed.member_state import Endpoint, Member
+from etcdctl_remote.observed.host.answer import parse
+from etcdctl_remote.observed.host.file_state import Marker, PathState
+from etcdctl_remote.observed.host.unit_state import ClearedKey, UnitConfig, UnitState
+from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.observe import ETCDCTL_TIMEOUT, Question, command, observe
 from etcdctl_remote.observed.state import Data, HostState
-from etcdctl_remote.observed.unit_state import ClearedKey, UnitConfig, UnitState
 from etcdctl_remote.plan.execute import FRESH
 from etcdctl_remote.remote.host import Command, Result
 from tests.unit.observed.recorded_answers import ANSWERS, recorded_host

@@ -13,8 +13,8 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.observed.file_state import Marker
-from etcdctl_remote.observed.host_answer import parse
+from etcdctl_remote.observed.host.answer import parse
+from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.observe import Question, command
 from etcdctl_remote.observed.state import Data, HostState
 from tests.shells import runs, sh

@@ -7,12 +7,12 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.host.identity import member_id
-from etcdctl_remote.observed.file_state import Marker
 from etcdctl_remote.observed.health import EndpointHealth, StatusRow
-from etcdctl_remote.observed.member_state import Member
+from etcdctl_remote.observed.host.file_state import Marker
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.member.member_state import Member
 from etcdctl_remote.observed.report import HealthReport, Status, status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.observed.unit_state import UnitState
 from tests.unit.observed.host_states import (
     HANGING_HOST,
     LIST,

@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.file_state import Marker
-from etcdctl_remote.observed.member_state import Endpoint, Member
+from etcdctl_remote.observed.host.file_state import Marker
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, HostState, quorum
-from etcdctl_remote.observed.unit_state import UnitState
 from tests.unit.plan.clusters import Voter, observed
 
 

@@ -14,16 +14,16 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.desired.inventory import words
 from etcdctl_remote.etcd_api.gateway import Gateway
-from etcdctl_remote.observed import answers, etcdctl
 from etcdctl_remote.observed.certificates import on_node
 from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.on_node import File
-from etcdctl_remote.observed.file_state import PathState
-from etcdctl_remote.observed.host_activity import read_activity
-from etcdctl_remote.observed.host_answer import parse
-from etcdctl_remote.observed.member_state import Member, Served, Wire
+from etcdctl_remote.observed.host.activity import read_activity
+from etcdctl_remote.observed.host.answer import parse
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.member import answers, etcdctl
+from etcdctl_remote.observed.member.member_state import Member, Served, Wire
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.values import untrusted
 from tests.unit import untrusted_input
@@ -34,7 +34,7 @@ from tests.unit.observed.certificates.certificate_states import (
     with_node,
 )
 
-DATA = Path(__file__).parent / "data"
+DATA = Path(__file__).parent / "recorded"
 HOSTS = {path.stem: path.read_text("utf-8") for path in sorted(DATA.glob("*.txt"))}
 STATUS = (
     '[{"Endpoint":"e","Status":{"header":{"cluster_id":1,"member_id":2,"revision":3},"version":"3.6.14","leader":2,'

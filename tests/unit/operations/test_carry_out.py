@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 import etcdctl_remote
-from etcdctl_remote.console.plans import document
+from etcdctl_remote.console.run.plans import document
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations import carry_out as module
 from etcdctl_remote.operations.carry_out import carry_out
-from etcdctl_remote.operations.consent import Consent
-from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.session.consent import Consent
+from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.plan.permit import Permit
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import LoadUnit

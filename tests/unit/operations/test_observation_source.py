@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, url
-from etcdctl_remote.observed.answers import Answers, MemberConnections
-from etcdctl_remote.observed.member_state import Served, Wire
+from etcdctl_remote.observed.host.unit_state import UnitConfig
+from etcdctl_remote.observed.member.answers import Answers, MemberConnections
+from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.observed.observe import Question
 from etcdctl_remote.observed.state import HostState, clock
-from etcdctl_remote.observed.unit_state import UnitConfig
-from etcdctl_remote.operations import observer
-from etcdctl_remote.operations.session import Session
-from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.operations.session import observer
+from etcdctl_remote.operations.session.session import Session
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Host
 from tests.simulation.builders import deployed_world, desired_cluster

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from etcdctl_remote.observed.member_state import Endpoint, Member
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, Data, HostState, quorum
-from etcdctl_remote.observed.unit_state import UnitState
 
 CLUSTER = 0xC1
 

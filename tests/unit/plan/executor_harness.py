@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 
 from etcdctl_remote.errors import CommandFailed, Problem, TimedOut
-from etcdctl_remote.observed.member_state import Served, Wire
+from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.plan.events import Event, StepDone, StepFailed, StepStarted
 from etcdctl_remote.plan.execute import Executor

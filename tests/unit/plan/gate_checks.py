@@ -7,10 +7,10 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from etcdctl_remote.observed.file_state import Marker
-from etcdctl_remote.observed.member_state import Member, Served, Wire
+from etcdctl_remote.observed.host.file_state import Marker
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.member.member_state import Member, Served, Wire
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.observed.unit_state import UnitState
 from tests.unit.plan.clusters import CLUSTER, Voter, lost, observed
 from tests.unit.plan.gate_model import ACTS, BEHIND, Case, Gate, actual_verdict, agrees, cases, cut_link_cases
 

@@ -10,9 +10,9 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.member_state import Served, Wire
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.plan import conditions
 from etcdctl_remote.plan.step import Gate, Transient
 from tests.unit.plan.clusters import Voter, lost, observed

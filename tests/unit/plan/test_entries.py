@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.upkeep import defrag_time, revision_times
-from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.plan import entries as module
 from etcdctl_remote.plan.entries import Entry, backwards, entries
 from etcdctl_remote.plan.journal import beside, saved

@@ -10,9 +10,9 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdctl_remote.errors import Overdue, Refused, TimedOut, TooSoon, Unreachable
-from etcdctl_remote.observed.file_state import Disk
+from etcdctl_remote.observed.host.file_state import Disk
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.plan.events import (
     Event,
     StepStarted,

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.member_state import Served, Wire
+from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.plan import fault_tolerance
 from tests.unit.plan.clusters import Voter, observed
 

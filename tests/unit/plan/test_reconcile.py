@@ -10,9 +10,9 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.plan.reconcile import files
 from etcdctl_remote.plan.steps.node import InstallUnit, LoadUnit, WriteFiles, titles
 from etcdctl_remote.values.secret import Secret

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from etcdctl_remote.desired.host.spec import FileSpec, HostSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed, Problem, gather
-from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.plan.events import Event
 from etcdctl_remote.plan.execute import Executor

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from etcdctl_remote.desired.host import service
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.preflight import facts

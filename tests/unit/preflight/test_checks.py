@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import Refused, Unreachable
-from etcdctl_remote.observed.findings import Finding
+from etcdctl_remote.observed.host.findings import Finding
 from etcdctl_remote.preflight import checks
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result

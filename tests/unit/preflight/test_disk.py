@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.observed.findings import Grade
+from etcdctl_remote.observed.host.findings import Grade
 from etcdctl_remote.preflight.disk import SIZE, WRITES, command, judge, read
 from tests.shells import runs, sh
 

@@ -13,7 +13,7 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.observed.unit_state import UnitState
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.preflight import facts, facts_command
 from tests.shells import runs, sh
 

@@ -11,9 +11,9 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PortsSpec
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.observed.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.preflight import host_checks
 from etcdctl_remote.preflight.facts import DataDirOverride, Facts, FileSystem, Occupied, Process
 from etcdctl_remote.preflight.packages import Package

@@ -7,7 +7,7 @@ from ipaddress import ip_address
 
 import pytest
 
-from etcdctl_remote.observed.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.preflight.latency import latency, round_trips
 
 from .host_facts import cluster

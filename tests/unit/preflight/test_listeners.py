@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.observed.certificates.tls import Contexts
-from etcdctl_remote.observed.unit_state import UnitState
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.listeners import open_listeners
 from etcdctl_remote.remote.host import Command

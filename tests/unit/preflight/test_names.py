@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from etcdctl_remote.observed.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.preflight.names import names
 
 from .host_facts import cluster, fresh_facts

@@ -9,7 +9,7 @@ from ipaddress import ip_address
 
 from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.observed.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.pki.profiles import Address, Kind
 from etcdctl_remote.preflight.bash_dial import judge
 from etcdctl_remote.preflight.connections import Connection, Trial, among, split

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import ReleaseSpec
-from etcdctl_remote.observed.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.release import obtainable
 

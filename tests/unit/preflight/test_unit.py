@@ -14,7 +14,7 @@ from etcdctl_remote.desired.host import service
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed
-from etcdctl_remote.observed.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.unit import customised, lint
 from etcdctl_remote.remote import host, units

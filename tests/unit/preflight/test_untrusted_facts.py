@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 
-from etcdctl_remote.observed.findings import Grade
+from etcdctl_remote.observed.host.findings import Grade
 from etcdctl_remote.preflight import facts, network, sockets
 from etcdctl_remote.preflight.checks import _failure
 from etcdctl_remote.preflight.facts import Facts

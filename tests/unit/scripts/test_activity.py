@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.observe import same_activity
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.observed.unit_state import UnitState
 from tests.shells import runs
 from tests.simulation.fake_hosts import command_result
 

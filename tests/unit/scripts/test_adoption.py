@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.observed import plain_clients
-from etcdctl_remote.observed.host_answer import sections
+from etcdctl_remote.observed.clients import plain_clients
+from etcdctl_remote.observed.host.answer import sections
 from etcdctl_remote.releases.distribution import read_offer
 from tests.shells import runs
 

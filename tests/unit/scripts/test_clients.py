@@ -14,9 +14,9 @@ import pytest
 import yaml
 
 from etcdctl_remote.desired.host.spec import DirSpec, FileSpec, LinkSpec
-from etcdctl_remote.observed import delivered
-from etcdctl_remote.observed.connections import own_ends, read_connections
-from etcdctl_remote.observed.host_answer import sections
+from etcdctl_remote.observed.clients import delivered
+from etcdctl_remote.observed.clients.connections import own_ends, read_connections
+from etcdctl_remote.observed.host.answer import sections
 from etcdctl_remote.plan.steps.clients import NOT_READY
 from etcdctl_remote.remote import files
 from tests.shells import runs

@@ -4,7 +4,7 @@ import pytest
 
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.observed.host_answer import parse
+from etcdctl_remote.observed.host.answer import parse
 from tests.shells import runs
 
 

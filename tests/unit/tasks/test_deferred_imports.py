@@ -45,6 +45,9 @@ def test_operation_is_loaded_during_the_logins_and_not_before(task, operation, t
     command = [sys.executable, "-c", UNTIL_THE_LOGINS, task]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
     before, after = map(set, json.loads(done.stdout))
-    assert {f"etcdctl_remote.operations.{operation}", "etcdctl_remote.operations.session"} <= after - before
+    assert {
+        f"etcdctl_remote.operations.{operation}",
+        "etcdctl_remote.operations.session.session",
+    } <= after - before
     if operation.startswith("status."):
         assert not {"jinja2", "h2"} & after

@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 
 import etcdctl_remote
-from etcdctl_remote.console import failures, reports
+from etcdctl_remote.console.terminal import failures
+from etcdctl_remote.console.views import reports
 from etcdctl_remote.errors import HostKeyRefused, Refused, SudoFailed, gather, none_reached
 from etcdctl_remote.observed.certificates.verdicts import Validity
 from etcdctl_remote.observed.state import Data

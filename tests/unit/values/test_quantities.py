@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdctl_remote.observed.etcdctl import milliseconds
+from etcdctl_remote.observed.member.etcdctl import milliseconds
 from etcdctl_remote.values.quantities import go_duration, seconds, size
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.console.output import Output
+from etcdctl_remote.console.terminal.output import Output
 from etcdctl_remote.desired.inventory.reader import load
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.plan.events import StepFailed

@@ -8,7 +8,6 @@ from functools import cached_property
 from typing import Self, cast
 
 from ....errors import Refused, unchanged
-from ....observed.runners import API_SERVER, StaticPod
 from ....observed.state import ClusterState, Data
 from ....plan.step import Stage, Step
 from ....plan.steps.api_server import StartApiServer, StopApiServer
@@ -16,15 +15,16 @@ from ....plan.steps.install import InstallRelease
 from ....plan.steps.node import Remove
 from ....plan.steps.restore import PREPARED
 from ....releases.acquire import Archive, for_hosts, planned
+from ....remote.runners import API_SERVER, StaticPod
 from ....values import untrusted
-from ...attach.locate import Located
-from ...attach.observer import AttachedObserver
-from ...cache import cache_dir
 from ...rollout.checks.safety import refuse_unreachable
 from ...rollout.restore_state import MovedAside, RestoreNote
 from ...rollout.stability import settled
+from ...session.cache import cache_dir
+from ..discovery.locate import Located
 from ..interface import Installation, MemberSettings
 from . import obstacles, record
+from .observer import AttachedObserver
 from .record import RestoreRun, Restores
 
 

@@ -8,14 +8,14 @@ from datetime import UTC, datetime
 
 from .... import scripts
 from ....errors import NotOurs, Problem, Refused, gather, unchanged
-from ....observed.runners import API_SERVER, KUBEADM_ETCD, StaticPod, Stoppable, Unit
+from ....observed.host.answer import said_values
 from ....observed.state import Data, HostState
 from ....remote.host import Command, Host
+from ....remote.runners import API_SERVER, KUBEADM_ETCD, StaticPod, Stoppable, Unit
 from ....values import untrusted
-from ...adoption.installation import said_values
-from ...attach.locate import Located
-from ...attach.observer import AttachedObserver
+from ..discovery.locate import Located
 from ..interface import MemberSettings
+from .observer import AttachedObserver
 
 _RANCHER = "/server/db/etcd"
 _FOR_CONTAINERS = (

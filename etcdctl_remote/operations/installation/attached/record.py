@@ -22,9 +22,9 @@ from ....errors import Refused, answered, gather
 from ....plan.steps.node import WriteFiles
 from ....remote.host import Host
 from ....values import untrusted
-from ...attach.locate import read_files
 from ...rollout.restore_state import RestoreNote, checked_stamp
-from ...session import Session
+from ...session.session import Session
+from ..discovery.locate import read_files
 
 Kind = Literal["unfinished", "last"]
 Stamp = Annotated[str, AfterValidator(checked_stamp)]

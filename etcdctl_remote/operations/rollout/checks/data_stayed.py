@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ....observed.data_location import other_data_dir
+from ....observed.data.location import other_data_dir
 from ....observed.state import ClusterState, Data
 from ....plan.step import Gate
 from ..desired_state import DesiredState

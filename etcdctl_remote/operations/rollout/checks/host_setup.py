@@ -12,12 +12,12 @@ from ....desired.host.render import ASSERTS
 from ....desired.inventory.model import ClusterSpec
 from ....desired.inventory.words import SYSTEM
 from ....desired.layout import Layout
-from ....observed.data_location import is_link
+from ....observed.data.location import is_link
 from ....observed.diagnosis.obstacles import MASKED, missing_account
+from ....observed.host.unit_state import ClearedKey
 from ....observed.state import ClusterState, Data, HostState
-from ....observed.unit_state import ClearedKey
 from ....values.codes import reports
-from ...ownership import may_change
+from ...session.ownership import may_change
 from ..desired_state import DesiredState
 
 FIRST_START_KEYS = ("ExecStartPre", "EnvironmentFile")

@@ -12,11 +12,11 @@ from ....desired.inventory.model import ClusterSpec
 from ....errors import Refused, unchanged
 from ....observed.diagnosis import data_loss
 from ....observed.diagnosis.other_clusters import advise_other_clusters, describe_other_data
-from ....observed.disk import hidden_data
-from ....observed.matching import at, member_of
+from ....observed.host.disk import hidden_data
+from ....observed.member.matching import at, member_of
 from ....observed.state import ClusterState, Data, HostState
 from ....values.codes import Coded, reports
-from ... import ownership
+from ...session import ownership
 from ..desired_state import DesiredState
 from ..membership import lost_data
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....errors import Refused
 from ....observed.diagnosis.data_loss import task_to_join
-from ....observed.matching import advise_name, advise_peer_url, at, member_of, other_port, peer_url
-from ....observed.member_state import Member
+from ....observed.member.matching import advise_name, advise_peer_url, at, member_of, other_port, peer_url
+from ....observed.member.member_state import Member
 from ....observed.state import ClusterState, Data, HostState
 from ....values.codes import reports
 from .. import pending_change

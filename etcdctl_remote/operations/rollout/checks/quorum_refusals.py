@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ....errors import Refused
-from ....observed import auth
 from ....observed.diagnosis.data_loss import advise_recovery, advise_start, majority_readdressed, with_data
 from ....observed.diagnosis.member import describe_cause
+from ....observed.member import auth
 from ....observed.state import ClusterState, Data, quorum
 from ....plan import conditions
 from ....values.codes import Coded

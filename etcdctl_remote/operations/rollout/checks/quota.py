@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ....desired.inventory.model import ClusterSpec
 from ....errors import Refused
-from ....observed.quota import FLAG, LARGEST, quota, quota_of
+from ....observed.data.quota import FLAG, LARGEST, quota, quota_of
 from ....observed.state import ClusterState
 from ....values.quantities import size
 from ..desired_state import DesiredState

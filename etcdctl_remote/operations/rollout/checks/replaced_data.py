@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator
 
 from ....desired.inventory.model import ClusterSpec
 from ....errors import Refused, unchanged
-from ....observed.disk import hidden_data
+from ....observed.data.v2_store import serves_v2
+from ....observed.host.disk import hidden_data
 from ....observed.state import ClusterState, HostState
-from ....observed.v2_store import serves_v2
 from ....plan.step import Plan
 from ....plan.steps.data import DeleteData, MoveAside
 from ....plan.steps.restore import PrepareData, SwapData

@@ -9,7 +9,7 @@ from typing import get_args
 
 from ....desired.etcd import versions
 from ....desired.inventory.model import ClientTls, TlsSpec, Version
-from ....observed.ports import running_tls
+from ....observed.member.ports import running_tls
 from ....observed.state import ClusterState, HostState
 from ....values.codes import reports
 from ..desired_state import DesiredState

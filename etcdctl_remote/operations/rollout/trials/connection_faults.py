@@ -10,14 +10,14 @@ from ....observed.certificates.causes import certificate_causes
 from ....observed.certificates.on_node import NodeCertificates
 from ....observed.certificates.verdicts import Survey
 from ....observed.diagnosis.member import find_cause
-from ....observed.findings import Finding
+from ....observed.host.findings import Finding
 from ....observed.state import ClusterState, quorum
 from ....pki.generation import Generation
 from ....plan import fault_tolerance
 from ....preflight import checks
 from ....preflight.names import NAMES
 from ....values.codes import Coded, coded
-from ...session import Session
+from ...session.session import Session
 
 
 @dataclass(frozen=True)

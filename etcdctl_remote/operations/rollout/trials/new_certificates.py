@@ -12,7 +12,7 @@ from datetime import UTC, datetime, timedelta
 from ....errors import Refused
 from ....local.background import started
 from ....observed.certificates.wire import shown
-from ....observed.ports import as_running
+from ....observed.member.ports import as_running
 from ....observed.state import ClusterState, HostState
 from ....pki import chain
 from ....pki.authority import Credential
@@ -20,8 +20,8 @@ from ....pki.generation import Generation
 from ....pki.inspect import Leaf, key_matches, lacking_names
 from ....pki.profiles import Kind, node_profiles
 from ....remote.host import Host
-from ...laptop_clock import refuse_wrong_clock
-from ...session import Session
+from ...session.laptop_clock import refuse_wrong_clock
+from ...session.session import Session
 from ..desired_state import DesiredState
 
 

@@ -11,14 +11,14 @@ from ....desired.host import hostspec
 from ....desired.host.spec import FileSpec, HostSpec
 from ....desired.inventory.model import NodeSpec, TlsSpec, Version, url
 from ....desired.layout import Layout
-from ....observed.data_location import directory
-from ....observed.ports import as_running
+from ....observed.data.location import directory
+from ....observed.member.ports import as_running
 from ....observed.state import ClusterState, HostState
 from ....plan.step import silently
 from ....plan.steps.trial_start import PKI, TrialStart
 from ....remote.host import Host
 from ....values.secret import Secret
-from ...session import Session
+from ...session.session import Session
 from ..desired_state import DesiredState
 
 IDENTITY_FLAGS = (

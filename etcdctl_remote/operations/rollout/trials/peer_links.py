@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from ....errors import Refused, unchanged
-from ....observed.findings import Finding
+from ....observed.host.findings import Finding
 from ....observed.state import ClusterState
 from ....pki.generation import Generation
 from ....pki.profiles import Kind
@@ -18,7 +18,7 @@ from ....plan.step import Plan
 from ....plan.steps.membership import MoveMember
 from ....plan.steps.node import RestartEtcd, WriteFiles
 from ....preflight import checks
-from ...session import Session
+from ...session.session import Session
 from ..lost_certificates import require_certificates
 
 RENEW = " (`rotate-certs` renews expired certificates)"

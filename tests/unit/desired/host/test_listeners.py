@@ -7,8 +7,8 @@ import pytest
 from etcdctl_remote.desired.host.hostspec import Membership, flags
 from etcdctl_remote.desired.inventory.model import TlsSpec
 from etcdctl_remote.errors import UsageError
-from etcdctl_remote.observed.ports import running_tls
-from etcdctl_remote.observed.unit_state import UnitState
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.member.ports import running_tls
 from tests.unit.desired.inventories import parse_inventory
 
 

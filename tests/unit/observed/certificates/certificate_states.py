@@ -17,7 +17,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Versio
 from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.on_node import File, NodeCertificates
 from etcdctl_remote.observed.certificates.verdicts import Row, Survey
-from etcdctl_remote.observed.member_state import Served, Wire
+from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.pki.authority import Authority, Credential, load_key
 from etcdctl_remote.pki.generation import Generation, begin
 from etcdctl_remote.pki.inspect import read_leaf

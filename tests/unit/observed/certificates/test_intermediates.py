@@ -7,8 +7,8 @@ from datetime import timedelta
 
 import pytest
 
-from etcdctl_remote.console.certificates import CertificatesView, document
-from etcdctl_remote.console.style import plain
+from etcdctl_remote.console.terminal.style import plain
+from etcdctl_remote.console.views.certificates import CertificatesView, document
 from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.verdicts import (
     CLIENT_INTERMEDIATE,
@@ -18,7 +18,7 @@ from etcdctl_remote.observed.certificates.verdicts import (
     Survey,
     Validity,
 )
-from etcdctl_remote.observed.member_state import Served
+from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.operations.certificates import metrics
 from etcdctl_remote.pki import chain
 from etcdctl_remote.pki.authority import Authority

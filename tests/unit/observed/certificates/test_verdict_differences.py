@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.verdicts import Validity
-from etcdctl_remote.observed.member_state import Served, Wire
+from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.profiles import Kind
 from tests.unit.observed.certificates.certificate_states import (

@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.verdicts import MILD, SEVERITY, CertReport, Validity
-from etcdctl_remote.observed.member_state import Served, Wire
+from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.clients.issued import Issued
 from etcdctl_remote.pki.inspect import read_leaf

@@ -16,7 +16,7 @@ from etcdctl_remote.etcd_api.stream import Stream
 from etcdctl_remote.observed.certificates import wire
 from etcdctl_remote.observed.certificates.tls import contexts
 from etcdctl_remote.observed.certificates.wire import active_peers, look, shown
-from etcdctl_remote.observed.member_state import Served
+from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind

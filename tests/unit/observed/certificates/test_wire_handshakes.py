@@ -11,7 +11,7 @@ from functools import cache
 
 from etcdctl_remote.observed.certificates.tls import answer, contexts
 from etcdctl_remote.observed.certificates.wire import look
-from etcdctl_remote.observed.member_state import Served
+from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation, begin
 from etcdctl_remote.pki.inspect import read_leaf

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.observed.diagnosis.copied_data import without_copies
-from etcdctl_remote.observed.file_state import Marker
+from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.plan.quorum_view import quorum_view

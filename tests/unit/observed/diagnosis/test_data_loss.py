@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdctl_remote.observed.diagnosis.member import describe_unhealthy
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.observed.unit_state import UnitState
 from tests.unit.observed.host_states import HANGING_HOST, cluster_spec, healthy_hosts, stopped_host
 
 GONE = ("/usr/local/bin/etcd", "/usr/local/bin/etcdctl", "/etc/etcd/pki/current/ca.crt")

@@ -7,8 +7,8 @@ import pytest
 from etcdctl_remote.observed.diagnosis.failed_writes import WriteTimeouts, explain, waits_for_own_write
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.log_reader import Failure
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.observed.unit_state import UnitState
 from tests.unit.observed.host_states import NAMES, cluster_spec, healthy_hosts, serving_host
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdctl_remote.observed.diagnosis.first_identity import FirstIdentity, started_alone
-from etcdctl_remote.observed.runners import OUR_UNIT
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.observed.unit_state import UnitState
+from etcdctl_remote.remote.runners import OUR_UNIT
 from tests.unit.observed.host_states import healthy_hosts
 
 DEFAULT_IDS = (0xCDF818194E3A8C32, 0x8E9E05C52164694D)

@@ -8,8 +8,8 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdctl_remote import scripts
-from etcdctl_remote.console.reports import status_document, status_table
-from etcdctl_remote.console.style import plain
+from etcdctl_remote.console.terminal.style import plain
+from etcdctl_remote.console.views.reports import status_document, status_table
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
@@ -17,11 +17,11 @@ from etcdctl_remote.observed.diagnosis.log_reader import Failure
 from etcdctl_remote.observed.diagnosis.next_start import NextStart, read_next_start
 from etcdctl_remote.observed.diagnosis.obstacles import obstacles
 from etcdctl_remote.observed.diagnosis.other_clusters import describe_clone
-from etcdctl_remote.observed.file_state import Disk, Marker
-from etcdctl_remote.observed.member_state import Endpoint, Member
+from etcdctl_remote.observed.host.file_state import Disk, Marker
+from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
+from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.observed.unit_state import UnitConfig, UnitState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.recovery.recover import best_undamaged, loss_note, refuse_startable
 from etcdctl_remote.operations.rollout.restart_member import restart_stages

@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.observed.diagnosis.stop_signals import Kubelet, StopEvidence, told_to_stop
-from etcdctl_remote.observed.log_events import EventKind, Log, LogEvent
-from etcdctl_remote.observed.runners import KUBEADM_ETCD, OUR_UNIT, Container
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.member.log_events import EventKind, Log, LogEvent
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.observed.unit_state import UnitState
+from etcdctl_remote.remote.runners import KUBEADM_ETCD, OUR_UNIT, Container
 
 
 def signals(*times):

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory.init import SshFlags
-from etcdctl_remote.observed.member_state import Member
+from etcdctl_remote.observed.member.member_state import Member
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.adoption.describe import merged
 from etcdctl_remote.operations.adoption.installation import read_process

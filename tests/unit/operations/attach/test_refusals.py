@@ -11,18 +11,18 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import AttachSpec
 from etcdctl_remote.errors import BadInventory, Refused
-from etcdctl_remote.observed.runners import KUBEADM_MANIFEST, StaticPod, Unit
+from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.observed.unit_state import UnitConfig
-from etcdctl_remote.operations.attach.candidates import FoundEtcd
-from etcdctl_remote.operations.attach.certificates import borrow
-from etcdctl_remote.operations.attach.locate import Located
-from etcdctl_remote.operations.duties import Duties
+from etcdctl_remote.operations.installation.attached.certificates import borrow
+from etcdctl_remote.operations.installation.discovery.candidates import FoundEtcd
+from etcdctl_remote.operations.installation.discovery.locate import Located
+from etcdctl_remote.operations.session.duties import Duties
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.upkeep.defrag_steps import refuse_beyond_probe
-from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.plan.steps.upkeep import Defragment
 from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, StaticPod, Unit
 from etcdctl_remote.tasks.runner import open_session
 from tests.simulation.fake_hosts import command_result
 

@@ -13,8 +13,8 @@ import pytest
 from etcdctl_remote.backups.drill import Restored
 from etcdctl_remote.backups.manifest import Content, Drill
 from etcdctl_remote.errors import CommandFailed, ConnectionLost, Problem
+from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.observed.unit_state import UnitConfig
 from etcdctl_remote.operations.backups.drill import DrillSite, compared
 from etcdctl_remote.remote.host import Command, Result
 from tests.simulation.fake_hosts import command_result, fake_session

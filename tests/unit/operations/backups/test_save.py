@@ -20,16 +20,16 @@ from etcdctl_remote.backups.listing import look
 from etcdctl_remote.backups.manifest import Content, Drill
 from etcdctl_remote.backups.provenance import read_provenance
 from etcdctl_remote.backups.store import BackupStore
-from etcdctl_remote.console.backup_results import saved, saved_document
+from etcdctl_remote.console.views.backup_results import saved, saved_document
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups import save as operation
 from etcdctl_remote.operations.backups.save import BackupRequest, Saved, backup, refuse_locked_out, sealed_pki
 from etcdctl_remote.operations.backups.source import choose_member, from_member
-from etcdctl_remote.operations.progress import StageReporter
-from etcdctl_remote.operations.session import Session
-from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.operations.session.progress import StageReporter
+from etcdctl_remote.operations.session.session import Session
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.pki.store import Store as PkiStore
 from etcdctl_remote.plan.journal import Journal, beside

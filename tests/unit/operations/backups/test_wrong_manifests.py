@@ -18,7 +18,7 @@ from etcdctl_remote.operations.backups.fetch import Fetcher
 from etcdctl_remote.operations.backups.list import listed
 from etcdctl_remote.operations.backups.prune import prune, staying
 from etcdctl_remote.operations.backups.verify import verify
-from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from tests.simulation.fake_hosts import fake_session
 from tests.unit.backups.manifests import NOW, manifest, store
 from tests.unit.operations.backups.backup_files import put_backup

@@ -15,7 +15,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from etcdctl_remote.console import applications, sections
+from etcdctl_remote.console.views import applications, sections
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.operations.certificates.export import export

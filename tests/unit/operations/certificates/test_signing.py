@@ -12,8 +12,8 @@ from etcdctl_remote.errors import UsageError
 from etcdctl_remote.operations.certificates.revocation import RevokeOptions
 from etcdctl_remote.operations.certificates.revoke import revoke
 from etcdctl_remote.operations.certificates.rotate import rotate
-from etcdctl_remote.operations.consent import Consent, Declined
 from etcdctl_remote.operations.deploy.deploy import deploy
+from etcdctl_remote.operations.session.consent import Consent, Declined
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import (

@@ -8,7 +8,7 @@ from pathlib import Path
 import pyrage
 import pytest
 
-from etcdctl_remote.operations.clients import old_keys
+from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.operations.recovery import recover, restore, undo
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.plan_notes import SEALED

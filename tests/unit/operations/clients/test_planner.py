@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.accounts import MARK, Accounts
+from etcdctl_remote.observed.clients.accounts import MARK, Accounts
 from etcdctl_remote.operations.auth.admin import Admin
 from etcdctl_remote.operations.clients import planner
 from etcdctl_remote.operations.clients.desired import DesiredClients, with_logins

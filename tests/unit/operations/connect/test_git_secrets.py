@@ -11,7 +11,7 @@ from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.connect.git_secrets import guard
 from etcdctl_remote.pki.clients.applications import IssueOptions
-from tests.unit.operations.records.team import OperatorFolder
+from tests.unit.operations.team.team import OperatorFolder
 
 
 @pytest.fixture

@@ -6,10 +6,10 @@ from pathlib import Path
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Unreachable
-from etcdctl_remote.observed.findings import Grade
+from etcdctl_remote.observed.host.findings import Grade
 from etcdctl_remote.operations.deploy.check import check
-from etcdctl_remote.operations.session import Session
-from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.operations.session.session import Session
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, Unreachable
-from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.operations.deploy.destroy import plan
 from etcdctl_remote.operations.rollout import planner

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Refused, Unreachable
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.operations.deploy.start_stop import plan_start, plan_stop, stop
 from etcdctl_remote.operations.rollout import planner as converge
 from etcdctl_remote.operations.rollout.desired_state import DesiredState

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.observed.log_events import EventKind, Log, LogEvent
-from etcdctl_remote.observed.wal_size import FILE, WalSize
+from etcdctl_remote.observed.data.wal_size import FILE, WalSize
+from etcdctl_remote.observed.member.log_events import EventKind, Log, LogEvent
 from etcdctl_remote.operations.diagnose.evidence import Evidence, MemberEvidence, Samples
 from etcdctl_remote.operations.diagnose.rules import causes
 from etcdctl_remote.operations.diagnose.timeline import timeline

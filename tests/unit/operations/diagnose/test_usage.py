@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcdctl_remote.console.style import plain
-from etcdctl_remote.console.usage import UsageView
+from etcdctl_remote.console.terminal.style import plain
+from etcdctl_remote.console.views.usage import UsageView
 from etcdctl_remote.operations.diagnose.usage import BRANCHES, Share, Usage, tree
 from etcdctl_remote.values import untrusted
 

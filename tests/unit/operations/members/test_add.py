@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.observed.file_state import Marker
+from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.operations.members import arguments
 from etcdctl_remote.operations.members.add import missing, plan, with_unreachable
 from etcdctl_remote.operations.members.join import CatchUp

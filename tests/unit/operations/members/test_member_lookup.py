@@ -10,8 +10,8 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.file_state import Marker
-from etcdctl_remote.observed.matching import member_of
+from etcdctl_remote.observed.host.file_state import Marker
+from etcdctl_remote.observed.member.matching import member_of
 from etcdctl_remote.operations.members.add import missing
 from etcdctl_remote.operations.members.leave import listed_as
 from etcdctl_remote.operations.members.new_hosts import refuse_unfit_nodes

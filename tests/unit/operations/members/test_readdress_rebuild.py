@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery import recover
 from etcdctl_remote.operations.rollout import planner

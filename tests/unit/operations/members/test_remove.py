@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.observed.member_state import Served, Wire
+from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members import move_leader, promote
 from etcdctl_remote.operations.rollout import planner

@@ -23,7 +23,7 @@ from etcdctl_remote.operations.rollout.checks.safety import refuse_unrestorable
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import is_back, moved_aside, read_note
 from etcdctl_remote.operations.rollout.verify import paths
-from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import blank_world, deployed_world

@@ -7,8 +7,8 @@ import json
 import pytest
 
 from etcdctl_remote.errors import Failed, Problem, Refused
-from etcdctl_remote.observed.file_state import PathState
-from etcdctl_remote.operations.consent import Consent
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.operations.session.consent import Consent
 from tests.simulation.rebuilds import WORLDS, Operator, new_operator
 
 RECORD = "/var/lib/etcdctl-remote/restore-2379.unfinished"

@@ -13,10 +13,10 @@ import pytest
 from invoke.exceptions import Exit
 
 from etcdctl_remote.errors import Failed, Refused
-from etcdctl_remote.observed.file_state import PathState
-from etcdctl_remote.observed.member_state import Served
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.observed.host.unit_state import UnitConfig
+from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.observed.unit_state import UnitConfig
 from etcdctl_remote.operations.backups.surviving_logs import Survivor, choose, furthest, read_logs
 from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.recovery import other_members, resume, undo_renames
@@ -33,8 +33,8 @@ from etcdctl_remote.operations.recovery.revisions import PACE
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import MovedAside, RestoreNote, moved_aside
-from etcdctl_remote.operations.session import Session
-from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.operations.session.session import Session
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable

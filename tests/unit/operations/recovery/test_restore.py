@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Refused, UsageError
-from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped
@@ -33,8 +33,8 @@ from etcdctl_remote.operations.rollout.restore_state import (
     read_note,
     unfinished,
 )
-from etcdctl_remote.operations.session import Session
-from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.operations.session.session import Session
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import Remove
 from tests.simulation.builders import desired_cluster

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.console.plans import LISTED, PlanView
+from etcdctl_remote.console.run.plans import LISTED, PlanView
 from etcdctl_remote.errors import UsageError
-from etcdctl_remote.observed.keys import KeyValue, Selection
+from etcdctl_remote.observed.data.keys import KeyValue, Selection
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.recovery.restore_keys import KeyRequest, patronis_own, plan
 from etcdctl_remote.plan.steps.keys import WriteKeys
-from tests.unit.operations.clients.patroni_keys import PREFIX, keys, member, scopes
+from tests.unit.operations.patroni.patroni_keys import PREFIX, keys, member, scopes
 
 FORMER = [
     KeyValue(b"gone", b"1", modified=3),

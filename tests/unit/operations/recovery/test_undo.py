@@ -13,14 +13,14 @@ from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.etcd_files.stored_cluster import StoredCluster
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
-from etcdctl_remote.operations.clients import old_keys, patroni
-from etcdctl_remote.operations.clients.old_keys import OldKeys
 from etcdctl_remote.operations.deploy.end_restore import ended_by
 from etcdctl_remote.operations.installation.ours import OurInstallation
+from etcdctl_remote.operations.patroni import old_keys, patroni
+from etcdctl_remote.operations.patroni.old_keys import OldKeys
 from etcdctl_remote.operations.recovery import undo as module
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import read_note
-from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.plan.step import Plan, Step
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.plan.steps.restore import PrepareData, SwapData
@@ -29,7 +29,7 @@ from tests.simulation.cluster import Crash, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.snapshots import SnapshotWorld
-from tests.unit.operations.clients.patroni_keys import member, scopes
+from tests.unit.operations.patroni.patroni_keys import member, scopes
 from tests.unit.operations.recovery.restore_plans import BACKUP, plan_restore, survivor, survivor_logs
 
 

@@ -11,8 +11,8 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Releas
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.rollout.apply import all_archives, archives
-from etcdctl_remote.operations.session import Session
-from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.operations.session.session import Session
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 
 NEW = Version(3, 6, 99)

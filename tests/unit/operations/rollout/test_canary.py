@@ -16,8 +16,8 @@ from etcdctl_remote.errors import ConnectionLost, Failed
 from etcdctl_remote.etcd_api.gateway import STATUS, Gateway, decoded
 from etcdctl_remote.operations.rollout import canary as operation
 from etcdctl_remote.operations.rollout.canary import EXPIRED, Canary, with_canary
-from etcdctl_remote.operations.session import Session
-from etcdctl_remote.operations.user_interface import UserInterface
+from etcdctl_remote.operations.session.session import Session
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import LoadUnit, RestartEtcd

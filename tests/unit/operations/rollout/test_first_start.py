@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import ClusterState, Data
-from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.operations.rollout.checks.data_stayed import data_stayed
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan

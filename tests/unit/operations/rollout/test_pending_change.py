@@ -17,10 +17,10 @@ from etcdctl_remote.operations.members.remove import remove_node
 from etcdctl_remote.operations.members.replace import replace_node
 from etcdctl_remote.operations.rollout import lost_certificates, pending_change
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.session.session import Session
+from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.operations.status.members import members
 from etcdctl_remote.operations.status.status import status
-from etcdctl_remote.operations.user_interface import UserInterface
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet

@@ -15,9 +15,9 @@ from etcdctl_remote.desired.host.render import FOUNDING
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.observed.host.unit_state import WrongDataDir
 from etcdctl_remote.observed.state import ClusterState, Data
-from etcdctl_remote.observed.unit_state import WrongDataDir
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.first_start import as_stopped
 from etcdctl_remote.operations.rollout.planner import plan

@@ -13,7 +13,7 @@ from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.target import find
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.status.members import _rows
 from etcdctl_remote.operations.status.status import status
 from tests.simulation.builders import desired_cluster

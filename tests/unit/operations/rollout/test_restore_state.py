@@ -10,14 +10,13 @@ import pytest
 
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.etcd_files.wal import HardState, Tail
-from etcdctl_remote.observed.change_record import HostRecord, Records
-from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.host.change_record import HostRecord, Records
+from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.deploy.end_restore import ended_by, refuse_half_swapped
 from etcdctl_remote.operations.deploy.start_stop import start
-from etcdctl_remote.operations.duties import Duties, rebuilding
 from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.rollout.restore_state import (
@@ -26,7 +25,8 @@ from etcdctl_remote.operations.rollout.restore_state import (
     read_note,
     refuse_task,
 )
-from etcdctl_remote.operations.session import Session
+from etcdctl_remote.operations.session.duties import Duties, rebuilding
+from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.tasks.deploy import START

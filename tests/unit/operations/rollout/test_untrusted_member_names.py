@@ -14,11 +14,11 @@ from hypothesis import strategies as st
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Problem, Refused
-from etcdctl_remote.observed import etcdctl
-from etcdctl_remote.observed.file_state import Marker, PathState
-from etcdctl_remote.observed.member_state import Endpoint, Member
+from etcdctl_remote.observed.host.file_state import Marker, PathState
+from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
+from etcdctl_remote.observed.member import etcdctl
+from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.observed.unit_state import UnitConfig, UnitState
 from etcdctl_remote.operations.compare import hashes
 from etcdctl_remote.operations.connect.interface_addresses import candidates
 from etcdctl_remote.operations.members import initial_cluster, readdress_rolling

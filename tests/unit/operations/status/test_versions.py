@@ -8,7 +8,7 @@ from datetime import date
 
 import pytest
 
-from etcdctl_remote.console.versions import versions_document, versions_table
+from etcdctl_remote.console.views.versions import versions_document, versions_table
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import ConnectionLost, Refused, Unreachable
 from etcdctl_remote.observed.state import HostState

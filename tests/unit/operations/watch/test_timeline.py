@@ -7,10 +7,10 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdctl_remote.console.lines import visible
-from etcdctl_remote.console.style import ansi
-from etcdctl_remote.console.watch import frame, graph
-from etcdctl_remote.observed.member_state import Endpoint, Member
+from etcdctl_remote.console.terminal.lines import visible
+from etcdctl_remote.console.terminal.style import ansi
+from etcdctl_remote.console.views.watch import frame, graph
+from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.operations.watch.timeline import EVENTS, STEPS, Counters, MemberReading, Timeline
 from etcdctl_remote.operations.watch.watch import Watch
 

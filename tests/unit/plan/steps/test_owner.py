@@ -15,7 +15,7 @@ import pytest
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.spec import DirSpec
 from etcdctl_remote.errors import CommandFailed
-from etcdctl_remote.observed import database_copies
+from etcdctl_remote.observed.data import database_copies
 from etcdctl_remote.plan.steps.data import DeleteData, MoveAside
 from etcdctl_remote.plan.steps.node import Remove
 from etcdctl_remote.plan.steps.upkeep import RemoveCopies

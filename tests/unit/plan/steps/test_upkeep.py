@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import CommandFailed, Failed, Refused
-from etcdctl_remote.observed import database_copies
+from etcdctl_remote.observed.data import database_copies
 from etcdctl_remote.plan.steps.upkeep import (
     LOG,
     Compact,

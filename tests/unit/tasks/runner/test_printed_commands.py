@@ -14,7 +14,7 @@ from invoke.exceptions import Exit
 from invoke.parser import Parser
 
 from etcdctl_remote.command_line.rewriting import rewritten
-from etcdctl_remote.console.commands import Commands
+from etcdctl_remote.console.terminal.commands import Commands
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.operations.backups import fetch
 from etcdctl_remote.remote.fleet import Fleet

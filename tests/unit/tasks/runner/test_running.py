@@ -7,7 +7,7 @@ import json
 import pytest
 from invoke.exceptions import Exit
 
-from etcdctl_remote.console.output import Output
+from etcdctl_remote.console.terminal.output import Output
 from etcdctl_remote.plan.step import Fact, Plan
 from etcdctl_remote.tasks.runner.running import finish, show_plan
 

@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.members.replace import refuse
 from etcdctl_remote.operations.members.replaced_member import identify

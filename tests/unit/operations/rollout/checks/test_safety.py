@@ -12,10 +12,10 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.diagnosis.data_loss import HOLDS
 from etcdctl_remote.observed.diagnosis.other_clusters import inventory_cluster_id
-from etcdctl_remote.observed.file_state import PathState
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.observed.host.unit_state import ClearedKey, UnitState
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.observed.unit_state import ClearedKey, UnitState
 from etcdctl_remote.operations.rollout.checks.host_setup import data_directory_faults
 from etcdctl_remote.operations.rollout.checks.safety import refuse_unreachable, refuse_unsafe
 from etcdctl_remote.operations.rollout.desired_state import DesiredState

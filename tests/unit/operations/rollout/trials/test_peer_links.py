@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.observed.findings import Finding, Grade
-from etcdctl_remote.observed.member_state import Endpoint, Member
+from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.observed.unit_state import UnitState
 from etcdctl_remote.operations.rollout.trials.peer_links import judge, refuse_partitioned
 from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.preflight.host_facts import certificates

@@ -1,0 +1,55 @@
+"""What a canary saw: the one line at the end of a task, and its JSON."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import asdict
+
+from ...plan.canary import CanaryReport
+from ...values.quantities import counted
+
+CRASHED = 5.0
+"""Seconds without a response after which a member is reported even if no step stopped it. systemd restarts a
+crashed member after five seconds; a shorter gap may just be a busy computer."""
+
+
+def summary(report: CanaryReport, stopped: Collection[str]) -> str:
+    """Say what applications saw, as one line; `stopped` are the nodes whose etcd a step stopped."""
+    if not report.acknowledged:
+        return f"canary: no measurement: {report.why}"
+    stops = [
+        f"{node} {seconds:.2f} s" for node, seconds in report.stops.items() if seconds and node in stopped
+    ]
+    silent = [
+        f"{node} did not respond for {seconds:.2f} s, although no step stopped it"
+        for node, seconds in report.stops.items()
+        if seconds and seconds >= CRASHED and node not in stopped
+    ]
+    unseen = [node for node, seconds in report.stops.items() if seconds is None]
+    changes = report.leader_changes
+    parts = [
+        f"{report.acknowledged} writes acknowledged, {_lost(report)}",
+        *([f"{report.stale} STALE READS THAT MISSED AN ACKNOWLEDGED WRITE"] if report.stale else []),
+        f"longest gap {report.longest_gap:.2f} s, {_within(report)}",
+        f"{changes or 'no'} leader change{'s' if changes > 1 else ''}",
+        *([f"longest stop: {', '.join(stops)}" if stops else "no stop of a member seen"] if stopped else []),
+        *silent,
+        *([f"{', '.join(unseen)} not seen"] if unseen else []),
+    ]
+    return f"canary: {'; '.join(parts)}"
+
+
+def document(report: CanaryReport) -> dict[str, object]:
+    """Return the canary's JSON. `election_timeouts` is the longest gap, counted in election timeouts."""
+    more = {"election_timeouts": report.timeouts} if report.acknowledged else {}
+    return {"canary": {**asdict(report), **more}}
+
+
+def _lost(report: CanaryReport) -> str:
+    if report.lost is None:
+        return f"not read back ({report.why})"
+    return f"{report.lost} LOST" if report.lost else "none lost"
+
+
+def _within(report: CanaryReport) -> str:
+    return f"within {counted(report.timeouts, 'election timeout')} of {report.election_timeout:g} s"

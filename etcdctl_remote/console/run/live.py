@@ -1,0 +1,244 @@
+"""The live display: the stage, one line a node, and what is being waited for.
+
+Finished stages scroll away above it as plain lines. If the run ends well the display
+vanishes; if it does not, its last state stays on the screen. This is the only module that
+imports rich, and it is loaded only where a person watches.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from types import TracebackType
+
+from rich.console import Console, Group, RenderableType
+from rich.live import Live as Screen
+from rich.progress_bar import ProgressBar
+from rich.spinner import Spinner
+from rich.table import Table
+from rich.text import Text
+
+from ...plan.events import Event, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
+from ...values.quantities import seconds, size
+from ..terminal.clean import one_line
+from ..terminal.lines import fitted
+from ..terminal.output import Output
+from ..terminal.style import ansi
+
+FRAMES = 10
+"""Redraws a second: smooth enough for a spinner, and about 1 % of a core."""
+
+BAR = 14
+"""Cells of a transfer's bar: on 80 columns the step and the figures need the rest."""
+
+LONG = 2.0
+"""Seconds after which a step without a transfer shows its running time."""
+
+_MARKS = {"idle": ("·", "dim"), "done": ("✓", "green"), "failed": ("✗", "red")}
+
+
+@dataclass
+class NodeProgress:
+    """What one node is doing."""
+
+    name: str
+    state: str = "idle"
+    """`idle`, `running`, `done` or `failed`."""
+    step: str = ""
+    began: float = 0.0
+    took: float = 0.0
+    done: int = 0
+    total: int = 0
+    full: float = 0.0
+    """When the transfer finished; 0 before that, or if there is no transfer."""
+    things: bool = False
+    """Whether `done` and `total` count items instead of bytes."""
+
+    def speed(self, now: float) -> float:
+        """Bytes a second since the step began."""
+        return self.done / max(now - self.began, 1e-3)
+
+
+class Live:
+    """A listener that redraws itself. Safe to call from several threads.
+
+    It takes the terminal when a stage starts, and releases it for each question: a redraw would
+    erase the line that the user types on.
+    """
+
+    def __init__(
+        self,
+        output: Output,
+        monotonic: Callable[[], float] = time.monotonic,
+        width: int | None = None,
+    ) -> None:
+        self._output, self._monotonic = output, monotonic
+        self._lock = threading.Lock()
+        self._stage: StageStarted | None = None
+        self._began = 0.0
+        self._nodes: dict[str, NodeProgress] = {}
+        self._reason = ""
+        self._spinner = Spinner("dots", style="cyan")
+        self._console = Console(
+            file=output.stderr,
+            force_terminal=True,
+            no_color=bool(output.environ.get("NO_COLOR")),
+            highlight=False,
+            markup=False,
+            emoji=False,
+            width=width,
+        )
+        self._screen = self._blank()
+
+    def _blank(self) -> Screen:
+        """Create a new display. Restarting an old one would erase what was printed since it stopped."""
+        return Screen(
+            console=self._console,
+            get_renderable=self.frame,
+            refresh_per_second=FRAMES,
+            redirect_stdout=False,
+            redirect_stderr=False,
+        )
+
+    def __enter__(self) -> Live:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        self.close(kept=kind is not None)
+
+    def close(self, *, kept: bool = True) -> None:
+        """Stop drawing and give the cursor back; a second call does nothing.
+
+        `kept` leaves the last state on the screen.
+        """
+        if not self._screen.is_started:
+            return
+        if not kept:
+            self._finish_stage()
+        self._screen.transient = not kept
+        self._output.above = self._output.leave = None
+        self._screen.stop()
+        self._screen = self._blank()
+
+    def leave(self) -> None:
+        """Give the terminal to a question; the next stage takes it again."""
+        with self._lock:
+            busy = any(node.state == "running" for node in self._nodes.values())
+        self.close(kept=busy)
+
+    def __call__(self, event: Event) -> None:
+        """Take note of an event; the next frame shows it."""
+        if isinstance(event, StageStarted):
+            self._finish_stage()
+        with self._lock:
+            self._take(event)
+        if isinstance(event, StageStarted):
+            self._open()
+        if isinstance(event, Said):
+            self._output.note(f"{event.host}: {one_line(event.text)}")
+
+    def _open(self) -> None:
+        """Start to draw; starting again does nothing."""
+        self._screen.start()
+        self._output.above, self._output.leave = self._above, self.leave
+
+    def _take(self, event: Event) -> None:
+        now = self._monotonic()
+        match event:
+            case StageStarted():
+                self._stage, self._began, self._reason = event, now, ""
+                self._nodes = {host: NodeProgress(host) for host in event.hosts}
+            case StepStarted(host, step):
+                self._nodes[host] = NodeProgress(host, "running", one_line(step), began=now)
+            case StepDone(host, step, took):
+                self._nodes[host] = NodeProgress(host, "done", one_line(step), took=took)
+            case StepFailed(host, step, error):
+                self._nodes[host] = NodeProgress(host, "failed", one_line(f"{step}: {error}"))
+            case Transferred(host, done, total, things):
+                node = self._nodes.setdefault(host, NodeProgress(host, "running", began=now))
+                node.full = node.full or now if 0 < total <= done else 0.0
+                node.done, node.total, node.things = done, total, things
+            case Waiting(reason):
+                self._reason = one_line(reason)
+
+    def _finish_stage(self) -> None:
+        """Move the finished stage above the display, as one line."""
+        with self._lock:
+            stage, self._stage = self._stage, None
+            nodes, self._nodes, self._reason = tuple(self._nodes), {}, ""
+            took = self._monotonic() - self._began
+        if stage and nodes:
+            line = f"{ansi('✓', 'green')} {_heading(stage)} ({' '.join(nodes)}, {seconds(took)})"
+            self._above(fitted(line, self._console.width))
+
+    def _above(self, text: str) -> None:
+        self._console.print(Text.from_ansi(text), soft_wrap=True)
+
+    def frame(self) -> RenderableType:
+        """Render the present state."""
+        with self._lock:
+            if self._stage is None:
+                return Text("")
+            now = self._monotonic()
+            parts: list[RenderableType] = [
+                Text.assemble((_heading(self._stage), "bold"), (f"  {seconds(now - self._began)}", "dim"))
+            ]
+            parts.append(self._table(now))
+            if self._reason:
+                parts.append(Text(f"  waiting: {self._reason}", "yellow"))
+            return Group(*parts)
+
+    def _table(self, now: float) -> Table:
+        moving = any(_lasts(node, now) for node in self._nodes.values())
+        table = Table.grid(padding=(0, 1))
+        # rich narrows only the columns that may wrap, so a long step never pushes out its host.
+        table.add_column(width=1, no_wrap=True)
+        table.add_column(no_wrap=True)
+        table.add_column()
+        if moving:
+            table.add_column(width=BAR, no_wrap=True)
+        table.add_column(no_wrap=True)
+        for node in self._nodes.values():
+            mark = self._spinner if node.state == "running" else Text(*_MARKS[node.state])
+            step = Text(node.step, no_wrap=True, overflow="ellipsis")
+            bar = (_bar(node, now),) if moving else ()
+            table.add_row(mark, Text(node.name, "cyan"), step, *bar, _figures(node, now))
+        return table
+
+
+def _heading(stage: StageStarted) -> str:
+    count = f"[{stage.number}/{stage.total}] " if stage.total else ""
+    return count + one_line(stage.title)
+
+
+def _lasts(node: NodeProgress, now: float) -> bool:
+    """Whether a step has a bar: it transfers something, or takes its time."""
+    return node.state == "running" and (node.total > 0 or now - node.began >= LONG)
+
+
+def _bar(node: NodeProgress, now: float) -> RenderableType:
+    """Draw a transfer's progress, or a pulsing bar if the progress is unknown."""
+    if not _lasts(node, now):
+        return ""
+    if node.full or not node.total:
+        return ProgressBar(pulse=True, animation_time=now, width=BAR)
+    return ProgressBar(total=node.total, completed=node.done, width=BAR)
+
+
+def _figures(node: NodeProgress, now: float) -> Text:
+    """Show a transfer's progress and speed, a running step's time so far, or a finished step's duration."""
+    if node.state == "done":
+        return Text(seconds(node.took), "dim")
+    if not _lasts(node, now):
+        return Text("")
+    if node.things:
+        return Text(f"{node.done} of {node.total}", "dim")
+    if node.full or not node.done:
+        there = f"{size(node.done)} transferred, working for " if node.full else "for "
+        return Text(f"{there}{seconds(now - (node.full or node.began))}", "dim")
+    whole = f" of {size(node.total)}" if node.total else ""
+    return Text(f"{size(node.done)}{whole}, {size(node.speed(now))}/s", "dim")

@@ -1,0 +1,34 @@
+"""Find the stages of a plan that do on one host what an earlier stage does on another."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from ...plan.step import PlainLines, Stage
+from .diff_words import changed_lines, step_in_words
+
+_CERTIFICATE_SET = "[0-9a-f]{16}"
+"""The name of the directory with a node's certificates."""
+
+
+def repeats(stages: Sequence[Stage]) -> dict[int, int]:
+    """Map the number of each repeating stage to the number of the first stage that reads the same."""
+    hosts = sorted({host for stage in stages for host in stage.hosts}, key=len, reverse=True)
+    varying = re.compile(rf"\b({'|'.join([*map(re.escape, hosts), _CERTIFICATE_SET])})\b")
+    first: dict[str, int] = {}
+    found = {}
+    for number, stage in enumerate(stages, 1):
+        if len(stage.hosts) == 1:
+            found[number] = first.setdefault(varying.sub("", "\n".join(_lines(stage))), number)
+    return {number: earlier for number, earlier in found.items() if earlier != number}
+
+
+def _lines(stage: Stage) -> Iterator[str]:
+    yield stage.title
+    for step in stage.steps:
+        yield str(step)
+        if isinstance(step.diff, PlainLines):
+            yield step.diff
+        else:
+            yield from list(step_in_words(step)) or changed_lines(step.diff)

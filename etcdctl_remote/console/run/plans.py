@@ -1,0 +1,145 @@
+"""The plan, as text and as a document: what `plan`, a dry run and the question show."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from ...plan.permit import dangers, risks
+from ...plan.step import Detail, PlainLines, Plan, Stage, as_shown
+from ...values.quantities import counted
+from ..terminal.clean import clean, one_line
+from ..terminal.lines import wrapped
+from ..terminal.style import Paint, plain
+from .diff_words import changed_lines, step_in_words
+from .plan_repeats import repeats
+
+SHORT = 12
+"""The question shows a diff with up to this many changed lines. For a longer one it shows only the counts."""
+
+LISTED = 30
+"""The question shows this many lines of a step's list, such as keys."""
+
+UNFOLDED = 6
+"""With more stages than this, a terminal shows a repeated stage as one line."""
+
+_STYLES = {"+": "green", "-": "red", "@": "cyan"}
+
+
+@dataclass(frozen=True)
+class PlanView:
+    """A plan to be shown. Without `diffs`, a terminal gets changes in words, and a pipe only the short ones."""
+
+    plan: Plan
+    diffs: bool = True
+
+    def text(self, paint: Paint = plain, width: int | None = None) -> str:
+        """Render it all. On a terminal the notes come last, where they cannot scroll away."""
+        brief = bool(width) and not self.diffs
+        stages = [stage for stage in self.plan.stages if stage.steps]
+        repeated = repeats(stages) if brief and len(stages) > UNFOLDED else {}
+        notes = list(self._notes(paint, brief=brief, folded=bool(repeated)))
+        lines = [paint(one_line(self.plan.title), "bold"), *([] if width else notes)]
+        for number, stage in enumerate(stages, 1):
+            heading = paint(f"{number}. {one_line(stage.title)}", "bold")
+            if number in repeated:
+                lines.append(f"{heading} {paint(f'(like {repeated[number]})', 'dim')}")
+            else:
+                lines += ["", heading, *self._stage(stage, paint, width)]
+        return "\n".join([*lines, *([""] if stages else []), summary(self.plan), *(notes if width else [])])
+
+    def _notes(self, paint: Paint, *, brief: bool, folded: bool) -> Iterator[str]:
+        notes = (*self.plan.notes, *costs(self.plan))
+        shown = [note for note in notes if not (brief and isinstance(note, Detail))]
+        yield from (paint(f"note: {one_line(as_shown(note))}", "yellow") for note in shown)
+        if hidden := len(notes) - len(shown):
+            yield paint(f"--diff shows every step, and {counted(hidden, 'more note')}", "dim")
+        elif folded:
+            yield paint("--diff shows every step", "dim")
+
+    def _stage(self, stage: Stage, paint: Paint, width: int | None) -> Iterator[str]:
+        """Render equal steps of several hosts as one line, in the order of their first mention.
+
+        Equal means the same title, and the same diff where the diff is shown, else the same
+        number of lines: files that differ only in the node's own address are one line then.
+        """
+        hosts: dict[tuple[str, str, str], list[str]] = {}
+        for step in stage.steps:
+            size, shown = counts(step.diff), step.diff if self.diffs or _worth_asking_about(step.diff) else ""
+            if isinstance(step.diff, PlainLines):
+                size, shown = "", step.diff if self.diffs else _beginning(step.diff.splitlines())
+            elif width and not self.diffs:
+                words = "\n".join(step_in_words(step))
+                size, shown = ("", words) if words else (size, "")
+            hosts.setdefault((one_line(str(step)), size, clean(shown)), []).append(step.host)
+        names = {change: " ".join(dict.fromkeys(same)) for change, same in hosts.items()}
+        column = max(map(len, names.values()))
+        for (title, size, diff), where in names.items():
+            what = f"{title}  {paint(size, 'dim')}".rstrip()
+            if width and column > width // 3:  # long names get a line of their own
+                yield from wrapped(f"   {paint(where, 'cyan')}", width, 3)
+                yield from wrapped(f"     {what}", width, 5)
+            else:
+                row = f"   {paint(where.ljust(column), 'cyan')}  {what}"
+                yield from wrapped(row, width, column + 5) if width else [row]
+            yield from (f"       {paint(line, _STYLES.get(line[:1], 'dim'))}" for line in diff.splitlines())
+
+
+def _beginning(lines: list[str]) -> str:
+    more = [f"and {len(lines) - LISTED} more; --diff shows all"] if len(lines) > LISTED else []
+    return "\n".join([*lines[:LISTED], *more])
+
+
+def costs(plan: Plan) -> Iterator[str]:
+    """Yield the plan's risks that its notes do not mention, and how to confirm them."""
+    yield from (risk.value for risk in risks(plan) if risk.value not in plan.notes)
+    if dangers(plan):
+        yield "to confirm this plan, type the cluster's name when asked, or give `--confirm CLUSTER`"
+
+
+def summary(plan: Plan) -> str:
+    """Say how much there is to do."""
+    if not plan and plan.left_out:
+        return f"nothing can be done yet; left out: {' '.join(plan.left_out)}"
+    if not plan and plan.incomplete:
+        return "nothing to do, but not every member is healthy"
+    if not plan:
+        return f"nothing to do: {plan.if_empty}" if plan.if_empty else "nothing to do"
+    return f"{counted(plan.changes, 'change')} on {counted(len(plan.hosts), 'host')}"
+
+
+def document(plan: Plan) -> dict[str, object]:
+    """Return the JSON shape of `plan` and `--dry-run`."""
+    stages = [
+        {
+            "title": stage.title,
+            "steps": [{"host": step.host, "step": str(step), "diff": step.diff} for step in stage.steps],
+        }
+        for stage in plan.stages
+        if stage.steps
+    ]
+    found = {
+        "changes": plan.changes,
+        "notes": list(plan.notes),
+        "risks": [risk.value for risk in risks(plan)],
+        "risk_codes": [risk.value.code for risk in risks(plan)],
+        "dangers": list(dangers(plan)),
+        "danger_codes": [danger.code for danger in dangers(plan)],
+        "confirm": bool(dangers(plan)),
+        "stages": stages,
+    }
+    return found | ({"incomplete": True} if plan.incomplete else {})
+
+
+def counts(diff: str) -> str:
+    """Count the lines of a unified diff: `+12 −1`."""
+    lines = changed_lines(diff)
+    added = sum(line.startswith("+") for line in lines)
+    removed = len(lines) - added
+    return " ".join(f"{sign}{count}" for sign, count in (("+", added), ("−", removed)) if count)
+
+
+def _worth_asking_about(diff: str) -> bool:
+    """Whether the question shows it: a short change of a file that is there already."""
+    hunks = [line for line in diff.splitlines() if line.startswith("@@ ")]
+    return any(not hunk.startswith("@@ -0,0 ") for hunk in hunks) and len(changed_lines(diff)) <= SHORT

@@ -1,0 +1,73 @@
+"""Show a running plan: a live display on a terminal, timestamped lines elsewhere."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
+from datetime import UTC, datetime
+
+from ...plan.events import Event, Listener, Said, StageStarted, StepDone, StepFailed, Waiting
+from ...values.quantities import seconds
+from ..terminal.clean import one_line
+from ..terminal.output import Output
+
+MIN_GAP = 1.0
+"""Minimum seconds between two "waiting" lines. It grows to a tenth of the wait so far."""
+
+
+def progress(output: Output) -> AbstractContextManager[Listener]:
+    """Return the display for this output; it listens from `with` to its end."""
+    if not output.terminal:
+        return nullcontext(Lines(output))
+    from .live import Live
+
+    return Live(output)
+
+
+class Lines:
+    """One line for each stage, each finished step, and each new reason to wait."""
+
+    def __init__(
+        self,
+        output: Output,
+        clock: Callable[[], datetime] = lambda: datetime.now(UTC),
+        monotonic: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self._output, self._clock, self._monotonic = output, clock, monotonic
+        self._lock = threading.Lock()
+        self._reason = ""
+        self._began = monotonic()
+        self._waited = float("-inf")
+
+    def __call__(self, event: Event) -> None:
+        """Write the line of an event, if it has one."""
+        match event:
+            case StageStarted(number, total, title, hosts):
+                with self._lock:
+                    self._reason, self._began = "", self._monotonic()
+                count = f" {number} of {total}" if total else ""
+                where = f" ({' '.join(hosts)})" if hosts else ""
+                self._line(f"stage{count}: {title}{where}")
+            case StepDone(host, step, took):
+                self._line(f"{host} | {step} … done ({seconds(took)})")
+            case Said(host, text):
+                self._line(f"{host} | {text}")
+            case StepFailed(host, step, error):
+                self._line(f"{host} | {step} … failed: {error}")
+            case Waiting(reason):
+                if self._is_due(reason):
+                    self._line(f"waiting: {reason}")
+
+    def _is_due(self, reason: str) -> bool:
+        """Whether the reason has changed, and the last "waiting" line is old enough."""
+        with self._lock:
+            now = self._monotonic()
+            if reason == self._reason or now - self._waited < max(MIN_GAP, (self._waited - self._began) / 10):
+                return False
+            self._reason, self._waited = reason, now
+            return True
+
+    def _line(self, text: str) -> None:
+        self._output.note(f"{self._clock():%Y-%m-%dT%H:%M:%SZ} {one_line(text)}")

@@ -1,0 +1,28 @@
+"""Show how much of a file has come to this computer, before there is a plan to show."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from ...plan.events import StageStarted, StepDone, StepStarted, Transferred
+from ...plan.step import adding_up
+from ..terminal.output import Output
+from .progress import progress
+
+HERE = "laptop"
+
+
+@contextmanager
+def transfer_progress(output: Output, what: str) -> Iterator[Callable[[int], None]]:
+    """Yield a function to call with the size of each piece. Progress is shown only on a terminal."""
+    if not output.terminal:
+        yield lambda count: None
+        return
+    began = time.monotonic()
+    with progress(output) as listen:
+        listen(StageStarted(0, 0, what.capitalize(), (HERE,)))
+        listen(StepStarted(HERE, what))
+        yield adding_up(lambda done, total: listen(Transferred(HERE, done, total)), 0)
+        listen(StepDone(HERE, what, time.monotonic() - began))

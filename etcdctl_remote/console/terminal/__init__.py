@@ -1,0 +1,1 @@
+"""How anything is shown or asked: output, tables, colours and questions."""

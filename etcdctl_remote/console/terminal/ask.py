@@ -1,0 +1,88 @@
+"""Ask the person at the terminal. Where there is none, say which flag answers instead."""
+
+from __future__ import annotations
+
+import getpass
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import TextIO
+
+from ...errors import LeftAtQuestion, NoTerminal, UsageError
+from ...values.secret import Secret
+from .clean import one_line
+from .output import Output
+
+
+@dataclass(frozen=True)
+class TerminalAsker:
+    """The person: questions go to standard error, answers come from standard input."""
+
+    output: Output
+    stdin: TextIO = field(default_factory=lambda: sys.stdin)
+    hidden: Callable[[str], str] = getpass.getpass
+    """Reads a line without echo."""
+
+    @property
+    def present(self) -> bool:
+        """Whether there is a terminal to show the question and read the answer."""
+        return self.stdin.isatty() and self.output.stderr.isatty()
+
+    def confirm(self, question: str) -> bool:
+        """Ask yes or no. Anything but yes means no, and the user is told so."""
+        self._require_terminal(question, "check the plan first with `--dry-run`, then give --yes")
+        answer = self._answer(f"{one_line(question)} [y/N]: ")
+        if answer.lower() in ("y", "yes"):
+            return True
+        self.output.note(f"aborted (the answer was {answer!r}): nothing was changed")
+        return False
+
+    def typed(self, cluster: str, cost: str) -> bool:
+        """Ask for the cluster's name before a risky plan; --yes is never enough."""
+        if not self.present:
+            raise NoTerminal(
+                "this plan needs your confirmation, and there is no terminal; nothing was changed. "
+                f"The risk: {one_line(cost)}",
+                f"to confirm, give --confirm {cluster} (--yes is not enough)",
+            )
+        self._leave()
+        self.output.warn(cost)
+        answer = self._answer(f"Type the name of the cluster ({cluster}) to continue: ")
+        if answer == cluster:
+            return True
+        self.output.note(f"aborted (the answer was {answer!r}): nothing was changed")
+        return False
+
+    def password(self, prompt: str) -> Secret:
+        """Read a password or passphrase without echo; it is kept in memory only."""
+        hint = "run the task from a terminal"
+        self._require_terminal(prompt, hint)
+        try:
+            return Secret(self.hidden(f"{one_line(prompt)}: ").encode())
+        except EOFError:
+            raise UsageError(f"{one_line(prompt)}: nothing was typed", hint) from None
+
+    def _require_terminal(self, question: str, hint: str) -> None:
+        if not self.present:
+            asked = one_line(question)
+            end = " Cannot" if asked.endswith("?") else ": cannot"
+            raise NoTerminal(f"{asked}{end} ask without a terminal", hint)
+        self._leave()
+
+    def _leave(self) -> None:
+        """Make a live display release the terminal for a question."""
+        if self.output.leave:
+            self.output.leave()
+
+    def _answer(self, prompt: str) -> str:
+        """Read a line; the end of input (Ctrl-D) is an empty one."""
+        self.output.stderr.write(prompt)
+        self.output.stderr.flush()
+        try:
+            line = self.stdin.readline()
+        except KeyboardInterrupt as pressed:
+            self.output.stderr.write("\n")
+            raise LeftAtQuestion from pressed
+        if not line.endswith("\n"):
+            self.output.stderr.write("\n")
+        return line.strip()

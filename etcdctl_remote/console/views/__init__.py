@@ -1,0 +1,1 @@
+"""The result of each task, as text and as a document."""

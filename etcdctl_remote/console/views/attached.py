@@ -1,0 +1,48 @@
+"""What `attach` found on the hosts: its text and its document."""
+
+from __future__ import annotations
+
+from ...desired.inventory.model import NodeSpec
+from ...operations.attach.attach import Attached
+from ..terminal.tables import Cell, Table
+
+
+def table(found: Attached) -> Table:
+    """Show one row for each host, then what to know, then what to do."""
+    cluster = found.cluster
+    rows = tuple(tuple(value or "-" for value in _facts(found, node).values()) for node in cluster.nodes)
+    last = f"{cluster.source} written. No host was changed. Next: `status`, `backup`"
+    return Table(
+        ("NODE", "HOST", "STATE", "RUN BY", "DATA"),
+        rows,
+        before=(Cell(f"{cluster.name}: etcd {cluster.version}, cluster {cluster.cluster_id:x}", "bold"),),
+        after=(*(Cell(note, "yellow") for note in found.notes), Cell(last)),
+        optional=("HOST",),
+    )
+
+
+def document(found: Attached) -> dict[str, object]:
+    """Return the same as JSON."""
+    cluster = found.cluster
+    return {
+        "inventory": str(cluster.source),
+        "cluster": cluster.name,
+        "cluster_id": f"{cluster.cluster_id:x}",
+        "version": str(cluster.version),
+        "members": [_facts(found, node) for node in cluster.nodes],
+        "notes": list(found.notes),
+    }
+
+
+def _facts(found: Attached, node: NodeSpec) -> dict[str, str | None]:
+    host, member = found.now.hosts.get(node.host), found.members.get(node.host)
+    state = "unknown"
+    if host:
+        state = "serving" if host.health.ok else "not serving" if host.unit.running else "down"
+    return {
+        "node": node.name,
+        "host": node.host,
+        "state": state,
+        "run_by": str(member.etcd.runner) if member else None,
+        "data": member.data if member else None,
+    }

@@ -1,0 +1,213 @@
+"""The journal beside the inventory, read back: which runs there were, and what one did."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import islice
+
+from ...errors import UsageError
+from ...plan.entries import Entry, Tell, entries, quiet
+from ...values.quantities import seconds, size
+from ..terminal.tables import Cell, Table
+
+_OUTCOMES = {
+    0: "done",
+    1: "failed",
+    2: "usage",
+    3: "unreachable",
+    4: "refused",
+    5: "changes found",
+    130: "interrupted",
+}
+OLDER = "there are older runs: `--last N` lists more of them"
+SHOWN = 20
+"""Runs that are listed unless asked otherwise."""
+_OTHERWISE = "undo", "ca"
+"""Flags that turn a task into a different operation."""
+UNFINISHED = "unfinished"
+"""The run has no final entry: it is still running, or was killed."""
+
+
+@dataclass(frozen=True)
+class Run:
+    """One run of one task, as its journal entries tell it."""
+
+    id: str
+    at: str = ""
+    who: str = ""
+    task: str = ""
+    asked: str = ""
+    """The task, with any flag of `_OTHERWISE`: `restore --undo`."""
+    outcome: str = UNFINISHED
+    steps: int = 0
+    """Steps that succeeded."""
+    message: str = ""
+    code: str | None = None
+    entries: tuple[Entry, ...] = field(default=(), repr=False)
+
+
+def newest_first(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Run]:
+    """Read runs from journal lines given last line first. Only runs that are not fully read stay in memory."""
+    under_way: dict[str, list[Entry]] = {}
+    for entry in entries(lines, tell):
+        under_way.setdefault(entry["run"], []).append(entry)
+        if entry["event"] == "start":
+            yield _run(under_way.pop(entry["run"])[::-1])
+    # The first line of these is damaged.
+    yield from (_run(found[::-1]) for found in under_way.values())
+
+
+def newest(lines: Iterable[str], last: int | None, tell: Tell = quiet) -> tuple[list[Run], bool]:
+    """Return the `last` runs (None: all) without their entries, oldest first; and whether there are older ones."""
+    rest = newest_first(lines, tell)
+    found = [replace(run, entries=()) for run in islice(rest, last)]
+    return found[::-1], next(rest, None) is not None
+
+
+def _run(found: Sequence[Entry]) -> Run:
+    """Sum up the entries of one run, oldest first."""
+    start = next((entry for entry in found if entry["event"] == "start"), {})
+    end = next((entry for entry in found if entry["event"] == "end"), None)
+    return Run(
+        id=found[0]["run"],
+        at=found[0].get("at") or "",
+        who=start.get("who") or "",
+        task=start.get("task") or "",
+        asked=_asked(start),
+        outcome=_outcome(end),
+        steps=sum(entry["event"] == "done" for entry in found),
+        message=(end or {}).get("message") or "",
+        code=(end or {}).get("code") or None,
+        entries=tuple(found),
+    )
+
+
+def _asked(start: Entry) -> str:
+    given = start.get("arguments") or {}
+    return " ".join([start.get("task") or "", *(f"--{flag}" for flag in _OTHERWISE if given.get(flag))])
+
+
+def _outcome(end: Entry | None) -> str:
+    if end is None:
+        return UNFINISHED
+    code = end.get("exit")
+    return _OUTCOMES.get(code, f"exit {code}") if isinstance(code, int) else f"exit {code}"
+
+
+def one(lines: Iterable[str], id: str) -> Run:
+    """Find a run by its id or a unique prefix of it, in lines given last line first; else raise UsageError."""
+    found = newest_first(line for line in lines if id in line)
+    hits = list(islice((run for run in found if run.id.startswith(id)), 2))
+    if len(hits) != 1:
+        seen = "several runs" if hits else "no run"
+        raise UsageError(f"the journal has {seen} with the id {id}", "`audit` lists the runs and their ids")
+    return hits[0]
+
+
+def runs_table(found: Iterable[Run], *, older: bool = False) -> Table:
+    """Show one row a run, the newest last; and say where there are older ones."""
+    rows = tuple(
+        (run.id, _when(run.at), run.who, run.asked, _coloured(run.outcome), str(run.steps)) for run in found
+    )
+    headings = ("RUN", "WHEN", "USER", "TASK", "OUTCOME", ">STEPS")
+    after = () if rows else (Cell("no runs yet", "dim"),)
+    optional = (">STEPS", "WHEN")  # a run's id begins with its time
+    return Table(headings, rows, after=(Cell(OLDER, "dim"),) if older else after, optional=optional)
+
+
+def runs_document(found: Iterable[Run]) -> dict[str, object]:
+    """Return the JSON shape of `audit`."""
+    return {"runs": [_summary(run) for run in found]}
+
+
+def run_document(run: Run) -> dict[str, object]:
+    """Return the JSON shape of `audit --run ID`: the summary and every entry."""
+    return {**_summary(run), "entries": [_published(entry) for entry in run.entries]}
+
+
+def _published(fields: Entry) -> Entry:
+    """Leave out the run id, and fields added to the journal after this document's shape was fixed."""
+    shown = {key: value for key, value in fields.items() if key not in ("run", "kind", "code")}
+    return {**shown, "stages": [*map(_published, shown["stages"])]} if shown.get("stages") else shown
+
+
+def _summary(run: Run) -> dict[str, object]:
+    return {
+        "id": run.id,
+        "at": run.at,
+        "who": run.who,
+        "task": run.task,
+        "asked": run.asked,
+        "outcome": run.outcome,
+        "steps": run.steps,
+        "message": run.message,
+        "message_code": run.code,
+    }
+
+
+def run_table(run: Run) -> Table:
+    """Show what one run did, entry by entry."""
+    rows = tuple(_row(entry) for entry in run.entries)
+    head = f"{run.asked or 'a task'} by {run.who or 'an unknown user'}, {run.outcome}, {run.steps} steps done"
+    return Table(("WHEN", "WHERE", "WHAT"), rows, before=(Cell(f"run {run.id}: {head}", "bold"),))
+
+
+def _row(entry: Entry) -> tuple[Cell | str, ...]:
+    when, host = _when(str(entry.get("at", ""))), str(entry.get("host", ""))
+    step = str(entry.get("step", ""))
+    match entry.get("event"):
+        case "start":
+            return when, "", f"start {entry.get('task', '')} on {entry.get('cluster', '')}{_arguments(entry)}"
+        case "plan":
+            return when, "", f"plan {entry.get('title', '')}: {entry.get('changes', '?')} changes"
+        case "stage":
+            return when, "", f"stage {entry.get('number')} of {entry.get('total')}: {entry.get('title', '')}"
+        case "step":
+            return when, host, Cell(f"{step} …", "dim")
+        case "done":
+            return when, host, Cell(f"{step} … done ({seconds(float(entry.get('seconds') or 0))})", "green")
+        case "said":
+            return when, host, Cell(str(entry.get("text", "")), "yellow")
+        case "failed":
+            return when, host, Cell(f"{step} … failed: {entry.get('error', '')}", "red")
+        case "canary":
+            return when, "", f"canary: {_canary(entry)}"
+        case "reached":
+            return when, "", f"all members run etcd {entry.get('release', '')}"
+        case "defragmented":
+            freed = f"{size(entry.get('before') or 0)} → {size(entry.get('after') or 0)}"
+            return when, host, f"{freed}, unavailable for {seconds(float(entry.get('seconds') or 0))}"
+        case "revision" | "baseline":
+            return when, "", f"the cluster is at revision {entry.get('revision')}"
+        case "end":
+            message = f": {entry['message']}" if entry.get("message") else ""
+            return when, "", _coloured(_outcome(entry), message)
+        case other:
+            return when, host, str(other)
+
+
+def _canary(entry: Entry) -> str:
+    if not entry.get("acknowledged"):
+        return f"no measurement: {entry.get('why', '')}"
+    lost = "not read back" if entry.get("lost") is None else f"{entry['lost']} lost"
+    gap = seconds(float(entry.get("longest_gap") or 0))
+    return f"{entry['acknowledged']} writes acknowledged, {lost}, longest gap {gap}"
+
+
+def _arguments(entry: Entry) -> str:
+    given = entry.get("arguments")
+    if not isinstance(given, dict) or not given:
+        return ""
+    return f" ({', '.join(f'{name}={value}' for name, value in given.items())})"
+
+
+def _when(at: str) -> str:
+    """Shorten a UTC time to the second; leave any other as it is."""
+    day, _, rest = at.partition("T")
+    return f"{day}T{rest[:8]}Z" if rest.endswith(("+00:00", "Z")) else at
+
+
+def _coloured(outcome: str, message: str = "") -> Cell:
+    style = "green" if outcome == "done" else "yellow" if outcome == UNFINISHED else "red"
+    return Cell(outcome + message, style)

@@ -1,0 +1,83 @@
+"""`diagnose`: the timeline, then each cause with its numbers and what helps."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+
+from ...operations.diagnose.diagnose import APART, Findings
+from ...operations.diagnose.rules import RULES
+from ...values.quantities import age, seconds
+from ..terminal.clean import one_line
+from ..terminal.style import Paint
+from ..terminal.tables import Cell, Table
+
+MOMENTS = 15
+"""The newest that the text shows."""
+
+
+@dataclass(frozen=True)
+class DiagnosisView:
+    """The causes stand last, where they cannot scroll away."""
+
+    found: Findings
+
+    def text(self, paint: Paint, width: int | None = None) -> str:
+        evidence, moments = self.found.evidence, self.found.timeline
+        span = evidence.now - evidence.since
+        form = "%H:%M:%S" if span < 86400 else "%m-%d %H:%M:%S"
+        rows = tuple((f"{_time(each.at):{form}}", each.node, each.what) for each in moments[-MOMENTS:])
+        title = f"{evidence.cluster.name}, the last {_span(span)}"
+        if len(moments) > MOMENTS:
+            title += f" ({len(moments) - MOMENTS} earlier events are only in the JSON output)"
+        title += "" if moments else ": no election, restart or slow period was seen"
+        table = Table(("UTC", "NODE", "EVENT"), rows, (Cell(title, "bold"),)).text(paint, width)
+        gaps = "\n".join(paint(f"not seen: {one_line(gap)}", "dim") for gap in self.found.gaps)
+        return "\n\n".join(filter(None, (table, gaps, *self._causes(paint))))
+
+    def _causes(self, paint: Paint) -> Iterator[str]:
+        evidence = self.found.evidence
+        for cause in self.found.causes:
+            sign = cause.sign
+            when = "now" if sign.at is None else f"until {_span(evidence.now - sign.at)} ago"
+            head = paint(f"{cause.node}: {cause.rule.title}, {when}", "red" if sign.at is None else "yellow")
+            yield f"{head}\n  {one_line(sign.numbers)}\n  → {one_line(sign.help)}"
+        if not self.found.causes:
+            nodes = ", ".join(member.node for member in evidence.members)
+            yield (
+                f"{paint('no cause found', 'bold')} in the logs of {nodes}, or in {APART} s of their metrics and hosts\n"
+                f"  looked for: {'; '.join(rule.title for rule in RULES)}\n"
+                "  → most causes show only while they last: run it again then"
+            )
+
+
+def _span(count: float) -> str:
+    return seconds(max(0.0, count)) if count < 120 else age(timedelta(seconds=round(count)))
+
+
+def _time(at: float) -> datetime:
+    return datetime.fromtimestamp(at, UTC)
+
+
+def document(found: Findings) -> dict[str, object]:
+    """Return the JSON shape of `diagnose`. `until` is null for a cause that lasts."""
+    return {
+        "findings": [
+            {
+                "code": cause.rule.code,
+                "node": cause.node,
+                "cause": cause.rule.title,
+                "evidence": cause.sign.numbers,
+                "help": cause.sign.help,
+                "until": cause.sign.at and _time(cause.sign.at).isoformat(timespec="seconds"),
+            }
+            for cause in found.causes
+        ],
+        "timeline": [
+            {"at": _time(each.at).isoformat(timespec="seconds"), "node": each.node, "event": each.what}
+            for each in found.timeline
+        ],
+        "down": list(found.down),
+        "not_seen": list(found.gaps),
+    }

@@ -1,0 +1,206 @@
+"""The journals of several nodes as one, in time order."""
+
+from __future__ import annotations
+
+import heapq
+import queue
+import re
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
+
+from ...local.background import start_thread
+from ...observed.member.log_entry import LogEntry
+from ...values.quantities import counted
+from ..terminal.clean import clean, one_line
+from ..terminal.lines import wrapped
+from ..terminal.output import Output
+from ..terminal.style import Paint, node_colours, plain
+
+WINDOW = 0.3
+"""Seconds for which followed entries are collected before they are sorted; longer would feel like lag."""
+TICK = 16
+"""Windows after which `--follow` writes the repeats that it has counted: about five seconds."""
+REMEMBERED, MINUTES = 100, 10
+"""A message is shown in full again after so many other messages, or so many minutes."""
+_VARYING = re.compile(r"\b[0-9.]+(?=[µnm]?s\b)|(remote-addr=\S+:)\d+")
+"""What may differ between repeats: durations, and the port that a client calls from."""
+FIELDS, LONG = 3, 80
+_ID = re.compile(r"\b[0-9a-f]{12,16}\b")
+_LEVELS = {"debug": "dim", "info": "", "warn": "yellow"}
+_NOISE = (
+    "ts",
+    "caller",
+    "logger",
+    "stacktrace",
+    "local-member-id",
+    "cluster-id",
+    "start",
+    "end",
+    "start time",
+)
+
+
+@dataclass(frozen=True)
+class LogLine:
+    """One line of a node's journal. `at` is microseconds since 1970."""
+
+    at: int
+    node: str
+    message: str
+
+    def text(self, paint: Paint = plain, colour: str = "", wide: int = 0) -> str:
+        """Render `2026-11-21T05:12:33.123456Z n1 | message`; more lines are indented below."""
+        when = datetime.fromtimestamp(self.at / 1e6, UTC).isoformat(timespec="microseconds")
+        head = f"{when.removesuffix('+00:00')}Z {paint(self.node.ljust(wide), colour)} | "
+        below = " " * (len(when) - 5 + max(wide, len(self.node)) + 2) + "| "
+        return head + f"\n{below}".join(clean(self.message).splitlines())
+
+
+_Item = LogLine | str
+"""A journal entry, or the end of a journal: the error that ended it, or "" if there was none."""
+
+
+def merge(streams: Iterable[Iterable[LogLine]]) -> Iterator[LogLine]:
+    """Merge journals that end, each in time order already, holding one entry of each."""
+    return heapq.merge(*streams, key=lambda entry: entry.at)
+
+
+def follow(
+    streams: Mapping[str, Iterable[LogLine]],
+    warn: Callable[[str], None],
+    sleep: Callable[[float], None] = time.sleep,
+    tick: Callable[[], None] = lambda: None,
+) -> Iterator[LogLine]:
+    """Merge followed journals until all have ended. `warn` is called for each one that fails.
+
+    What arrives within one `WINDOW` comes out in time order. The readers are daemon threads: they end with
+    their streams, which their owner closes. `tick` is called every `TICK` windows, also when nothing arrives.
+    """
+    arrived: queue.Queue[_Item] = queue.Queue()
+    for node, stream in streams.items():
+        start_thread(f"logs-{node}", _read, node, stream, arrived)
+    running, windows = len(streams), 0
+    while running:
+        sleep(WINDOW)
+        batch = [arrived.get() for _ in range(arrived.qsize())]
+        yield from sorted((item for item in batch if isinstance(item, LogLine)), key=lambda entry: entry.at)
+        ends = [item for item in batch if isinstance(item, str)]
+        running -= len(ends)
+        for why in filter(None, ends):
+            warn(why)
+        windows += 1
+        if windows % TICK == 0:
+            tick()
+
+
+def _read(node: str, stream: Iterable[LogLine], arrived: queue.Queue[_Item]) -> None:
+    try:
+        for entry in stream:
+            arrived.put(entry)
+    except Exception as error:  # top of the thread: pass any error on to the reader
+        arrived.put(f"{node}: {error}")
+    else:
+        arrived.put("")
+
+
+def show(output: Output, entries: Iterable[LogLine], nodes: tuple[str, ...]) -> None:
+    """Write entries as they come, each node in its colour."""
+    colours = node_colours(nodes)
+    wide = max((len(node) for node in nodes), default=0)
+    paint = output.paint
+    for entry in entries:
+        output.emit(entry.text(paint, colours.get(entry.node, ""), wide))
+
+
+@dataclass
+class _Message:
+    """A message that was shown in full, and the node of each repeat that has not been reported yet."""
+
+    text: str
+    style: str
+    shown: datetime
+    last: datetime
+    repeats: list[str] = field(default_factory=list)
+
+
+class ReadableLog:
+    """Writes time, node, level, message and the fields that matter. Repeats on any node are counted."""
+
+    def __init__(self, output: Output, nodes: tuple[str, ...]) -> None:
+        self._output, self._paint, self._colours = output, output.paint, node_colours(nodes)
+        self._wide, self._day = max(map(len, nodes), default=0), ""
+        self._recent: dict[tuple[str, ...], _Message] = {}
+        self._names: dict[str, str] = {}  # by member id, once a member has logged its own
+
+    def show(self, lines: Iterable[LogLine]) -> None:
+        """Write a new message at once. Counts come before it, so that the log stays in time order."""
+        try:
+            for line in lines:
+                self._add(line)
+        finally:
+            self.write_counts()
+
+    def write_counts(self) -> None:
+        """Write one line for each message that was repeated, with the time of its last repeat."""
+        for each in sorted((one for one in self._recent.values() if one.repeats), key=lambda one: one.last):
+            said = f"{counted(len(each.repeats), 'more time')}: {each.text} (see {_time(each.shown)})"
+            self._write(
+                each.last, " ".join(sorted(set(each.repeats))), self._paint(said, each.style or "dim")
+            )
+            each.repeats.clear()
+
+    def _add(self, line: LogLine) -> None:
+        entry, when = LogEntry.read(line.message), datetime.fromtimestamp(line.at / 1e6, UTC)
+        self._names.setdefault(str(entry.fields.get("local-member-id")), line.node)
+        known = self._recent.get(key := _identity(entry))
+        if known and when - known.shown < timedelta(minutes=MINUTES):
+            known.repeats.append(line.node)
+            known.last = when
+            return
+        self.write_counts()
+        text, fields = (
+            _ID.sub(lambda id: self._names.get(id[0], id[0]), each)
+            for each in (one_line(entry.text), _fields(entry))
+        )
+        style = _LEVELS.get(entry.level, "red")
+        self._recent[key] = _Message(text, style, when, when)
+        if len(self._recent) > REMEMBERED:
+            del self._recent[next(iter(self._recent))]
+        said = self._paint(f"{one_line(entry.level)[:5]:<5} {text}", style)
+        self._write(when, line.node, f"{said}  {self._paint(fields, 'dim')}".rstrip())
+
+    def _write(self, when: datetime, node: str, rest: str) -> None:
+        if self._day != (day := f"{when:%Y-%m-%d}, UTC"):
+            self._day = day
+            self._output.emit(self._paint(day, "bold"))
+        name = self._paint(node.ljust(self._wide), self._colours.get(node, ""))
+        line = f"{self._paint(_time(when), 'dim')} {name} {rest}"
+        self._output.emit("\n".join(wrapped(line, self._output.width or 80, self._wide + 20)))
+
+
+def _time(when: datetime) -> str:
+    return f"{when:%H:%M:%S.%f}"[:-3]
+
+
+def _identity(entry: LogEntry) -> tuple[str, ...]:
+    """What repeats have in common. Fields count in full, although the screen shortens them."""
+    fields = (f"{name}={value}" for name, value in entry.fields.items() if name not in _NOISE)
+    return entry.level, entry.text, *(_VARYING.sub(r"\1", each) for each in fields)
+
+
+def _fields(entry: LogEntry) -> str:
+    """An error first. A line that is only information gets no more than `FIELDS` others."""
+    kept = sorted((name for name in entry.fields if name not in _NOISE), key=lambda name: name != "error")
+    values = (
+        one_line(f"{name}={entry.fields[name]}") for name in kept[: None if entry.reaches("warn") else FIELDS]
+    )
+    return " ".join(
+        text if len(text) <= LONG or text.startswith("error=") else f"{text[:LONG]}…" for text in values
+    )
+
+
+def document(entries: Iterable[LogLine]) -> dict[str, object]:
+    """Return the JSON shape of `logs`; `at` is microseconds since 1970."""
+    return {"entries": [{"at": e.at, "node": e.node, "message": clean(e.message)} for e in entries]}

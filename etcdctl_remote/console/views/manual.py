@@ -1,0 +1,92 @@
+"""Show a page of the manual: rendered and paged on a terminal, as it is in a pipe.
+
+A command is never broken or padded, so that it can be pasted. The terminal wraps one that is too long.
+"""
+
+from __future__ import annotations
+
+import os
+import pydoc
+import re
+import sys
+import textwrap
+from collections.abc import Iterator
+
+from ..terminal.style import Paint, columns, is_terminal, painter
+
+_BULLET = r" *(?:[-*]|\d+\.) "
+_BLOCK = re.compile(
+    r"^ *```.*\n(?P<code>(?:.*\n)*?) *```$"
+    r"|^(?P<table>\|.*(?:\n\|.*)+)"
+    r"|^(?P<heading>#+ .*)"
+    rf"|^(?P<margin>{_BULLET}| *)(?P<prose>\S.*(?:\n(?!{_BULLET}| *```|[|#]) *\S.*)*)",
+    re.M,
+)
+"""Prose goes on until an empty line, a bullet or another kind of block."""
+_SPAN = re.compile(r"`[^`]+`")
+_MARKUP = re.compile(r"`[^`]+`|!?\[(?P<label>[^\]]*)\]\((?P<target>[^)]+)\)|\*+\b(?P<stressed>[^*]+)\*+")
+
+
+def show(text: str, topic: str) -> None:
+    """Show Markdown from the page `topic`."""
+    if not is_terminal(sys.stdout, os.environ):
+        print(text, end="")
+        return
+    os.environ.setdefault("LESS", "-FRX")
+    width = min(100, columns(sys.stdout, os.environ) or 80)
+    pydoc.pager(rendered(text, topic, painter(sys.stdout, os.environ), width))
+
+
+def rendered(text: str, topic: str, paint: Paint, width: int) -> str:
+    """Render the Markdown that the manual uses: code, tables, headings, lists and paragraphs."""
+
+    def block(found: re.Match[str]) -> str:
+        if found["code"] is not None:
+            return "\n".join(paint(line, "cyan") for line in textwrap.dedent(found["code"]).splitlines())
+        if found["heading"]:
+            return paint(_filled(found["heading"], "", width), "bold")
+        if found["table"]:
+            shown = "\n".join(_table(found["table"], topic, width)).rstrip()
+        else:
+            shown = _filled(_inline(found["prose"], topic), found["margin"], width)
+        return _SPAN.sub(lambda span: paint(span[0], "cyan"), shown)
+
+    return _BLOCK.sub(block, re.sub(r"(?ms)^<!--.*?-->\n", "", text))
+
+
+def _inline(text: str, topic: str) -> str:
+    """Join the lines, drop the stars of emphasis, and turn a link to a page into its `help` command."""
+
+    def plain(found: re.Match[str]) -> str:
+        if not found["target"]:
+            return found["stressed"] or found[0]
+        page = re.fullmatch(r"(?:([\w-]+)\.md)?(?:#-*(.+))?", found["target"])
+        words = page and f"{page[1] or topic} {page[2] or ''}".strip()
+        return f"{found['label']} ({f'`help {words}`' if words else found['target']})"
+
+    return _MARKUP.sub(plain, re.sub(r"\n *", " ", text.strip()))
+
+
+def _filled(text: str, margin: str, width: int) -> str:
+    """Wrap between words. The spaces of a code span are hidden meanwhile, which makes it one word."""
+    joined = _SPAN.sub(lambda span: span[0].replace(" ", "\0"), text)
+    lines = textwrap.wrap(joined, max(1, width - len(margin)), break_long_words=False, break_on_hyphens=False)
+    return margin + f"\n{' ' * len(margin)}".join(lines).replace("\0", " ")
+
+
+def _table(text: str, topic: str, width: int) -> Iterator[str]:
+    """Align a table that fits. In a wider one, the other cells of a row stand below its first."""
+    head, _, *rows = (
+        [_inline(cell.replace(r"\|", "|"), topic) for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
+        for line in text.splitlines()
+    )
+    widths = [max(map(len, column)) for column in zip(head, *rows, strict=False)]
+    if sum(widths) + 2 * (len(widths) - 1) <= width:
+        for row in (head, ["-" * wide for wide in widths], *rows):
+            yield "  ".join(map(str.ljust, row, widths)).rstrip()
+        return
+    for row in rows:
+        for number, (label, cell) in enumerate(zip(head, row, strict=False)):
+            if cell:
+                yield _filled(f"{label}: {cell}" if label else cell, "  - " if number else "", width)
+        yield ""

@@ -1,0 +1,64 @@
+"""`members`: its table and its document."""
+
+from __future__ import annotations
+
+from ...operations.status.members import MemberRow, Members
+from ...values.codes import code_of
+from ..terminal.tables import Cell, Table
+
+HEADINGS = ("NODE", "MEMBER ID", "NAME", "ROLE", "PEER URL", "WHAT TO DO")
+_STYLES = {
+    "leader": "green",
+    "learner": "yellow",
+    "unstarted": "yellow",
+    "ghost": "red",
+    "not a member": "yellow",
+}
+_SHOWN = {"ghost": "not in inventory"}
+"""Roles that the table spells out. JSON has the role itself."""
+
+
+def members_table(found: Members) -> Table:
+    """Show one row for each member, and for each node that is not a member."""
+    after = [Cell(f"{name} is unreachable", "yellow") for name in found.unreachable]
+    if not found.known:
+        what = "this list may be out of date" if found.rows else "the member list is unknown"
+        after.append(Cell(f"{what}: no member responds to a linearizable read; see `status`", "red"))
+    repeated = ("NAME",) if all(row.name in ("", row.node) for row in found.rows) else ()
+    return Table(HEADINGS, tuple(_row(row) for row in found.rows), after=tuple(after), optional=repeated)
+
+
+def _row(row: MemberRow) -> tuple[Cell | str, ...]:
+    role = _SHOWN.get(row.role, row.role)
+    role += " (learner)" if row.learner and row.role != "learner" else ""
+    return (
+        row.node or "-",
+        "-" if row.id is None else f"{row.id:x}",
+        row.name or "-",
+        Cell(role, _STYLES.get(row.role, "")),
+        " ".join(row.peer_urls) or "-",
+        Cell(row.fix, "yellow"),
+    )
+
+
+def members_document(found: Members) -> dict[str, object]:
+    """Return the JSON shape of `members`; ids are hex strings."""
+    return {
+        "cluster": found.cluster,
+        "told": found.known,
+        "unreachable": list(found.unreachable),
+        "members": [
+            {
+                "node": row.node,
+                "id": None if row.id is None else f"{row.id:x}",
+                "name": row.name or None,
+                "role": row.role,
+                "learner": row.learner,
+                "peer_urls": list(row.peer_urls),
+                "in_inventory": row.node is not None,
+                "fix": row.fix or None,
+                "fix_code": code_of(row.fix),
+            }
+            for row in found.rows
+        ],
+    }

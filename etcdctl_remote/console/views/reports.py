@@ -1,0 +1,245 @@
+"""`status`, `health` and `check`: their text and their documents."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from ...observed.health import EndpointHealth, StatusRow
+from ...observed.host.findings import Finding, Grade, ordered
+from ...observed.report import HealthReport, Status
+from ...values.codes import code_of
+from ...values.quantities import counted, go_duration, size
+from ..terminal.tables import GAP, Cell, Table
+
+if TYPE_CHECKING:
+    from ...observed.host.change_record import Record
+
+HEADINGS = (
+    "NODE",
+    "MEMBER ID",
+    "ROLE",
+    "VERSION",
+    ">DB SIZE",
+    ">IN USE",
+    ">TERM",
+    ">INDEX",
+    ">LAG",
+    "ALARMS",
+    ">CERT DAYS",
+    "ERROR",
+)
+
+_ROLES = {"leader": "green", "unstarted": "yellow", "not a member": "yellow", "unknown": "yellow"}
+STATE_COLOURS = {"healthy": "green", "degraded": "yellow", "down": "red", "unknown": "yellow"}
+HOST_HEADINGS = 60
+"""Cells that the grid of checks has for the names of hosts."""
+_MARKS = {Grade.PASS: "✓", Grade.WARN: "warn", Grade.FAIL: "FAIL"}
+_RESULTS = {Grade.PASS: "green", Grade.WARN: "yellow", Grade.FAIL: "red"}
+
+
+def status_table(status: Status, *, terminal: bool = False) -> Table:
+    """Show one row for each member, then how many more may fail, then what to do. A terminal also gets the endpoints."""
+    urls = [row.endpoint for row in status.members if row.endpoint and row.role != "learner"]
+    endpoints = [Cell(f"endpoints: {','.join(urls)}")] if urls and terminal else []
+    changed = [Cell(f"last change: by {status.last_change.by}")] if status.last_change else []
+    return Table(
+        HEADINGS,
+        tuple(_status_row(row) for row in status.members),
+        before=(Cell(_state(status), STATE_COLOURS[status.state]), Cell(_headline(status), "bold")),
+        after=(
+            *endpoints,
+            *changed,
+            _tolerance(status),
+            *(Cell(f"→ {line}", "yellow") for line in status.advice),
+        ),
+        optional=(">INDEX", ">TERM", "MEMBER ID", ">IN USE", ">CERT DAYS", ">LAG"),
+    )
+
+
+def _is_split(status: Status) -> bool:
+    return any(code_of(row.error) == "several-clusters" for row in status.members)
+
+
+def _state(status: Status) -> str:
+    if _is_split(status):
+        return f"{status.cluster} is split: its members no longer form one cluster"
+    if status.state == "unknown":
+        return f"{status.cluster} cannot be checked: it may be healthy or down"
+    if status.tolerates == -1:
+        return f"{status.cluster} is down"
+    if status.revision_fell:
+        return f"{status.cluster} is {status.state}: its revision has fallen, so data is missing"
+    if status.writes_fail:
+        return f"{status.cluster} is down: it answers reads, but takes no writes"
+    if status.alarms:
+        return f"{status.cluster} is {status.state}: writes are refused"
+    needs = f": see {', '.join(status.unhealthy)} below" if status.unhealthy else ""
+    return f"{status.cluster} is {status.state}{needs}"
+
+
+def _headline(status: Status) -> str:
+    parts = [
+        status.cluster,
+        f"cluster id {status.cluster_id:x}" if status.cluster_id is not None else "no cluster id seen",
+        f"etcd {status.version}" if status.version else "no version seen",
+        f"leader {status.leader}" if status.leader else _no_leader(status),
+    ]
+    return ", ".join(parts)
+
+
+def _no_leader(status: Status) -> str:
+    return "no leader" if status.tolerates == -1 else "no leader seen"
+
+
+def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
+    days = "red" if row.cert_days is not None and row.cert_days < 30 else ""
+    return (
+        row.node or "-",
+        _id(row.id) or "-",
+        Cell(row.role, "red" if row.unresponsive or row.role == "unreachable" else _ROLES.get(row.role, "")),
+        row.version or "-",
+        "-" if row.db_size is None else size(row.db_size),
+        "-" if row.db_in_use is None else size(row.db_in_use),
+        _number(row.raft_term),
+        _number(row.raft_index),
+        _number(row.applied_lag),
+        Cell(" ".join(row.alarms), "red") if row.alarms else "none" if row.version else "-",
+        Cell(_number(row.cert_days), days),
+        Cell(row.error, "red"),
+    )
+
+
+def _tolerance(status: Status) -> Cell:
+    if _is_split(status):
+        return Cell("a write to one side does not reach the others", "red")
+    tolerates = status.tolerates
+    if tolerates is None:
+        unseen = [row.node for row in status.members if row.role == "unreachable" and row.node]
+        why = f"{', '.join(unseen)} cannot be reached" if unseen else "the members run, but cannot be asked"
+        if not unseen and any(row.denied for row in status.members):
+            why = "etcd's auth denies the request"
+        return Cell(f"cannot tell whether there is a quorum: {why}", "yellow")
+    if tolerates < 0:
+        return Cell(
+            "there is no quorum: the cluster accepts no writes until a majority of the members is healthy",
+            "red",
+        )
+    if status.alarms:
+        return Cell(
+            f"the cluster accepts no writes while the alarm {' and '.join(status.alarms)} is active", "red"
+        )
+    if status.writes_fail:
+        return Cell("the cluster has a quorum, but writes time out", "red")
+    if tolerates == 0:
+        return Cell("no spare member: one more failure stops the cluster", "yellow")
+    return Cell(f"tolerates the loss of {counted(tolerates, 'more member')}", "green")
+
+
+def _number(value: int | None) -> str:
+    return "-" if value is None else str(value)
+
+
+def _id(value: int | None) -> str | None:
+    return None if value is None else f"{value:x}"
+
+
+def status_document(status: Status) -> dict[str, object]:
+    """Return the JSON shape of `status`; ids are hex strings, null means not seen."""
+    return {
+        "cluster": status.cluster,
+        "state": status.state,
+        "cluster_id": _id(status.cluster_id),
+        "version": status.version,
+        "leader": status.leader,
+        "tolerates": status.tolerates,
+        "members": [
+            {**vars(row), "id": _id(row.id), "alarms": list(row.alarms), **_error(row.error)}
+            for row in status.members
+        ],
+        "advice": list(status.advice),
+        "advice_codes": [line.code for line in status.advice],
+        "last_change": status.last_change and _last_change(status.last_change),
+    }
+
+
+def _last_change(record: Record) -> dict[str, object]:
+    return {**vars(record.by), "store": record.store and record.store.number}
+
+
+def _error(error: str) -> dict[str, object]:
+    return {"error": error or None, "error_code": code_of(error)}
+
+
+def health_table(health: HealthReport) -> Table:
+    """Show one line an endpoint, in the words of `etcdctl endpoint health`."""
+    return Table((), (), before=tuple(_health_line(endpoint) for endpoint in health.endpoints))
+
+
+def _health_line(endpoint: EndpointHealth) -> Cell:
+    if not endpoint.healthy:
+        seen = endpoint.error or "no reason given"
+        if code_of(endpoint.error) == "revision-fell":
+            return Cell(f"{endpoint.endpoint} is unhealthy: {seen}", "red")
+        tried = "failed to commit proposal" if endpoint.asked else "could not be checked"
+        return Cell(f"{endpoint.endpoint} is unhealthy: {tried}: {seen}", "red")
+    took = "unknown" if endpoint.took_ms is None else go_duration(endpoint.took_ms)
+    return Cell(f"{endpoint.endpoint} is healthy: successfully committed proposal: took = {took}", "green")
+
+
+def health_document(health: HealthReport) -> dict[str, object]:
+    """Return the JSON shape of `health`."""
+    keys = ("node", "endpoint", "healthy", "took_ms")
+    endpoints = [{key: getattr(each, key) for key in keys} | _error(each.error) for each in health.endpoints]
+    return {"cluster": health.cluster, "healthy": health.healthy, "endpoints": endpoints}
+
+
+def findings_table(findings: Iterable[Finding]) -> Table:
+    """Show every check, the failures last, right above the summary."""
+    found = ordered(findings)
+    rows = tuple((f.node, f.check, Cell(str(f.result), _RESULTS[f.result]), f.message) for f in found)
+    lines = (Cell(line) for finding in found for line in finding.lines)
+    return Table(("NODE", "CHECK", "RESULT", "MESSAGE"), rows, after=(*lines, _summary(found)))
+
+
+def findings_grid(findings: Iterable[Finding]) -> Table:
+    """Show one row for each check and one column for each host, then each different finding once."""
+    given = tuple(findings)
+    found, nodes = ordered(given), list(dict.fromkeys(each.node for each in given))
+    worst = {(each.check, each.node): Cell(_MARKS[each.result], _RESULTS[each.result]) for each in found}
+    rows = tuple(
+        (check, *(worst.get((check, node), "") for node in nodes))
+        for check in dict.fromkeys(each.check for each in given)
+    )
+    where: dict[tuple[Grade, str, str, tuple[str, ...]], list[str]] = {}
+    for each in found:
+        if each.result is not Grade.PASS:
+            where.setdefault((each.result, each.check, each.message, each.lines), []).append(each.node)
+    said = [
+        cell
+        for (result, check, message, lines), hosts in where.items()
+        for cell in (
+            Cell(f"{result}: {check} on {' '.join(hosts)}: {message}", _RESULTS[result]),
+            *map(Cell, lines),
+        )
+    ]
+    headings, legend = _host_headings(nodes)
+    return Table(("CHECK", *headings), rows, legend, after=(Cell(""), *said, _summary(found)))
+
+
+def _host_headings(nodes: list[str]) -> tuple[list[str], tuple[Cell, ...]]:
+    """Return the hosts' names; or, if these are too long to stand side by side, numbers and their legend."""
+    if len(GAP.join(nodes)) <= HOST_HEADINGS:
+        return nodes, ()
+    numbered = {f"#{number}": node for number, node in enumerate(nodes, 1)}
+    return list(numbered), tuple(Cell(f"{number} is {node}") for number, node in numbered.items())
+
+
+def _summary(found: tuple[Finding, ...]) -> Cell:
+    count = Counter(finding.result for finding in found)
+    failing = list(dict.fromkeys(f.node for f in found if f.result is Grade.FAIL))
+    where = f" on {' '.join(failing)}" if failing else ""
+    text = f"{count[Grade.PASS]} passed, {count[Grade.WARN]} warned, {count[Grade.FAIL]} failed{where}"
+    worst = Grade.FAIL if failing else Grade.WARN if count[Grade.WARN] else Grade.PASS
+    return Cell(text, _RESULTS[worst])

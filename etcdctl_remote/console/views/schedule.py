@@ -1,0 +1,119 @@
+"""What the nodes' own schedule has done: a table, and its document."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import datetime
+
+from ...backups.on_nodes import OnNode
+from ...operations.backups.schedule import LATE, ScheduleReport, describe
+from ...values.quantities import age, size
+from ..terminal.tables import Cell, Table
+
+SHOWN = 3
+"""How many invalid manifests are named for each node. The folder's owner could put any number there."""
+
+
+def schedule_table(found: ScheduleReport) -> Table:
+    """Show one row for each node, and whether the newest backup is recent enough."""
+    rows = tuple(_row(node) for node in found.kept.values())
+    before = (
+        Cell(f"scheduled backups of {found.cluster}: {describe(found.schedule)}", "bold")
+        if found.schedule
+        else None
+    )
+    lost = tuple(Cell(f"could not check {name}: {why}", "yellow") for name, why in found.unreachable.items())
+    headings = ("NODE", ">BACKUPS", ">SIZE", "NEWEST", "NEXT", "LAST RUN")
+    after = (*lost, *_passed(found), *_old(found), _verdict(found))
+    return Table(headings, rows, (before,) if before else (), after, optional=("NEWEST", ">SIZE"))
+
+
+def _passed(found: ScheduleReport) -> Iterator[Cell]:
+    """Name the newest ignored manifests on each node."""
+    for node in found.kept.values():
+        for each in sorted(node.passed)[-SHOWN:]:
+            yield Cell(f"{node.node}: ignored: {each}", "yellow")
+
+
+def _old(found: ScheduleReport) -> Iterator[Cell]:
+    if old := [node.node for node in found.kept.values() if not node.current]:
+        yield Cell(
+            f"{', '.join(old)}: the backup script is not from this version of etcdctl-remote, so some backups may be "
+            "skipped; run `backup.schedule` to update it",
+            "yellow",
+        )
+
+
+def _row(node: OnNode) -> tuple[Cell | str, ...]:
+    if node.schedule is None:
+        return node.node, "", "", "", Cell("none", "yellow"), "no schedule; run `backup.schedule`"
+    odd = f" and {node.invalid} with an invalid manifest" if node.invalid else ""
+    last = f"{_stamp(node.said_at)} {node.said}" if node.said else ""
+    return (
+        node.node,
+        f"{len(node.backups)}{odd}",
+        size(sum(each.size for each in node.backups)),
+        _stamp(node.backups[-1].taken_at) if node.backups else "-",
+        _stamp(node.next) if node.waits else Cell("its timer is off", "red"),
+        Cell(f"FAILED ({node.result}): {last}", "red") if node.failed else last,
+    )
+
+
+def _verdict(found: ScheduleReport) -> Cell:
+    if found.schedule is None:
+        return Cell("no node has a backup schedule; run `backup.schedule`", "red")
+    if found.newest is None:
+        return Cell("no reachable node has a backup", "red")
+    old = f"the newest backup is {age(found.at - found.newest)} old"
+    if found.late:
+        return Cell(
+            f"{old}, more than {LATE} intervals; to see why, run `journalctl -u etcd-backup` on the nodes",
+            "red",
+        )
+    return Cell(old, "green")
+
+
+def _stamp(at: datetime | None) -> str:
+    return f"{at:%Y-%m-%dT%H:%M:%SZ}" if at else "-"
+
+
+def schedule_document(found: ScheduleReport) -> dict[str, object]:
+    """Put all of it into one document; sizes in bytes."""
+    schedule = found.schedule
+    return {
+        "cluster": found.cluster,
+        "schedule": schedule
+        and {
+            "every_seconds": int(schedule.every.total_seconds()),
+            "keep": schedule.keep,
+            "days": schedule.days,
+            "max_size": schedule.max_size,
+            "nodes": list(schedule.nodes),
+        },
+        "newest": found.newest and found.newest.isoformat(),
+        "late": found.late,
+        "nodes": [_document(node) for node in found.kept.values()],
+        "unreachable": dict(found.unreachable),
+        "cron": found.cron,
+    }
+
+
+def _document(node: OnNode) -> dict[str, object]:
+    return {
+        "node": node.node,
+        "scheduled": node.schedule is not None and node.waits,
+        "current": node.current,
+        "next": node.next and node.next.isoformat(),
+        "last": {"result": node.result, "said": node.said, "at": node.said_at and node.said_at.isoformat()},
+        "backups": [
+            {
+                "name": each.name,
+                "taken_at": each.taken_at.isoformat(),
+                "size": each.size,
+                "sha256": each.sha256,
+            }
+            for each in node.backups
+        ],
+        "strange": node.invalid,
+        "passed_over": list(node.passed),
+    }

@@ -1,0 +1,115 @@
+"""How an application uses its certificate: a shell command, or a section for its configuration."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from pathlib import Path
+
+from ...desired import client_config
+from ...desired.client_config import TlsFiles
+from ...desired.inventory.model import ClusterSpec, NodeSpec, url
+from ...desired.layout import certificate_flags
+from ...operations.certificates.issue import Issuance
+from ...pki.clients.applications import stem
+from ...pki.clients.bundle import CA
+from ...pki.clients.issued import Issued
+
+OURS = "ETCDCTL_REMOTE_"
+"""The prefix of our own environment variables, such as the one for the inventory."""
+KUBERNETES = "/etc/kubernetes/pki"
+"""Where kubeadm looks for certificates on a control plane."""
+OWN_KEY = "OWNERS-KEY-FILE"
+"""Placeholder for the key of a certificate request. Only its owner knows the path."""
+
+
+def sections(cluster: ClusterSpec, handed: Issuance) -> dict[str, str]:
+    """Return the configuration sections for this kind of application, by their name in the JSON document."""
+    one = handed.certificate
+    if "client" not in one.leaf.usages:
+        return {}
+    places = _places(handed)
+    by_kind = {
+        "apiserver": {"kubeadm": kubeadm(cluster, one)},
+        "prometheus": {"prometheus": _prometheus(cluster, places)},
+        "patroni": {"patroni": _patroni(cluster, places, handed.auth)},
+    }
+    return by_kind.get(one.kind, {})
+
+
+def etcdctl(cluster: ClusterSpec, handed: Issuance) -> str:
+    """A line for a shell, which works wherever the files and the network are.
+
+    etcdctl warns about every unknown `ETCDCTL_` variable, so the command unsets ours.
+    """
+    words = (
+        *_without(sorted(name for name in os.environ if name.startswith(OURS))),
+        "etcdctl",
+        f"--endpoints={','.join(_client_urls(cluster))}",
+        *certificate_flags(*_places(handed)),
+        "member",
+        "list",
+    )
+    return shlex.join(words)
+
+
+def _without(variables: list[str]) -> list[str]:
+    return ["env", *(word for name in variables for word in ("-u", name))] if variables else []
+
+
+def _client_urls(cluster: ClusterSpec) -> list[str]:
+    """Return the URL that clients with a certificate use for each node."""
+    return [url(_address(node), cluster.ports.client) for node in cluster.nodes]
+
+
+def _address(node: NodeSpec) -> str:
+    """Return the address that clients use, or a placeholder if only the host knows it."""
+    return node.advertise or node.address or f"ADDRESS-OF-{node.name}"
+
+
+def kubeadm(cluster: ClusterSpec, one: Issued) -> str:
+    """Return kubeadm's section for an external etcd, with the paths where kubeadm expects the files."""
+    base = f"{KUBERNETES}/apiserver-etcd-client"
+    files = TlsFiles(f"{KUBERNETES}/etcd/ca.crt", f"{base}.crt", f"{base}.key")
+    name = stem(one.name, one.kind)
+    places = (
+        f"# on each control plane: {CA} → {files.ca}",
+        f"#   {name}.crt → {files.certificate}",
+        f"#   {f'{name}.key' if one.key_pem else OWN_KEY} → {files.key}, 0600",
+        f"# kube-apiserver reads {CA} only at start: when it changes, restart kube-apiserver, one control plane at a time",
+    )
+    return "\n".join([*places, client_config.kubeadm(_client_urls(cluster), files)])
+
+
+def _prometheus(cluster: ClusterSpec, places: TlsFiles) -> str:
+    """Return a complete prometheus.yml with one job."""
+    note = "# a complete prometheus.yml; if yours already has scrape_configs, add only the job to them"
+    better = (
+        "# with the files of `monitoring --out DIR`, you do not need it: they have this job, and alert rules"
+    )
+    return "\n".join([note, better, client_config.prometheus(cluster, _client_urls(cluster), places)])
+
+
+def _patroni(cluster: ClusterSpec, places: TlsFiles, auth: bool | None) -> str:
+    """Return Patroni's section. It has a user and password only if etcd's auth is known to be on."""
+    user = "an etcd user that can read and write Patroni's keys (/service/)"
+    login = {
+        True: [f"# etcd's auth is on: {user}", "username: patroni", "password: PASSWORD"],
+        False: [
+            "# etcd's auth is off. Patroni needs a login only after `auth enable`, and may not start with one before."
+        ],
+        None: [
+            f"# Only if etcd's auth is on, add `username` and `password` of {user}.",
+            "# While it is off, Patroni may not start with them.",
+        ],
+    }
+    return "\n  ".join([client_config.patroni(_client_urls(cluster), places), *login[auth]])
+
+
+def _places(handed: Issuance) -> TlsFiles:
+    """Paths of CAs, certificate and key, as far as they are known here."""
+    one = handed.certificate
+    name = stem(one.name, one.kind)
+    folder = handed.bundle.folder if handed.bundle else Path("/etc/etcd-client")
+    key = str(folder / f"{name}.key") if one.key_pem else OWN_KEY
+    return TlsFiles(str(folder / CA), str(folder / f"{name}.crt"), key)

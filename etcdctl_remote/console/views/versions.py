@@ -1,0 +1,106 @@
+"""`versions`: its text and its document."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...desired.etcd import versions
+from ...operations.status.versions import Versions
+from ...releases.newer_patches import Published
+from ..terminal.tables import Cell, Table
+
+
+def versions_table(found: Versions, site: Published) -> Table:
+    """Show one row for each node, then the advisories, then what to do."""
+    newest = ", ".join(map(str, found.newest))
+    rows: list[tuple[Cell | str, ...]] = []
+    for node in found.nodes:
+        same = node.runs == found.wanted
+        rows.append(
+            (
+                node.name,
+                Cell(str(node.runs or node.odd or "-"), "" if same else "yellow"),
+                str(found.wanted),
+                Cell(node.error, "red"),
+            )
+        )
+    after = [
+        Cell(
+            f"{hit.advisory.name}: {hit.advisory.what} ({', '.join(hit.nodes)}; "
+            f"{f'fixed in {hit.fixed}' if hit.fixed else 'no fix'}; {hit.advisory.source})",
+            "red" if hit.advisory.security else "yellow",
+        )
+        for hit in found.hits
+    ]
+    after += [
+        Cell(f"etcd {version} is newer than the built-in list, so its problems are not known", "yellow")
+        for version in found.unlisted
+    ]
+    if not after and not any(node.odd for node in found.nodes):
+        after.append(Cell("no advisory in the built-in list affects this cluster", "green"))
+    offers = [Cell(f"the distribution of {node.name} {node.offer}") for node in found.nodes if node.offer]
+    return Table(
+        ("NODE", "RUNNING", "INVENTORY", "ERROR"),
+        tuple(rows),
+        before=(
+            Cell(f"{found.cluster}; newest patches in the built-in list of {found.date}: {newest}", "bold"),
+        ),
+        after=(
+            *after,
+            *(offers or _published(site)),
+            *(Cell(f"→ {line}", "yellow") for line in found.advice),
+        ),
+    )
+
+
+def _published(site: Published) -> Iterator[Cell]:
+    for version in site.newer:
+        needs = "" if version.line in versions.lines() else ", and it needs a newer etcdctl-remote"
+        yield Cell(
+            f"{site.url} has etcd {version}: it may fix problems that the built-in list lacks{needs}",
+            "yellow",
+        )
+    if site.error:
+        yield Cell(f"cannot tell whether newer patches exist: {site.error}", "yellow")
+    elif not site.newer:
+        yield Cell(f"no newer patch was found at {site.url}")
+
+
+def versions_document(found: Versions, site: Published) -> dict[str, object]:
+    """Put all of it into one document."""
+    return {
+        "cluster": found.cluster,
+        "wanted": str(found.wanted),
+        "nodes": [
+            {"node": node.name, "runs": str(node.runs or node.odd) or None, "error": node.error}
+            | (
+                {"offered": node.offer.version or None, "package": node.offer.build or None}
+                if node.offer
+                else {}
+            )
+            for node in found.nodes
+        ],
+        "newest": {version.line: str(version) for version in found.newest},
+        "table_date": found.date,
+        "newer_than_table": list(map(str, found.unlisted)),
+        "published": {
+            "url": site.url,
+            "newer": {version.line: str(version) for version in site.newer},
+            "error": site.error,
+        },
+        "advisories": [
+            {
+                "name": hit.advisory.name,
+                "what": hit.advisory.what,
+                "security": hit.advisory.security,
+                "nodes": list(hit.nodes),
+                "ranges": [list(pair) for pair in hit.advisory.ranges],
+                "fixed": list(hit.advisory.fixed),
+                "nearest": hit.fixed or None,
+                "source": hit.advisory.source,
+            }
+            for hit in found.hits
+        ],
+        "way_out": list(found.advice),
+        "way_out_codes": [line.code for line in found.advice],
+    }

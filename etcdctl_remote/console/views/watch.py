@@ -1,0 +1,158 @@
+"""`status --watch`: one screen that is redrawn, or in a pipe one line for each change."""
+
+from __future__ import annotations
+
+import os
+import select
+import shutil
+import termios
+import time
+import tty
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from datetime import UTC, datetime
+
+from ...observed.data.quota import NEARLY
+from ...operations.watch.timeline import STEP, STEPS, MemberNow
+from ...operations.watch.watch import Watch
+from ...values.quantities import age, size
+from ..terminal.clean import one_line
+from ..terminal.lines import clipped, wrapped
+from ..terminal.output import Output
+from ..terminal.style import Paint, plain
+from ..terminal.tables import Cell, Table
+from .reports import STATE_COLOURS
+
+FRAME = 0.5
+"""Seconds. A member that is silent for two is then shown within three."""
+FEWEST = 5
+"""Points of a graph."""
+BARS = "▁▂▃▄▅▆▇█"
+SLOW_FSYNC = 0.01
+"""Seconds; etcd asks for less."""
+_ENTER, _LEAVE = "\x1b[?1049h\x1b[?25l", "\x1b[0m\x1b[?25h\x1b[?1049l"
+"""The terminal's second screen, without a cursor."""
+
+
+def show(out: Output, watch: Watch) -> None:
+    """Run until `q` or Ctrl-C."""
+    with suppress(KeyboardInterrupt):
+        if out.width is None:
+            _print_changes(out, watch)
+        with _whole_screen(out):
+            while True:
+                watch.advance()
+                width, height = shutil.get_terminal_size()
+                lines = [clipped(line, width - 1) for line in frame(watch, out.paint, width)[:height]]
+                out.stdout.write("\x1b[0m\x1b[H" + "\x1b[K\n".join(lines) + "\x1b[J")
+                out.stdout.flush()
+                if _key(FRAME) in (b"q", b"Q"):
+                    return
+
+
+def _print_changes(out: Output, watch: Watch) -> None:
+    while True:
+        for change in watch.advance():
+            out.show(f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ} {watch.cluster}: {one_line(change)}")
+        time.sleep(FRAME)
+
+
+def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
+    """Return the lines of the screen; the oldest events come last, where a short screen ends."""
+    now = watch.timeline.now
+    state = "cannot be checked" if now.state == "unknown" else f"is {now.state}"
+    alarms = f": the alarm {' and '.join(now.alarms)} stops all writes" if now.alarms else ""
+    advice = "" if now.state == "healthy" else "; `status` says what helps"
+    spare = width - 1 - max(map(len, _table(now.members, FEWEST).text(plain).splitlines()), default=0)
+    points = min(STEPS, FEWEST + max(0, spare // 2))
+    table = _table(now.members, points).text(paint, width - 1)
+    legend = f"TREND draws the column to its left over the last {points * STEP} s; a dot is no reading."
+    events = reversed(watch.timeline.events)
+    lines = [
+        paint(f"{watch.cluster} {state}{alarms}", STATE_COLOURS[now.state]) + advice,
+        _facts(watch, paint),
+        "",
+        *table.splitlines(),
+        *(paint(f"{each.name}: {one_line(each.error)}", "red") for each in now.members if each.error),
+        "",
+        *([paint(legend, "dim")] if "TREND" in table else []),
+        paint("FSYNC (a write to disk) and RTT (a round trip to a peer) are 99th percentiles.", "dim"),
+        paint(f"q quits. Events until {datetime.now().astimezone():%H:%M:%S}:", "dim"),
+        *(f"{paint(f'{at.astimezone():%H:%M:%S}', 'dim')}  {one_line(text)}" for at, text in events),
+    ]
+    return [part for line in lines for part in wrapped(line, width - 1, 2)]
+
+
+def _facts(watch: Watch, paint: Paint) -> str:
+    versions = sorted({each.status.version for each in watch.timeline.now.members if each.status})
+    days, backups = watch.certificate_days, watch.backups
+    parts = [f"etcd {one_line(' and '.join(versions))}"] if versions else []
+    if days is not None:
+        parts.append(paint(f"certificates: {days} days left", "red" if days < 30 else ""))
+    if backups and backups.age is not None:
+        old = backups.age + (datetime.now(UTC) - backups.taken)
+        late = "" if backups.ok else "; see `backup.list`"
+        parts.append(paint(f"last backup: {age(old)} ago{late}", "yellow" if late else ""))
+    elif backups:
+        parts.append(paint("backups cannot be read" if backups.silent else "no tested backup", "yellow"))
+    return ", ".join(parts)
+
+
+def _table(members: Sequence[MemberNow], points: int) -> Table:
+    headings = ("NODE", "ROLE", ">LAG", ">WRITES/S", "TREND", ">FSYNC", "TREND", ">RTT", ">DB SIZE", ">QUOTA")
+    return Table(headings, tuple(_row(each, points) for each in members), optional=("TREND",))
+
+
+def _row(member: MemberNow, points: int) -> tuple[Cell | str, ...]:
+    colour = {"leader": "green", "learner": "yellow", "voter": ""}.get(member.role, "red")
+    if member.status is None:
+        return (member.name, Cell(member.role, colour), *"-" * 2, "", "-", "", *"-" * 3)
+    writes, fsync = (series[-1] if series else None for series in (member.writes, member.fsync))
+    used = member.status.db_size / member.quota if member.quota else None
+    return (
+        member.name,
+        Cell(member.role, colour),
+        str(member.lag),
+        "-" if writes is None else f"{writes:.0f}",
+        Cell(graph(member.writes, points, 1), "cyan"),
+        Cell(_milliseconds(fsync), "yellow" if (fsync or 0) > SLOW_FSYNC else ""),
+        Cell(graph(member.fsync, points, SLOW_FSYNC), "cyan"),
+        _milliseconds(member.round_trip),
+        size(member.status.db_size),
+        "-" if used is None else Cell(f"{used:.0%}", "red" if used >= NEARLY else ""),
+    )
+
+
+def graph(series: Sequence[float | None], points: int, floor: float) -> str:
+    """Draw the end of a series from 0 to its highest value, but at least to `floor`: noise must not look like a peak."""
+    shown = series[-points:]
+    top = max((floor, *filter(None, shown)))
+    bars = ("·" if value is None else BARS[round(max(0, value) / top * (len(BARS) - 1))] for value in shown)
+    return "".join(bars).rjust(points, "·")
+
+
+def _milliseconds(seconds: float | None) -> str:
+    return "-" if seconds is None else f"{seconds * 1000:.{int(seconds < 0.01)}f} ms"
+
+
+@contextmanager
+def _whole_screen(out: Output) -> Iterator[None]:
+    """Take the screen and single keys, and give both back."""
+    settings = termios.tcgetattr(0) if os.isatty(0) else None
+    try:
+        if settings:
+            tty.setcbreak(0)
+        out.stdout.write(_ENTER)
+        yield
+    finally:
+        with suppress(OSError, termios.error):  # the terminal may be gone
+            out.stdout.write(_LEAVE)
+            out.stdout.flush()
+            if settings:
+                termios.tcsetattr(0, termios.TCSAFLUSH, settings)
+
+
+def _key(seconds: float) -> bytes:
+    """Wait for a key; empty if none is pressed."""
+    ready, _, _ = select.select([0] if os.isatty(0) else [], [], [], seconds)
+    return (os.read(0, 1) or b"q") if ready else b""

@@ -1,0 +1,1 @@
+"""The applications that use the cluster: their accounts, files and connections."""

@@ -1,0 +1,104 @@
+"""etcd's users and roles, and whether its auth is on."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+
+from ...etcd_api.gateway import AUTHENTICATE, Denied, MemberApi, decoded
+from ...values.secret import Login
+
+MARK = "etcdctl-remote"
+"""A role without permissions, which marks the users that we created. It is part of every backup, as they are."""
+ROLE_PREFIX = f"{MARK}."
+"""The names of the roles that we create for clients begin with this."""
+READ, READWRITE = 0, 2
+"""etcd's numbers for the kinds of access."""
+
+
+@dataclass(frozen=True, order=True)
+class Permission:
+    """Access to a range of keys, which are in base64."""
+
+    key: str
+    end: str
+    access: int
+
+    @classmethod
+    def on_prefix(cls, prefix: str, access: int) -> Permission:
+        """Return the access to all keys that begin with a text. No text in UTF-8 ends with the byte 0xff."""
+        key = prefix.encode()
+        start, end = (key, key[:-1] + bytes([key[-1] + 1])) if key else (b"\0", b"\0")
+        return cls(base64.b64encode(start).decode(), base64.b64encode(end).decode(), access)
+
+    @property
+    def prefix(self) -> str:
+        """Its first key, in words."""
+        return decoded(self.key).strip("\0") or "all keys"
+
+
+@dataclass(frozen=True)
+class Accounts:
+    """What etcd's auth store holds."""
+
+    enabled: bool = False
+    users: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    """The roles of each user."""
+    roles: Mapping[str, frozenset[Permission]] = field(default_factory=dict)
+    """Every role. The permissions are read only for ours."""
+    logins: frozenset[Login] = frozenset()
+    """Those that were tried and work. While auth is off, none can be tried."""
+
+    @property
+    def ours(self) -> list[str]:
+        """The users that we created."""
+        return sorted(name for name, roles in self.users.items() if MARK in roles)
+
+
+def read(etcd: MemberApi, logins: Collection[Login] = ()) -> Accounts:
+    """Read it all, and try these logins. Needs the role root while auth is on; raises `gateway.ERRORS`."""
+    users = {
+        name: frozenset(etcd.ask("/v3/auth/user/get", {"name": name}).get("roles", ()))
+        for name in etcd.ask("/v3/auth/user/list", {}).get("users", ())
+        if "\ufffd" not in name
+    }
+    roles = {
+        name: _permissions(etcd, name) if name.startswith(ROLE_PREFIX) else frozenset()
+        for name in etcd.ask("/v3/auth/role/list", {}).get("roles", ())
+    }
+    on = _enabled(etcd)
+    return Accounts(
+        on, users, roles, frozenset(one for one in logins if on and one.user in users and _works(etcd, one))
+    )
+
+
+def _permissions(etcd: MemberApi, role: str) -> frozenset[Permission]:
+    found = etcd.ask("/v3/auth/role/get", {"role": role}).get("perm", ())
+    return frozenset(
+        Permission(one.get("key", ""), one.get("range_end", ""), one.get("permType", READ)) for one in found
+    )
+
+
+def _enabled(etcd: MemberApi) -> bool:
+    try:
+        return etcd.ask("/v3/auth/status", {}).get("enabled") is True
+    except ConnectionError as error:
+        if "unknown method" not in str(error):
+            raise
+    try:  # etcd 3.4 tells only by its answer to a login
+        etcd.ask(AUTHENTICATE, {"name": f"{MARK}-probe"})
+    except Denied:
+        return True
+    except ConnectionError as error:
+        if "authentication is not enabled" not in str(error):
+            raise
+    return False
+
+
+def _works(etcd: MemberApi, login: Login) -> bool:
+    try:
+        etcd.ask(AUTHENTICATE, {"name": login.user, "password": login.password})
+    except Denied:
+        return False
+    return True

@@ -1,0 +1,109 @@
+"""What a client has in its directory: on one of its hosts, or on this computer."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from ... import scripts
+from ...desired.client_files import CA, CERTIFICATE, CURRENT, ENDPOINTS, LOADED, SOURCE
+from ...desired.host.spec import FileSpec
+from ...desired.inventory.model import ClientSpec
+from ...errors import Failed, Refused
+from ...remote.host import Command, Host
+from ...values import untrusted
+from ..host.answer import sections
+from ..host.file_state import PathState
+
+_TEXTS = (SOURCE, ENDPOINTS, CA, CERTIFICATE)
+
+
+@dataclass(frozen=True)
+class Delivered:
+    """One directory of one client."""
+
+    current: str = ""
+    """The name of the set in use; empty if there is none."""
+    loaded: str = ""
+    files: Mapping[str, PathState] = field(default_factory=dict)
+    """Those of the set in use, by name. On this computer they have no owner or mode to compare."""
+    texts: Mapping[str, bytes] = field(default_factory=dict)
+    """The content of its CAs, its certificate, its endpoints and `SOURCE`."""
+    addresses: frozenset[str] = frozenset()
+    """Of its host."""
+    outdated_mount: bool = False
+    """Whether a container has mounted an earlier set, which lacks the present files."""
+    deleted_mount: bool = False
+    """Whether a container has mounted files that no longer exist."""
+
+    def has(self, file: FileSpec) -> bool:
+        """Whether the set in use has this content under this name, with these rights."""
+        found = self.files.get(file.path.rpartition("/")[2])
+        if found is None or found.sha256 != file.sha256:
+            return False
+        return not found.owner or (found.mode, found.owner, found.group) == (
+            file.mode,
+            file.owner,
+            file.group,
+        )
+
+
+def on_host(host: Host, client: ClientSpec) -> Delivered:
+    """Look at a client's directory; Refused if its files could not be put there."""
+    words = (client.to, client.group or "root")
+    about = f"look at {client.to}"
+    said = sections(host.run(Command(scripts.load("clients/observe"), words, about=about, writes=False)).text)
+    if "end" not in said:
+        raise Failed(f"{host.name}: {about}: the output ended early", "run the task again")
+    if place := untrusted.line("".join(said.get("open", ())), 200):
+        hint = f"set `clients.{client.name}.to` to a directory that only root can change"
+        raise Refused(f"{host.name}: another user than root can change {place}", hint)
+    if not said.get("group"):
+        hint = f"install the application there first, or correct `clients.{client.name}.group`"
+        raise Refused(f"{host.name}: there is no group {client.group}", hint)
+    return read(said)
+
+
+def read(said: Mapping[str, list[str]]) -> Delivered:
+    """Read the sections of the script's output. Lines of another form are skipped."""
+
+    def text(name: str) -> str:
+        return "\n".join(said.get(name, ()))
+
+    sums = {name: digest for digest, name in re.findall(r"^([0-9a-f]{64})  (\S+)$", text("sums"), re.M)}
+    files = {
+        name: PathState("file", int(mode, 8), owner, group, sums.get(name))
+        for name, mode, owner, group in re.findall(r"^(\S+) ([0-7]{1,4}) (\S+) (\S+)$", text("stat"), re.M)
+    }
+    texts = {name: untrusted.decoded(text(name)) or b"" for name in _TEXTS}
+    addresses = frozenset(re.findall(r" inet6? ([0-9a-f.:]{2,45})", text("addresses")))
+    return Delivered(
+        untrusted.line(text(CURRENT), 64),
+        untrusted.line(text(LOADED), 64),
+        files,
+        texts,
+        addresses,
+        outdated_mount=bool(text("outdated_mount")),
+        deleted_mount=bool(text("deleted_mount")),
+    )
+
+
+def on_this_computer(client: ClientSpec) -> Delivered:
+    """Look at the folder of a client without hosts."""
+    current, loaded = Path(client.to, CURRENT), Path(client.to, LOADED)
+    try:
+        if not current.exists():
+            return Delivered()
+        contents = {path.name: path.read_bytes() for path in current.iterdir() if path.is_file()}
+        names = [str(link.readlink()) if link.is_symlink() else "other" for link in (current, loaded)]
+    except OSError as error:
+        raise Failed(
+            f"{error.filename} cannot be read: {error.strerror}", "make yourself its owner"
+        ) from error
+    files = {
+        name: PathState("file", sha256=hashlib.sha256(data).hexdigest()) for name, data in contents.items()
+    }
+    return Delivered(names[0], names[1], files, {name: contents.get(name, b"") for name in _TEXTS})

@@ -1,0 +1,106 @@
+"""Recognise Patroni's clusters by their keys, in any namespace. Source: patroni/dcs/__init__.py, 3.0 to 4.1."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ...etcd_api.gateway import MemberApi
+from ...values import untrusted
+from ..data import keys
+from ..data.keys import KeyValue, Selection
+
+CONFIG, INITIALIZE, LEADER, FAILOVER, SYNC = b"config", b"initialize", b"leader", b"failover", b"sync"
+MEMBERS, STATUS = b"members/", b"status"
+LASTING = (CONFIG, INITIALIZE, SYNC, STATUS, b"history", b"failsafe", b"optime/leader")
+"""The keys that have no lease, and ask for no action."""
+NAMES = (*LASTING, LEADER, FAILOVER)
+_DEFAULTS = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
+
+
+@dataclass(frozen=True)
+class PatroniScope:
+    """The keys of one PostgreSQL cluster."""
+
+    prefix: bytes
+    """/NAMESPACE/SCOPE/; with Citus, the group follows."""
+    keys: Mapping[bytes, KeyValue]
+    """By their names below the prefix."""
+
+    def __str__(self) -> str:
+        return f"Patroni at {untrusted.key(self.prefix)}"
+
+    def value(self, name: bytes) -> bytes:
+        """Empty if there is no such key."""
+        return self.keys[name].value if name in self.keys else b""
+
+    @property
+    def config(self) -> dict[str, Any]:
+        return document(self.value(CONFIG))
+
+    @property
+    def members(self) -> dict[bytes, dict[str, Any]]:
+        """What each running Patroni says of itself, by its name."""
+        names = (name for name in self.keys if name.startswith(MEMBERS))
+        found = {name.removeprefix(MEMBERS): document(self.value(name)) for name in names}
+        return {name: said for name, said in found.items() if "conn_url" in said or "api_url" in said}
+
+    @property
+    def paused(self) -> bool:
+        return str(self.config.get("pause")).lower() in ("on", "true", "yes", "1")
+
+    def seconds(self, setting: str) -> int:
+        """Return one of the three times in its configuration."""
+        try:
+            return untrusted.digits(str(self.config.get(setting)), 3600)
+        except ValueError:
+            return _DEFAULTS[setting]
+
+
+Scopes = Mapping[bytes, PatroniScope]
+
+
+def document(value: bytes) -> dict[str, Any]:
+    """Read a JSON object; empty if the value is none."""
+    try:
+        found = json.loads(value)
+    except (ValueError, RecursionError):
+        return {}
+    return found if isinstance(found, dict) else {}
+
+
+def prefixes(found: Iterable[bytes], names: Iterable[bytes] = (INITIALIZE, LEADER)) -> set[bytes]:
+    """Return the prefixes that may be Patroni's, because they have a key with one of these names."""
+    ends = [b"/" + name for name in names]
+    return {key.removesuffix(end) + b"/" for key in found for end in ends if key.endswith(end)}
+
+
+def selection(prefix: bytes) -> Selection:
+    """Select the keys that Patroni would have there."""
+    return Selection((prefix + MEMBERS,), tuple(prefix + name for name in NAMES))
+
+
+def scopes(found: Iterable[KeyValue]) -> Scopes:
+    """Sort keys into scopes. Patroni's have a member, or a configuration and PostgreSQL's system identifier."""
+    grouped: dict[bytes, dict[bytes, KeyValue]] = {}
+    for each in found:
+        prefix = prefix_of(each.key)
+        grouped.setdefault(prefix, {})[each.key.removeprefix(prefix)] = each
+    made = (PatroniScope(prefix, grouped[prefix]) for prefix in sorted(grouped) if prefix)
+    return {
+        one.prefix: one for one in made if one.members or (one.config and one.value(INITIALIZE).isdigit())
+    }
+
+
+def prefix_of(key: bytes) -> bytes:
+    """Return the prefix of the scope that a key would belong to; empty if Patroni has no key of that name."""
+    folder = key.rpartition(b"/")[0] + b"/"
+    return min(prefixes([key], NAMES) or prefixes([folder], [MEMBERS]), default=b"")
+
+
+def read(etcd: MemberApi, among: Iterable[bytes] | None = None) -> Scopes:
+    """Read the scopes of a running cluster: all, or those among some prefixes. Raises `gateway.ERRORS`."""
+    among = prefixes(keys.names(etcd)) if among is None else among
+    return scopes(each for prefix in among for each in keys.read(etcd, selection(prefix)))

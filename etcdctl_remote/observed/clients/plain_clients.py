@@ -1,0 +1,57 @@
+"""Find the clients that still use http on a member's client port.
+
+The kernel's tables do not show whether a connection uses TLS, and etcd counts both kinds together. So a script watches
+the first bytes of the packets for a while. A connection that stays silent, such as a watch, may be plain. It is reported
+unless its address is seen to use TLS.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from ... import scripts
+from ...remote.host import Command, Host
+from ..host.answer import sections
+from .connections import own_ends, read_connections, read_sockets
+
+SECONDS = 11
+"""How long packets are watched. Patroni talks to etcd every ten seconds."""
+Seen = set[tuple[str, str]]
+"""Addresses, each with what one of its connections showed: tls, plain or silent."""
+
+
+def watch(host: Host, port: int, pid: int, kept: Collection[str]) -> Seen:
+    """Watch one member's clients. `pid` is etcd's; `kept` are its addresses on which http stays."""
+    about = "watch for connections without TLS"
+    words = (str(port), str(SECONDS))
+    command = Command(scripts.load("observe/plain_clients"), words, about=about, writes=False)
+    return read(host.run(command).text, port, pid, kept)
+
+
+def read(output: str, port: int, pid: int, kept: Collection[str] = ()) -> Seen:
+    """Read the script's output. Connections of etcd to itself, and ours through sshd, do not count."""
+    said = sections(output)
+    before, after = (read_connections(said.get(name, [])) for name in ("before", "after"))
+    own = own_ends(before | after, pid)
+    # One that began or ended at the edge of the watch had no time to speak.
+    seen = {
+        client: "silent"
+        for server, client in before.keys() & after.keys()
+        if server[1] == str(port) and server[0] not in kept
+    }
+    for words in map(str.split, said.get("packets", [])):
+        if len(words) == 3 and (ends := read_sockets(words[1:])) and ends[0][0] not in kept:
+            seen[ends[1]] = "tls" if "tls" in (words[0], seen.get(ends[1])) else "plain"
+    return {(client[0], kind) for client, kind in seen.items() if client not in own}
+
+
+def plain_clients(seen: Mapping[str, Seen]) -> dict[str, list[str]]:
+    """Describe, for each node that has some, the addresses that use http or may do so."""
+    with_tls = {address for each in seen.values() for address, kind in each if kind == "tls"}
+
+    def described(found: Seen) -> list[str]:
+        plain = {address for address, kind in found if kind == "plain"}
+        silent = {address for address, _ in found} - plain - with_tls
+        return sorted((*plain, *(f"{address} (silent, so perhaps TLS)" for address in silent)))
+
+    return {node: addresses for node, found in seen.items() if (addresses := described(found))}

@@ -1,0 +1,87 @@
+"""Read keys from a member, page by page."""
+
+from __future__ import annotations
+
+from base64 import b64decode, b64encode
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from ...etcd_api.gateway import MemberApi
+
+FIRST_PAGE, PAGE = 16, 100
+"""Keys in the first answer, and the most in later ones. Each may have the size of etcd's largest request."""
+PAGE_BYTES = 4 << 20
+"""The size that pages aim at. A member builds a whole page in memory before it sends anything."""
+NAMES_PAGE = 10_000
+LARGEST_ANSWER = 256 << 20
+
+
+@dataclass(frozen=True)
+class Selection:
+    """Some prefixes, and some single keys."""
+
+    prefixes: tuple[bytes, ...] = ()
+    keys: tuple[bytes, ...] = ()
+
+    def __contains__(self, key: bytes) -> bool:
+        return key.startswith(self.prefixes) or key in self.keys
+
+    @property
+    def ranges(self) -> list[tuple[bytes, bytes]]:
+        """The first key of each, and the first behind it."""
+        return [
+            *((each, _behind(each)) for each in self.prefixes),
+            *((key, key + b"\0") for key in self.keys),
+        ]
+
+
+@dataclass(frozen=True, slots=True)
+class KeyValue:
+    """A key as a member or a snapshot has it."""
+
+    key: bytes
+    value: bytes
+    leased: bool = False
+    modified: int = 0
+    """The revision of its last write; only known from a member."""
+
+
+def read(etcd: MemberApi, selection: Selection, revision: int = 0) -> Iterator[KeyValue]:
+    """List the selected keys as they are now, or were at a revision. Raises `gateway.ERRORS`."""
+    return _pages(etcd, selection, {"limit": FIRST_PAGE, "revision": revision}, PAGE)
+
+
+def names(etcd: MemberApi) -> Iterator[bytes]:
+    """List all keys without their values. Raises `gateway.ERRORS`."""
+    options = {"limit": NAMES_PAGE, "keys_only": True}
+    return (each.key for each in _pages(etcd, Selection((b"",)), options, NAMES_PAGE))
+
+
+def _pages(
+    etcd: MemberApi, selection: Selection, options: Mapping[str, int], most: int
+) -> Iterator[KeyValue]:
+    """Ask for each range. The largest key of a page decides the length of the next, up to `most` keys."""
+    for start, end in selection.ranges:
+        more, limit = True, options["limit"]
+        while more:
+            asked = {"key": text(start or b"\0"), "range_end": text(end), **options, "limit": limit}
+            answer, more, largest = etcd.ask("/v3/kv/range", asked), False, 1
+            for pair in answer.get("kvs", ()):
+                key, value = (b64decode(pair.get(name, "")) for name in ("key", "value"))
+                if key < start or key not in selection:
+                    raise ValueError("the member returned a key that was not asked for")
+                yield KeyValue(key, value, bool(pair.get("lease")), pair.get("mod_revision", 0))
+                start, more = key + b"\0", answer.get("more", False)
+                largest = max(largest, len(key) + len(value))
+            limit = max(1, min(most, PAGE_BYTES // largest))
+
+
+def text(data: bytes) -> str:
+    """Encode a key or a value for a request."""
+    return b64encode(data).decode()
+
+
+def _behind(prefix: bytes) -> bytes:
+    """Return the end of a prefix's range. For etcd, a zero byte means that there is none."""
+    stem = prefix.rstrip(b"\xff")
+    return stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0"

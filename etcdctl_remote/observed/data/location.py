@@ -1,0 +1,105 @@
+"""Find a member's data when its unit points etcd to another directory. Pure.
+
+An edited unit or a drop-in may name a directory that this member never used. The data is then still where we put it,
+which the inventory and the unit's guard show. It must not be reported as lost.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from ...desired.inventory import words
+from ...values import untrusted
+from ..host.file_state import PathState
+from ..host.unit_state import WrongDataDir
+from ..state import Data, HostState
+from .directory import log_ids, read_contents
+
+
+@dataclass(frozen=True)
+class DataLocation:
+    """One data directory with its log directory, and what they hold."""
+
+    data: str
+    wal: str
+    holds: tuple[Data, Data]
+    ids: tuple[int, int] | None
+    """The cluster id and member id in the log."""
+
+    def member(self, marked: tuple[int, int] | None) -> bool:
+        """Whether it holds a member's data and log. If the host is `marked`, it must be that member."""
+        whole = self.holds[0] is Data.MEMBER and (not self.wal or self.holds[1] is Data.MEMBER)
+        return whole and (marked is None or self.ids is None or self.ids == marked)
+
+
+def places(said: Mapping[str, Sequence[str]]) -> tuple[DataLocation, ...]:
+    """Read what the shell saw."""
+    return tuple(_place(lines) for name, lines in said.items() if name.startswith("place "))
+
+
+def _place(lines: Sequence[str]) -> DataLocation:
+    named = dict(line.split("=", 1) for line in lines[:2] if "=" in line)
+    return DataLocation(
+        named.get("data", ""), named.get("wal", ""), read_contents(lines[2:]), log_ids(lines[2:])
+    )
+
+
+def found(
+    seen: Sequence[DataLocation], marked: tuple[int, int] | None, by: str
+) -> tuple[DataLocation | None, WrongDataDir | None]:
+    """Return where the data is and where the unit points instead. Nothing if they agree or there is no data."""
+    if not seen or seen[0].member(marked):
+        return None, None
+    place = next((each for each in seen[1:] if each.member(marked) and _usable(each)), None)
+    if place is None:
+        return None, None
+    sent = " and ".join(untrusted.clean(path) for path in (seen[0].data, seen[0].wal) if path)
+    return place, WrongDataDir(sent or "no directory", untrusted.clean(by))
+
+
+def former(seen: Sequence[DataLocation], marked: tuple[int, int] | None) -> tuple[str, ...]:
+    """Name the directories with an older state of a member that now uses the directory in its unit."""
+    if not seen or not seen[0].member(marked):
+        return ()
+    first = {seen[0].data, seen[0].wal}
+    older = [each for each in seen[1:] if each.ids and each.ids == seen[0].ids and each.member(marked)]
+    return tuple(
+        dict.fromkeys(
+            path
+            for each in older
+            if _usable(each)
+            for path in (each.data, each.wal)
+            if path and path not in first
+        )
+    )
+
+
+def directory(host: HostState, path: str) -> PathState | None:
+    """Return the state of a directory. For a link that is its target's, if `PATH/.` was observed and exists."""
+    seen = host.paths.get(path)
+    return host.paths.get(f"{path}/.", seen) if seen and seen.kind == "link" else seen
+
+
+def is_link(host: HostState, path: str) -> bool:
+    """Whether an observed path is a symbolic link."""
+    return path in host.paths and host.paths[path].kind == "link"
+
+
+def has_other_files(host: HostState, path: str) -> bool:
+    """Whether a directory of data or log, observed as `PATH/.`, also holds files that are not etcd's."""
+    return f"{path}/." in host.paths and bool(host.paths[f"{path}/."].others)
+
+
+def other_data_dir(host: HostState) -> str:
+    """Return the data directory of the running process, if its unit names another one."""
+    flags = dict(flag.split("=", 1) for flag in host.unit.flags or () if "=" in flag)
+    runs = flags.get("--data-dir", "").rstrip("/")
+    return runs if host.installed and runs and runs != host.installed.data else ""
+
+
+def _usable(place: DataLocation) -> bool:
+    try:
+        return all(words.remote_path(path) == path for path in (place.data, place.wal) if path)
+    except ValueError:
+        return False

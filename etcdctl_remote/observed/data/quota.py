@@ -1,0 +1,68 @@
+"""How full a member's database is. etcd counts the file, free pages in it included."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+from ...desired.inventory.model import NodeSpec
+from ..member import metrics
+from ..state import HostState
+
+FLAG = "quota-backend-bytes"
+
+NEARLY = 0.8
+"""Share of the quota from which the database counts as nearly full; etcd's own alert is at
+95 %, too late to defragment in peace."""
+
+DEFAULT_QUOTA = 2 * 1024**3
+"""Bytes; etcd's `DefaultQuotaBytes`, for a setting of 0 or none."""
+
+LARGEST = 3 << 19
+"""Bytes of the largest write that etcd accepts by default (`max-request-bytes`)."""
+
+
+def quota(setting: str) -> int | None:
+    """Return the quota in bytes that a setting means; None for no limit or no number."""
+    return int(setting) or DEFAULT_QUOTA if re.fullmatch(r"[0-9]{1,19}", setting) else None
+
+
+def quota_of(node: NodeSpec, host: HostState) -> int | None:
+    """Return the quota that a member runs with; where its command line is not seen, the inventory's."""
+    flags = dict(flag.lstrip("-").partition("=")[::2] for flag in host.unit.flags or ())
+    return quota(flags.get(FLAG, "0") if flags else node.settings.get(FLAG, "0"))
+
+
+def with_reported(host: HostState, page: str) -> HostState:
+    """Put the quota that a member's metrics report in the place of the one in its settings."""
+    in_force = int(metrics.total(page, "etcd_server_quota_backend_bytes"))
+    if not in_force:
+        return host
+    others = (flag for flag in host.unit.flags or () if flag.partition("=")[0] != f"--{FLAG}")
+    return replace(host, unit=replace(host.unit, flags=(*others, f"--{FLAG}={in_force}")))
+
+
+def advise_raising(host: HostState) -> str:
+    """Say how a member gets a higher quota."""
+    if host.installed and host.installed.quota_source:
+        return f"raise `{FLAG}` in {host.installed.quota_source} and restart the members one at a time"
+    return f"raise `settings.{FLAG}` and run `deploy`"
+
+
+def filled(node: NodeSpec, host: HostState) -> float:
+    """Return the share of its quota that a member's database file takes; 0 if there is no limit."""
+    limit = quota_of(node, host)
+    return host.endpoint.db_size / limit if host.endpoint and limit else 0.0
+
+
+def full(node: NodeSpec, host: HostState) -> bool:
+    """Whether the next write may raise the alarm. etcd checks the size of the file plus that of the write."""
+    limit = quota_of(node, host)
+    return limit is not None and host.endpoint is not None and host.endpoint.db_size + LARGEST >= limit
+
+
+def wasted(node: NodeSpec, host: HostState) -> bool:
+    """Whether a database is nearly full, and would not be without its free pages."""
+    limit = quota_of(node, host)
+    in_use = host.endpoint.db_in_use if host.endpoint else 0
+    return limit is not None and filled(node, host) >= NEARLY and in_use < NEARLY * limit

@@ -1,0 +1,144 @@
+"""Read the keys of etcd's v2 API: from a member's files, or through that API."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from dataclasses import dataclass
+from typing import Any
+
+from ... import scripts
+from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
+from ...errors import Failed
+from ...etcd_api import protobuf
+from ...etcd_api.gateway import ERRORS, Gateway
+from ...remote.host import Command, Host
+from ...values import untrusted
+from ..host.answer import sections
+from ..state import ClusterState, HostState
+
+SNAPSHOT_COUNT = 100
+"""What members run with while `upgrade` clears them of the v2 API."""
+_MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)
+_WRITES = ("sets", "create", "update", "delete", "compareAndSwap", "compareAndDelete")
+
+
+@dataclass(frozen=True)
+class V2Key:
+    """A key, or a directory if it has no value."""
+
+    key: str
+    value: str | None
+    modified: int
+    expires: str | None
+
+
+@dataclass(frozen=True)
+class V2Files:
+    """What a member's files hold."""
+
+    keys: tuple[V2Key, ...]
+    """As of its newest raft snapshot. They include those that the API hides, whose name begins with `_`."""
+    logged: bool
+    """Whether its log has requests of that API, before or after the snapshot."""
+    accounts: bool = False
+    """Whether the snapshot has users or roles of that API."""
+
+
+def serves_v2(host: HostState) -> bool:
+    """Whether its member runs with the v2 API."""
+    return "--enable-v2=true" in (host.unit.flags or ())
+
+
+def leaving_v2(cluster: ClusterSpec, now: ClusterState) -> list[str]:
+    """Name the members that still run with the settings which `upgrade` gave them to leave the v2 API."""
+    found = []
+    for name, host in now.hosts.items():
+        flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
+        low = "--enable-v2" in flags and flags.get("--snapshot-count") == str(SNAPSHOT_COUNT)
+        if (
+            low
+            and cluster.managed
+            and cluster.node(name).settings.get("snapshot-count") != str(SNAPSHOT_COUNT)
+        ):
+            found.append(name)
+    return found
+
+
+def read_files(host: Host, paths: Layout, tries: int = 3) -> V2Files:
+    """Read a member's files. It may keep running, so a snapshot may be half written."""
+    about = "look for data of the v2 API"
+    command = Command(
+        scripts.load("releases/read_v2"), (paths.data, paths.log), about=about, writes=False, timeout=300
+    )
+    said = sections(host.run(command).text)
+    encoded = "".join(said.get("snapshot", []))
+    try:
+        top = _in_snapshot(untrusted.decoded(encoded) or b"") if "snapshot" in said else {}
+        keys = tuple(_stored(top.get("1", {})))
+        accounts = any(each.key.count("/") > 2 for each in _stored(top.get("2", {})))
+    except _MALFORMED:
+        if tries > 1:
+            return read_files(host, paths, tries - 1)
+        raise Failed(
+            f"{host.name}: the newest file {paths.data}/member/snap/*.snap cannot be read",
+            f"if that lasts, the file is damaged: run `replace-node --name {host.name}`",
+        ) from None
+    return V2Files(keys, "requests" in said.get("log", []), accounts)
+
+
+def _in_snapshot(file: bytes) -> Any:
+    """The file's field 2 is raft's snapshot, whose field 1 is the store in JSON. It has keys in /1, and accounts in /2."""
+    content: Any = file
+    for number in (2, 1):
+        content = dict(protobuf.fields(content))[number]
+    return json.loads(content)["Root"]["Children"]
+
+
+def _stored(directory: Any) -> Iterator[V2Key]:
+    for node in (directory.get("Children") or {}).values():
+        value = node["Value"] if node["Children"] is None else None
+        expires = None if node["ExpireTime"].startswith("0001-") else node["ExpireTime"]
+        yield V2Key(node["Path"].removeprefix("/1"), value, int(node["ModifiedIndex"]), expires)
+        yield from _stored(node)
+
+
+@dataclass(frozen=True)
+class V2Api:
+    """The v2 API of one member."""
+
+    node: str
+    connect: Callable[[], Gateway]
+
+    def listed(self) -> tuple[V2Key, ...]:
+        """List all keys but the hidden ones."""
+        return tuple(
+            self.ask("GET", "/v2/keys/?recursive=true&sorted=true", lambda said: [*_listed(said["node"])])
+        )
+
+    def writes(self) -> int:
+        """Count the successful writes so far, through any member."""
+        return int(
+            self.ask("GET", "/v2/stats/store", lambda said: sum(said[f"{kind}Success"] for kind in _WRITES))
+        )
+
+    def ask(self, method: str, path: str, read: Callable[[Any], Any]) -> Any:
+        """Send one request, and `read` its answer. Failed if that is not possible."""
+        text = ""
+        try:
+            with closing(self.connect()) as etcd:
+                text = etcd.get(path, method)
+            return read(json.loads(text))
+        except (*ERRORS, *_MALFORMED) as error:
+            raise Failed(
+                f"{self.node}: the v2 API did not answer {method} {path}: {untrusted.line(text or str(error), 200)}",
+                "see `health`. If the v2 API has auth of its own, or more than 8 MiB of keys, remove those with a v2 client",
+            ) from error
+
+
+def _listed(directory: Any) -> Iterator[V2Key]:
+    for node in directory.get("nodes", ()):
+        yield V2Key(str(node["key"]), node.get("value"), int(node["modifiedIndex"]), node.get("expiration"))
+        yield from _listed(node)

@@ -1,0 +1,44 @@
+"""How much disk a member's write-ahead log takes. It is no part of the database, so no answer of etcd shows it."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+from ... import scripts
+from ...errors import Failed
+from ...remote.host import Command, Host
+from ..diagnosis.attached import advise_settings
+
+FILE = 64_000_000
+"""Bytes after which etcd begins a new file. By default it keeps five, and prepares a sixth."""
+
+
+def advise_shrinking(*, managed: bool) -> str:
+    """Say what makes a large log smaller."""
+    setting = advise_settings({"snapshot-count": 1000, "max-wals": 2}, managed=managed)
+    return f"etcd deletes old log files only after each `snapshot-count` writes. Write large values less often, or {setting}"
+
+
+@dataclass(frozen=True)
+class WalSize:
+    """The files of one log."""
+
+    size: int = 0
+    age: int = 0
+    """Seconds since the oldest was last written."""
+
+    def outgrows(self, database: int) -> bool:
+        """Whether it is large, and several times the size of its database."""
+        return self.size >= max(5 * FILE, 4 * database)
+
+
+def measure(directory: str, host: Host) -> WalSize:
+    """Measure the log on a host."""
+    command = Command(
+        scripts.load("diagnose/wal_size"), (directory,), "measure the log", writes=False, timeout=10
+    )
+    found = re.fullmatch(r"([0-9]{1,18}) ([0-9]{1,12})", host.run(command).text.strip())
+    if not found or not int(found[1]):
+        raise Failed(f"{host.name}: no log was found in {directory}", "see `status`")
+    return WalSize(int(found[1]), int(found[2]))

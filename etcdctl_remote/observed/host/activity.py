@@ -1,0 +1,114 @@
+"""What else happens on a host: its uptime, a pending shutdown, a running package manager. Pure.
+
+A host that has just booted may go down again, and one with a pending shutdown will. A package manager may restart
+services at any time.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from ...values import untrusted
+
+TICKS = 100
+"""Ticks a second in /proc/PID/stat (USER_HZ). The same on every machine that etcd is built for."""
+
+
+_ENDINGS = re.compile(r"\b((?:soft-)?reboot|halt|poweroff|kexec|shutdown)\.target\b")
+
+
+@dataclass(frozen=True)
+class HostActivity:
+    """The fields of the same names in `HostState`, which documents them."""
+
+    booted: float | None = None
+    halting: str = ""
+    packaging: str = ""
+    up: float | None = None
+    systemd: int = 0
+
+
+def read_activity(lines: Iterable[str]) -> HostActivity:
+    """Read what the shell saw; what cannot be read is unknown."""
+    said: dict[str, list[str]] = {}
+    for line in lines:
+        key, _, value = line.partition("=")
+        said.setdefault(key, []).append(value)
+    halting, packaging = untrusted.line(_halting(said)), untrusted.line("; ".join(_holders(said)))
+    release = re.match(r"[0-9]{1,4}", _first(said, "Version"))
+    up = _seconds(_first(said, "uptime"))
+    return HostActivity(_booted(said), halting, packaging, up, int(release[0]) if release else 0)
+
+
+def since(lines: Iterable[str], start: str) -> float | None:
+    """Return the seconds since `start`, which is in microseconds of the machine's clock; None if unknown."""
+    up = next((line.partition("=")[2] for line in lines if line.startswith("uptime=")), "")
+    now, began = _seconds(up), _seconds(start, 1_000_000)
+    return now - began if now is not None and began and began <= now else None
+
+
+def _booted(said: Mapping[str, Sequence[str]]) -> float | None:
+    """Return the seconds since the latest start of the kernel, PID 1 or userspace.
+
+    PID 1 starts with a container, userspace with a soft reboot. A container may show its own uptime but the machine's
+    clock. PID 1 then seems to start in the future.
+    """
+    up = _seconds(_first(said, "uptime"))
+    fields = _first(said, "stat").split()
+    began = _seconds(fields[19], TICKS) if len(fields) > 19 else None
+    userspace = _seconds(_first(said, "UserspaceTimestampMonotonic"), 1_000_000)
+    starts = [start for start in (began, userspace) if start is not None]
+    if up is None or not starts:
+        return None
+    return min([up, *(up - start for start in starts if start <= up)])
+
+
+def _first(said: Mapping[str, Sequence[str]], key: str) -> str:
+    return next(iter(said.get(key, ())), "")
+
+
+def _seconds(text: str, units: int = 1) -> float | None:
+    return float(text) / units if re.fullmatch(r"\d{1,18}(\.\d{1,9})?", text, re.ASCII) else None
+
+
+def _halting(said: Mapping[str, Sequence[str]]) -> str:
+    """Describe a pending or running shutdown of the host."""
+    jobs = (_ENDINGS.search(job) for job in said.get("job", ()))
+    found = [f"a job for {job[0]} is queued" for job in jobs if job]
+    if _first(said, "SystemState") == "stopping":
+        found.append("systemd is shutting down")
+    found += _scheduled(said.get("scheduled", ()))
+    return "; ".join(found or [f"logins are blocked by {text.strip()}" for text in said.get("nologin", ())])
+
+
+def _scheduled(lines: Sequence[str]) -> list[str]:
+    """Read logind's file: `USEC=` when, `MODE=` what."""
+    if not lines:
+        return []
+    fields = dict(line.split("=", 1) for line in lines if "=" in line)
+    mode = fields.get("MODE") or "shutdown"
+    usec = fields.get("USEC", "")
+    if not re.fullmatch(r"\d{1,17}", usec, re.ASCII):
+        return [f"{mode} is scheduled"]
+    at = datetime.fromtimestamp(int(usec) / 1e6, UTC).isoformat(timespec="seconds")
+    return [f"{mode} is scheduled for {at}"]
+
+
+def _holders(said: Mapping[str, Sequence[str]]) -> list[str]:
+    """Name each process that has a package manager's lock, once."""
+    found: dict[str, list[str]] = {}
+    for line in said.get("lock", ()):
+        path, process, name = (*line.split("|", 2), "", "")[:3]
+        found.setdefault(_process(process, name), []).append(path)
+    for line in said.get("pid", ()):
+        path, process, name = (*line.split("|", 2), "", "")[:3]
+        if re.match(r"dnf|yum|microdnf", name):
+            found.setdefault(_process(process, name), []).append(path)
+    return [f"{who} holds {' and '.join(dict.fromkeys(paths))}" for who, paths in found.items()]
+
+
+def _process(number: str, name: str) -> str:
+    return f"{name or 'a process'} (process {number})" if number.isdigit() else "an unknown process"

@@ -1,0 +1,319 @@
+"""Read what `scripts/observe/host.sh` prints into a `HostState`. Pure.
+
+The output is untrusted, so it is checked here. What cannot be read is unknown.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from itertools import dropwhile
+from typing import TypeVar
+
+from ...desired.etcd.release import arch_of
+from ...desired.host import identity
+from ...desired.inventory import words
+from ...desired.layout import Layout
+from ...values import untrusted
+from ..data.directory import log_ids, read_contents
+from ..data.location import DataLocation, former, found, places
+from ..diagnosis.next_start import read_next_start
+from ..member import etcdctl
+from ..state import HostState
+from .activity import read_activity, since
+from .disk import disk, inodes, mounts
+from .file_state import Marker, PathState
+from .foreign import foreign
+from .unit_state import ClearedKey, UnitConfig, UnitState
+
+T = TypeVar("T")
+
+
+def parse(node: str, output: str) -> HostState:
+    """Turn the script's sections into a `HostState`.
+
+    Never raises: what is missing or cannot be read is unknown, which is not the same as absent.
+    """
+    said = sections(output)
+    state = replace(basics(node, said), **vars(read_activity(said.get("around", []))))
+    for add in (_with_installation, _with_surroundings, with_answers):
+        state = add(state, said)
+    return state
+
+
+def _with_installation(state: HostState, said: Mapping[str, list[str]]) -> HostState:
+    """Add what the unit says. If it points etcd away from its member's data, describe the real data."""
+    unit, marker, locations = said.get("installed", []), state.marker, places(said)
+    by = next((line[3:] for line in unit if line.startswith("by=")), "")
+    marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
+    real, wrong_dir = found(locations, marked, by)
+    if real:
+        state = replace(state, data=real.holds[0], wal=real.holds[1], written_by=real.ids)
+    return replace(
+        state,
+        installed=_unit_config(unit, real),
+        old_unit=untrusted.matching(untrusted.SERVICE, "".join(said.get("old unit", []))),
+        dropins_hash=_dropins(said.get("dropins", [])),
+        dropins=tuple(sorted({untrusted.clean(line.partition("  ")[2]) for line in said.get("dropins", [])})),
+        emptied=tuple(_emptied(line) for line in said.get("emptied", [])),
+        missing=(*map(untrusted.clean, said.get("missing", [])), *((str(wrong_dir),) if wrong_dir else ())),
+        wrong_dir=wrong_dir,
+        scheduled="scheduled" in said,
+        former=former(locations, marked),
+    )
+
+
+def _with_surroundings(state: HostState, said: Mapping[str, list[str]]) -> HostState:
+    return replace(
+        state,
+        user_exists=bool(said.get("user")),
+        paths=_paths(said),
+        disk=disk(said.get("disk", [])),
+        inodes=inodes(said.get("inodes", [])),
+        unlinked_log="unlinked" in said.get("unmounted", []),
+        unmounted=mounts(said.get("unmounted", [])),
+        received=max(map(_size, said.get("takes", [])), default=0),
+        next_start=read_next_start(said.get("start", [])),
+        foreign=foreign(said.get("foreign", [])),
+    )
+
+
+def basics(node: str, said: Mapping[str, list[str]]) -> HostState:
+    """Read the sections of `scripts/lib/basics.sh`, which the checks before a deploy get too."""
+    machine, clock, *_ = *said.get("host", []), "", ""
+    data, wal = read_contents(said.get("data", []))
+    return HostState(
+        node=node,
+        arch=_arch(machine),
+        clock=untrusted.seconds(clock) or 0.0,
+        unit=_unit(said),
+        releases=frozenset(filter(_VERSION.fullmatch, map(Layout.release_of, said.get("releases", [])))),
+        builds={
+            Layout.release_of(path): build
+            for path, build in _pairs(said.get("releases", [])).items()
+            if BUILD.fullmatch(build)
+        },
+        data=data,
+        wal=wal,
+        written_by=log_ids(said.get("data", [])),
+        marker=_marker("\n".join(said.get("marker", []))),
+    )
+
+
+def sections(output: str) -> dict[str, list[str]]:
+    """Split a script's output into its `@@` sections, without empty lines.
+
+    If two sections have the same name, the first counts: the script prints each only once.
+    """
+    said: dict[str, list[str]] = {}
+    lines: list[str] = []
+    for line in output.split("\n"):
+        if line.startswith("@@"):
+            lines = []
+            said.setdefault(line[2:], lines)
+        elif line:
+            lines.append(line)
+    return said
+
+
+def _number(text: str) -> int:
+    return int(text) if re.fullmatch(r"\d{1,9}", text, re.ASCII) else 0
+
+
+def _size(text: str) -> int:
+    return int(text) if re.fullmatch(r"[0-9]{1,18}", text) else 0
+
+
+_VERSION = re.compile(r"[0-9]{1,4}(\.[0-9]{1,4}){2}")
+BUILD = re.compile(r"[0-9][A-Za-z0-9.+~:-]{0,99}")
+"""The version of a Debian package."""
+_MACHINE = re.compile(r"[a-z0-9_]{1,32}")
+"""What `uname -m` says."""
+
+
+def _arch(machine: str) -> str:
+    """Return the name that release archives use. It is checked because it becomes part of a local file name."""
+    return arch_of(machine) or untrusted.matching(_MACHINE, machine)
+
+
+def _unit(said: Mapping[str, list[str]]) -> UnitState:
+    show = _fields(said.get("unit", []))
+    process = said.get("process", [])
+    return UnitState(
+        active=show.get("ActiveState", "inactive"),
+        sub=show.get("SubState", "dead"),
+        enabled=show.get("UnitFileState", ""),
+        fragment=show.get("FragmentPath", ""),
+        needs_reload=show.get("NeedDaemonReload") == "yes",
+        result=show.get("Result", ""),
+        pid=_number(show.get("MainPID", "")),
+        job=_number(show.get("Job", "")),
+        crashes=_number(show.get("NRestarts", "")),
+        age=since(said.get("around", []), show.get("ExecMainStartTimestampMonotonic", "")),
+        program=untrusted.clean(process[0]) if process else None,
+        digest=untrusted.matching(untrusted.SHA256, process[1]) or None if len(process) > 1 else None,
+        flags=None if said.get("commanded") else _flags(said.get("flags", [])),
+        load=show.get("LoadState", ""),
+        frozen=_frozen(show.get("FreezerState", ""), said.get("state", [])),
+    )
+
+
+def _frozen(freezer: str, state: list[str]) -> str:
+    return "freezer" if freezer == "frozen" else "signal" if state == ["T"] else ""
+
+
+def _fields(lines: Iterable[str]) -> dict[str, str]:
+    """Read lines of `KEY=value`, each a short word or a path."""
+    pairs = (line.partition("=") for line in lines)
+    return {key: untrusted.clean(value) for key, equals, value in pairs if equals}
+
+
+def _flags(line: list[str]) -> tuple[str, ...] | None:
+    """Return etcd's flags from a command line, without the binary and any emulator that runs it.
+
+    With an emulator, the line starts with its path, then the binary's once or twice (`binfmt_misc`'s flag `P`).
+    A process can overwrite its command line, so control characters are replaced: we never pass any.
+    """
+    start = next((i for i, word in enumerate(line) if word.startswith("/") and word.endswith("/etcd")), 0)
+    given = dropwhile(lambda word: word.startswith("/"), line[start + 1 :])
+    return tuple(untrusted.CONTROL.sub("?", word) for word in given) or None
+
+
+def _unit_config(lines: list[str], real: DataLocation | None) -> UnitConfig | None:
+    """Read an installed unit. If its paths are not valid in an inventory, it is not ours."""
+    fields = dict(line.split("=", 1) for line in lines if "=" in line)
+    if not fields:
+        return None
+    if real:
+        fields |= {"data": real.data, "wal": real.wal}
+    try:
+        data, wal, config, etcdctl = (
+            (text := fields.get(name, "")) and words.remote_path(untrusted.clean(text))
+            for name in ("data", "wal", "config", "etcdctl")
+        )
+    except ValueError:
+        return None
+    endpoint = untrusted.url(fields.get("endpoint"))
+    token = untrusted.matching(untrusted.MEMBER, fields.get("token"))
+    return UnitConfig(data, wal, config, etcdctl, endpoint, token, _listed(fields.get("members", "")))
+
+
+def _listed(members: str) -> tuple[str, ...]:
+    """Read `--initial-cluster`, which may be quoted. The count matters, so an invalid entry stays, without its name."""
+    pairs = [pair.partition("=") for pair in members.removesuffix('"').split(",") if pair]
+    return tuple(
+        f"{untrusted.matching(untrusted.MEMBER, name) or 'unknown'}={untrusted.url(peer)}"
+        for name, _, peer in pairs
+    )
+
+
+def _emptied(line: str) -> ClearedKey:
+    path, _, key = untrusted.clean(line).rpartition(":")
+    return ClearedKey(path, key.partition("=")[0].strip())
+
+
+def _dropins(lines: Iterable[str]) -> str:
+    listing = "\n".join(sorted(set(lines)))
+    return hashlib.sha256(listing.encode(errors="replace")).hexdigest() if listing else ""
+
+
+def _marker(text: str) -> Marker | None:
+    if not text:
+        return None
+    try:
+        found = identity.Identity.decode(text.encode("utf-8", "replace"))
+    except ValueError:
+        # A marker we cannot read still says: a member lived here.
+        return Marker(cluster="", cluster_id=0, member_id=0, name="")
+    return Marker(found.cluster, int(found.cluster_id, 16), int(found.member_id, 16), found.name)
+
+
+def _paths(said: Mapping[str, list[str]]) -> dict[str, PathState]:
+    sums = {path: digest for digest, _, path in (line.partition("  ") for line in said.get("sums", []))}
+    texts = _pairs(said.get("texts", []))
+    links = _pairs(said.get("links", []))
+    lists = _pairs(said.get("lists", []))
+    others = _pairs(said.get("others", []))
+    found: dict[str, PathState] = {}
+    for line in said.get("stat", []):
+        fields = line.rsplit("|", 4)
+        if len(fields) != 5 or not re.fullmatch(r"[0-7]{1,5}", fields[2]):
+            continue
+        path, kind, mode, owner, group = map(untrusted.clean, fields)
+        found[path] = PathState(
+            kind=_kind(kind),
+            mode=int(mode, 8),
+            owner=owner,
+            group=group,
+            sha256=untrusted.matching(untrusted.SHA256, sums.get(path)) or None,
+            text=_text(texts.get(path)),
+            target=untrusted.clean(links[path]) if path in links else None,
+            content=untrusted.decoded(lists.get(path)),
+            others=(untrusted.clean(others[path]),) if path in others else (),
+        )
+    return found
+
+
+def _pairs(lines: Iterable[str]) -> dict[str, str]:
+    return {path: value for path, bar, value in (line.partition("|") for line in lines) if bar}
+
+
+def _text(encoded: str | None) -> str | None:
+    content = untrusted.decoded(encoded)
+    return None if content is None else untrusted.unpacked(content)
+
+
+def _kind(described: str) -> str:
+    if described.startswith("regular"):
+        return "file"
+    return {"directory": "directory", "symbolic link": "link"}.get(described, "other")
+
+
+def with_answers(state: HostState, said: Mapping[str, list[str]]) -> HostState:
+    """Add what etcdctl printed in the sections `status`, `read` and `members`."""
+    status, members = said.get("status"), said.get("members")
+    if status:
+        found, error = _read(etcdctl.endpoint, status)
+        state = replace(state, endpoint=found, endpoint_error=error)
+    if not members:
+        return state
+    if _lists_from_memory(state):
+        read, error = _read(etcdctl.healthy, said.get("read") or [""])
+        if not read:
+            return replace(state, members_error=error)
+    listed, error = _read(etcdctl.members, members)
+    source, _ = _read(etcdctl.listed_by, members)
+    return replace(state, members=listed, members_error=error, listed_by=source if listed else None)
+
+
+def _lists_from_memory(state: HostState) -> bool:
+    """Whether the member list proves no quorum: 3.4 returns it without one. An unknown version counts as 3.4."""
+    version = state.endpoint.version if state.endpoint else Layout.release_of(state.unit.program or "")
+    return version.startswith("3.4.") or not version
+
+
+def _read(reader: Callable[[str], T | None], lines: list[str]) -> tuple[T | None, str]:
+    """Read the result of one call, or the reason why there is none. `lines` is the exit code, then the output."""
+    try:
+        found = reader(_json(lines)) if lines[0] == "0" else None
+    except ValueError:
+        found = None
+    if found:
+        return found, ""
+    return None, etcdctl.error_line("\n".join(lines[1:])) or "no response"
+
+
+def _json(lines: list[str]) -> str:
+    """Return the one JSON answer among the lines: warnings and logs of etcdctl come before it."""
+    for line in reversed(lines[1:]):
+        if line.startswith("[") or line.startswith('{"header"'):
+            return line
+    return ""
+
+
+def said_values(lines: Sequence[str]) -> dict[str, str]:
+    """Read the lines that `lib/say.sh` prints."""
+    pairs = (line.partition("=") for line in lines)
+    return {key: (untrusted.decoded(value) or b"").decode("utf-8", "replace") for key, _, value in pairs}

@@ -1,0 +1,31 @@
+"""A host's present boot, and whether it should and may end."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ... import scripts
+from ...remote.host import Command, Host
+
+
+@dataclass(frozen=True)
+class Boot:
+    """What `reboot/look.sh` says."""
+
+    id: str
+    needs_reboot: bool = False
+    data_in_memory: bool = False
+    booting: bool = False
+    """Whether etcd still waits for its turn to start."""
+    cannot_tell: bool = False
+    """Whether it lacks the tool that says if a reboot is needed."""
+
+
+def read_boot(host: Host, directories: tuple[str, ...] = ()) -> Boot:
+    """Ask a host. Without the directories of its data, only `id` and `booting` are complete, but the answer is quick."""
+    command = Command(scripts.load("reboot/look"), directories, "read the boot id", writes=False)
+    first, *lines = host.run(command).text.split("\n")
+    in_memory = not {"filesystem tmpfs", "filesystem ramfs"}.isdisjoint(lines)
+    return Boot(
+        first.removeprefix("boot "), "needed" in lines, in_memory, "booting" in lines, "unknown" in lines
+    )

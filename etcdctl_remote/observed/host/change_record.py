@@ -1,0 +1,176 @@
+"""The record that every change leaves on the hosts: who made it, and with which store and inventory. It has no secret."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass, field, replace
+from functools import cache
+from typing import Annotated, Literal
+
+from pydantic import AfterValidator, Field, TypeAdapter
+
+from ... import scripts
+from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
+from ...pki.history import Stamp
+from ...remote.host import Command, Host
+from ...values import untrusted
+from .answer import sections
+
+Text = Annotated[str, AfterValidator(lambda text: untrusted.clean(text, 20_000).replace("`", "'"))]
+Word = Annotated[str, Field(pattern=r"^[A-Za-z0-9_][A-Za-z0-9._:-]{0,199}$")]
+Number = Annotated[int, Field(ge=0, le=untrusted.SIGNED)]
+
+
+@dataclass(frozen=True)
+class Author:
+    """One run of a task."""
+
+    run: Word
+    """Its id in the journal of the folder that it was started from."""
+    who: Text
+    task: Text
+    at: Annotated[str, Field(pattern=r"^[0-9-]{10}T[0-9:]{8}Z$")]
+
+    def __str__(self) -> str:
+        return f"{self.who[:100]} with {self.task[:40]} on {self.at[:10]} at {self.at[11:16]} UTC"
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A value, and the run that set it; None if that left no record."""
+
+    value: Text
+    by: Author | None
+
+
+@dataclass(frozen=True)
+class StoreState:
+    """A state of the certificate store: see `pki/history.py`."""
+
+    number: Number
+    parts: Mapping[Word, Entry]
+    directories: Mapping[Word, Word]
+    """By node, the directory that has its certificates of this state."""
+
+    @property
+    def digests(self) -> dict[str, str]:
+        return {name: entry.value for name, entry in self.parts.items()}
+
+    @property
+    def stamp(self) -> Stamp:
+        return Stamp.of(self.number, self.digests)
+
+
+@dataclass(frozen=True)
+class SharedCopy:
+    """A file at `pki.shared.at`."""
+
+    name: Word
+    sha256: Word
+    number: Number
+    """Of the state that it holds."""
+    content: Word
+    """The hash of the store's files."""
+    recipients: tuple[Word, ...]
+    """Their keys in `Record.inventory`."""
+
+
+@dataclass(frozen=True)
+class Record:
+    """The last change."""
+
+    cluster: Word
+    by: Author
+    token: Text = ""
+    """The hash of the cluster token."""
+    store: StoreState | None = None
+    """None if it is unknown. The host is then judged by its certificates."""
+    inventory: Mapping[Text, Entry] = field(default_factory=dict)
+    """See `desired/inventory/summary.py`. A key that was removed stays, with an empty value."""
+    shared: SharedCopy | None = None
+    format: Literal[1] = 1
+
+    @property
+    def unshared(self) -> bool:
+        """Whether the shared location lacks this state of the store."""
+        return not (self.shared and self.store and self.shared.number == self.store.number)
+
+    def encode(self) -> str:
+        """Write it as one line of ASCII."""
+        return json.dumps(asdict(self), sort_keys=True)
+
+
+@cache
+def _adapter() -> TypeAdapter[Record]:
+    return TypeAdapter(Record)
+
+
+def decode(text: str, cluster: str) -> Record | None:
+    """Read a record; None if it is damaged, or another cluster's."""
+    try:
+        found = _adapter().validate_json(text)
+    except ValueError:
+        return None
+    return found if found.cluster == cluster else None
+
+
+@dataclass(frozen=True)
+class HostRecord:
+    """What earlier runs have left on one host."""
+
+    directory: str = ""
+    """The name of the certificates in use, which is a hash of their files; empty if etcd is not installed."""
+    record: Record | None = None
+    restore_note: str = ""
+
+
+@dataclass(frozen=True)
+class Records:
+    """What all hosts say."""
+
+    hosts: Mapping[str, HostRecord] = field(default_factory=dict)
+    silent: int = 0
+    """How many hosts could not be asked."""
+    backup: Mapping[str, HostRecord] = field(default_factory=dict)
+    """The manifest of a backup, by its name, if it votes in place of blank hosts."""
+
+    @property
+    def voters(self) -> dict[str, HostRecord]:
+        """The hosts that have etcd installed; after a destroy, those that had."""
+        installed = {name: host for name, host in self.hosts.items() if host.directory}
+        former = {name: host for name, host in self.hosts.items() if host.record}
+        return {**(installed or former), **self.backup}
+
+    @property
+    def last(self) -> Record | None:
+        """The record that most hosts have; among equals, the latest."""
+        found = [host.record for host in self.voters.values()]
+        return max(found, key=lambda each: (found.count(each), each.by.at if each else ""), default=None)
+
+    @property
+    def shared(self) -> SharedCopy | None:
+        """The file that a majority vouches for. The only survivor of several hosts could lie."""
+        voters = (host for name, host in self.voters.items() if name in self.hosts)
+        copies = [host.record.shared for host in voters if host.record and host.record.shared]
+        enough = (each for each in copies if copies.count(each) > 1 or len(self.hosts) == 1)
+        return next((each for each in enough if self.majority(copies.count(each))), None)
+
+    def majority(self, count: int) -> bool:
+        """Whether so many voters outnumber the others, even if all silent hosts are against them."""
+        return 2 * count > len(self.voters) + self.silent
+
+
+def read(cluster: ClusterSpec, host: Host, seconds: float) -> HostRecord:
+    """Ask one host. Its record says nothing about certificates that a release before 0.4.0 has installed since."""
+    paths = cluster.paths.certificates, cluster.paths.restore_note, Layout.LAST_CHANGE
+    about = "read the record of the last change"
+    command = Command(scripts.load("record/read"), paths, about=about, writes=False, timeout=seconds)
+    said = sections(host.run(command).text)
+    directory = "".join(said.get("certificates", ()))
+    before, *text = said.get("record") or [""]
+    record = decode("".join(text), cluster.name)
+    if record and record.store and directory not in ("", before, record.store.directories.get(host.name)):
+        record = replace(record, store=None)
+    return HostRecord(directory, record, " ".join(said.get("note", ())))

@@ -1,0 +1,77 @@
+"""How full the disk with a member's data is, and whether it is mounted. Pure."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Sequence
+
+from ...values import untrusted
+from ..state import HostState
+from .file_state import Disk, Mount
+
+SEGMENT = 64 << 20
+"""Bytes that etcd allocates in advance for the next file of its log. It exits if they are not available."""
+FEWEST_INODES = 4
+"""A start creates a test file and the next file of the log; a snapshot needs two more."""
+
+_LINE = re.compile(r"\S+ +([0-9]{1,15}) +[0-9]+ +([0-9]{1,15}) +[0-9]{1,3}% +(/.*)", re.ASCII)
+
+
+def disk(lines: Sequence[str]) -> Disk | None:
+    """Read the disk of the data or of the log, whichever has less free space. None: unknown."""
+    return _fullest(lines, 1 << 10)
+
+
+def inodes(lines: Sequence[str]) -> Disk | None:
+    """The same for inodes. Where their number is not fixed, `df` prints no percentage."""
+    return _fullest(lines, 1)
+
+
+def _fullest(lines: Sequence[str], unit: int) -> Disk | None:
+    found = (_LINE.fullmatch(line) for line in lines)
+    disks = [
+        Disk(untrusted.clean(each[3]), int(each[1]) * unit, int(each[2]) * unit) for each in found if each
+    ]
+    return min(disks, key=lambda each: each.free, default=None)
+
+
+def mounts(lines: Sequence[str]) -> tuple[Mount, ...]:
+    """Read which mounts a member's data waits for."""
+    found = (line.partition(" ") for line in dict.fromkeys(lines))
+    return tuple(
+        Mount(untrusted.clean(unit), untrusted.clean(path))
+        for unit, _, path in found
+        if unit.endswith(".mount")
+    )
+
+
+def hidden_data(host: HostState) -> str:
+    """Give the advice for a member whose disk is not mounted, or whose adopted log has lost its link; else nothing."""
+    if host.unlinked_log and host.installed:
+        return (
+            f"the link to its log in {host.installed.wal} is gone. Run `sudo ln -sT . {host.installed.paths.log}` on "
+            f"{host.node}, then `start`"
+        )
+    units = " ".join(shlex.quote(mount.unit) for mount in host.unmounted)
+    places = " and ".join(mount.path for mount in host.unmounted)
+    return units and (
+        f"{places} is not mounted. Run `sudo systemctl start {units}` on {host.node}, then `start`. If that disk is "
+        f"lost, run `replace-node --name {host.node}`, or `recover` if there is no quorum"
+    )
+
+
+def full(host: HostState) -> bool:
+    """Whether etcd has no room for the next file of its log."""
+    return host.disk is not None and host.disk.free < SEGMENT
+
+
+def few_inodes(host: HostState) -> str:
+    """Warn before the inodes run out; empty if there are enough, or it is too late for a warning."""
+    seen = host.inodes
+    if seen is None or not FEWEST_INODES <= seen.free < seen.size // 20:
+        return ""
+    return (
+        f"the disk {seen.mount} on {host.node} has only {seen.free} of {seen.size} inodes left "
+        f"(`df -i {shlex.quote(seen.mount)}`), and etcd exits when it cannot create a file: delete files that are not etcd's"
+    )

@@ -1,0 +1,103 @@
+"""Find and describe an etcd that etcdctl-remote did not install. Pure.
+
+It may come from a distribution's package, another tool, a Kubernetes pod or a manual install, so its unit, directories
+and certificates can have any name. A running member is recognised by the database that it has open. A stopped one is
+recognised by a unit or static pod whose data directory holds a member. Data that nothing starts, such as the `default/`
+that Debian's package leaves, can stay beside ours. We only look on hosts that have no etcd of ours.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from ...desired.inventory.model import ClusterSpec
+from ...values import untrusted
+from ...values.quantities import size
+
+PORTS = frozenset({2379, 2380})
+"""etcd's default ports, assumed for an etcd that could be started and whose ports are unknown."""
+UNIT = "etcd.service"
+STAYS = "leave it untouched and remove the node from the inventory"
+"""The advice for another installation's etcd or data. Anything else might destroy it."""
+
+
+@dataclass(frozen=True)
+class Foreign:
+    """One etcd of another installation, which has data."""
+
+    data: str
+    """The path as that etcd sees it, which may be inside a container."""
+    runs: bool = False
+    version: str = ""
+    """Empty if unknown."""
+    unit: str = ""
+    """The unit, or the manifest of a static pod, that runs it; empty if none does."""
+    program: str = ""
+    contained: bool = False
+    elsewhere: bool = False
+    """Whether its data is in the container's own file system, with no path on the host."""
+    pod: bool = False
+    size: int | None = None
+    """Bytes of its database."""
+    ports: frozenset[int] = PORTS
+
+    def __str__(self) -> str:
+        """Describe what it is, where it is, and how much data it holds."""
+        what = f"etcd {self.version}" if self.version else "an etcd"
+        is_ = "is running here and has data" if self.runs else "is stopped here and has data"
+        held = f" ({size(self.size)})" if self.size else ""
+        return f"{what} from another installation {is_}: {', '.join(filter(None, (self._by, f'{self.data}{held}')))}"
+
+    @property
+    def _by(self) -> str:
+        if self.contained:
+            inside = "a Kubernetes pod" if self.pod else "a container"
+            return f"{self.unit}, in {inside}" if self.unit.endswith(".service") else inside
+        return " runs ".join(filter(None, (self.unit, self.program)))
+
+    def in_the_way(self, cluster: ClusterSpec) -> bool:
+        """Whether our etcd would need its unit, its data directory or one of its ports."""
+        mine = {cluster.ports.client, cluster.ports.peer}
+        within = any(f"{self.data}/".startswith(f"{path}/") for path in cluster.paths.directories)
+        return self.unit == UNIT or (within and not self.elsewhere) or not mine.isdisjoint(self.ports)
+
+
+def foreign(lines: Sequence[str]) -> tuple[Foreign, ...]:
+    """Read what the shell saw. Each data directory appears once; the first record of it counts."""
+    found: dict[str, Foreign] = {}
+    for said in _records(lines):
+        data = next(iter(said.get("data") or said.get("idle") or ()), "")
+        if data and data not in found:
+            found[data] = _one(data, said)
+    return tuple(found.values())
+
+
+def _records(lines: Sequence[str]) -> list[dict[str, list[str]]]:
+    records: list[dict[str, list[str]]] = []
+    for line in lines:
+        key, equals, value = line.partition("=")
+        if key in ("process", "idle"):
+            records.append({})
+        if equals and records:
+            records[-1].setdefault(key, []).append(untrusted.clean(value))
+    return records
+
+
+def _one(data: str, said: dict[str, list[str]]) -> Foreign:
+    first = {key: values[0] for key, values in said.items()}
+    ports = frozenset(int(port) for port in said.get("port", ()) if re.fullmatch(r"[0-9]{1,5}", port))
+    bytes_ = first.get("size", "")
+    return Foreign(
+        data,
+        runs="process" in said,
+        version=untrusted.matching(untrusted.RELEASE, first.get("version")),
+        unit=first.get("unit", ""),
+        program=first.get("program", ""),
+        contained="contained" in said,
+        elsewhere="elsewhere" in said,
+        pod="pod" in said,
+        size=int(bytes_) if re.fullmatch(r"[0-9]{1,18}", bytes_) else None,
+        ports=ports or (PORTS if first.get("unit") or "process" in said else frozenset()),
+    )

@@ -1,0 +1,135 @@
+"""etcd.service on one host: its process, and what the installed unit and its drop-ins say."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from ...desired.layout import Layout
+from ...remote.host import Host
+from ...remote.runners import OUR_UNIT, Runner
+
+if TYPE_CHECKING:
+    from ...etcd_api.grpc import Grpc
+
+Connect = Callable[[Host, float], "Grpc"]
+"""Connects from a host to its member, which then has so many seconds for each answer."""
+Client = tuple[str, ...] | Connect
+"""How requests reach a member: by our etcdctl on its host, given up to the sub-command, or by a connection."""
+
+YOUNG = 30.0
+"""A process younger than this many seconds can be in a crash loop. systemd never resets its count of restarts."""
+
+
+@dataclass(frozen=True)
+class UnitState:
+    """etcd.service as systemd sees it."""
+
+    active: str = "inactive"
+    sub: str = "dead"
+    enabled: str = ""
+    fragment: str = ""
+    needs_reload: bool = False
+    result: str = ""
+    pid: int = 0
+    job: int = 0
+    """The job that systemd has queued or is running for the unit; 0 for none."""
+    age: float | None = None
+    """Seconds since the main process was started; None if unknown."""
+    digest: str | None = None
+    """The digest in the *running process's* environment: what etcd really started with."""
+    program: str | None = None
+    """The binary the running process executes, links resolved."""
+    flags: tuple[str, ...] | None = None
+    """The running process's command line, `--name=value` each; None where a drop-in of the operator's gives it."""
+    crashes: int = 0
+    """How often systemd has restarted it after a crash since it was last started explicitly."""
+    load: str = ""
+    """systemd's LoadState: whether it accepts the unit."""
+    frozen: str = ""
+    """What holds the process still: `signal` or `freezer`; empty if nothing does."""
+
+    @property
+    def running(self) -> bool:
+        """Whether an etcd process exists (ready or still starting)."""
+        return self.pid > 0
+
+    @property
+    def idle(self) -> bool:
+        """Whether systemd neither runs the unit nor is about to."""
+        return self.active in ("inactive", "failed")
+
+    @property
+    def stopped(self) -> bool:
+        """Whether it is idle, and no process is left."""
+        return self.idle and not self.running
+
+    @property
+    def preparing(self) -> bool:
+        """Whether systemd is running `ExecStartPre=`. The operator's own commands there may be slow."""
+        return self.sub == "start-pre"
+
+    @property
+    def ending(self) -> bool:
+        """Whether the process is stopping or about to stop. The next process may have other settings."""
+        return self.running and (self.active == "deactivating" or (self.active == "active" and self.job > 0))
+
+
+@dataclass(frozen=True)
+class UnitConfig:
+    """What the installed unit says: etcd's paths, and which cluster it belongs to."""
+
+    data: str
+    wal: str
+    config: str
+    etcdctl: str
+    endpoint: str
+    token: str = ""
+    """`--initial-cluster-token`: random, created once for each cluster."""
+    listed: tuple[str, ...] = ()
+    """`--initial-cluster` as `NAME=URL` entries; empty if unknown. Tasks keep it equal to the member list."""
+    runner: Runner = OUR_UNIT
+    connect: Connect | None = field(default=None, compare=False, repr=False)
+    """Set for a member that we do not manage. Its host has no `config` or `etcdctl` of ours, and `wal` is its `wal-dir`."""
+    quota_source: str = ""
+    """For such a member: where its owner has to set the quota."""
+
+    @property
+    def client(self) -> Client:
+        return self.connect or self.argv
+
+    @property
+    def paths(self) -> Layout:
+        """Where things lie for this member. The inventory may say otherwise by now."""
+        return Layout(self.etcdctl.removesuffix("/etcdctl"), self.config, self.data, self.wal or None)
+
+    @property
+    def argv(self) -> tuple[str, ...]:
+        """etcdctl against this member as it runs now, up to the sub-command."""
+        return self.paths.argv(self.endpoint, self.etcdctl)
+
+
+@dataclass(frozen=True)
+class WrongDataDir:
+    """The directories that etcd would start with, although its member's data is elsewhere."""
+
+    sent: str
+    """The directories that it is given."""
+    by: str = ""
+    """The drop-in that gives them; empty where the unit itself was edited."""
+
+    def __str__(self) -> str:
+        """Name it as an entry of `HostState.missing`, next to binaries and certificates."""
+        return f"the right --data-dir or --wal-dir in {self.by or 'etcd.service'}"
+
+
+@dataclass(frozen=True)
+class ClearedKey:
+    """A key without a value in a drop-in: systemd drops what our unit says under it."""
+
+    file: str
+    key: str
+
+    def __str__(self) -> str:
+        return f"{self.file}:{self.key}="

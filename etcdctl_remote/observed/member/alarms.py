@@ -1,0 +1,61 @@
+"""The active alarms of a cluster: which member raised each, and what to do about it. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from ..health import StatusRow
+from ..rows import raised
+from ..state import ClusterState
+from .member_state import CORRUPT, NO_ID
+
+NOSPACE = "NOSPACE"
+"""The alarm of a member whose database has reached its quota."""
+
+_FIX = {
+    NOSPACE: "the cluster rejects writes. Run `alarms.resolve` to compact, defragment each member and disarm the alarm; "
+    "`usage` shows what fills the database",
+    CORRUPT: "its data differs from that of another member, and the cluster rejects writes. Run `alarms.resolve` to "
+    "compare the members and find the one with wrong data",
+}
+
+
+@dataclass(frozen=True)
+class Alarm:
+    """One alarm."""
+
+    kind: str
+    member: int
+    """Its id, or `NO_ID`."""
+    node: str | None
+    """None: the member is not in the inventory, or the alarm names no member."""
+    who: str
+    """The name to print: a node, or a member id."""
+    fix: str
+
+    def __str__(self) -> str:
+        """Format the alarm as a line of advice."""
+        return f"{self.who} raised {self.kind}: {self.fix}"
+
+
+def standing(now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
+    """List the alarms: first those of the rows, then those that name no member, then those of removed members."""
+    for row in rows:
+        for kind in row.alarms:
+            fix = _FIX.get(kind, "see `etcdctl -c 'alarm list'`")
+            yield Alarm(kind, row.id or 0, row.node, row.name, fix)
+    left = raised(now)
+    for kind in left.pop(NO_ID, ()):
+        fix = (
+            "the members hold different data, and etcd does not report which one is wrong. Run `alarms.resolve` to "
+            "compare them and see what to do"
+        )
+        yield Alarm(kind, NO_ID, None, "the cluster", fix if kind == CORRUPT else _FIX[kind])
+    for id in sorted(left.keys() - {member.id for member in now.members}) if now.members else ():
+        for kind in left[id]:
+            fix = (
+                "the member was removed, but its alarm is still active and the cluster rejects writes. Run "
+                "`alarms.resolve`, which disarms the alarm if the other members hold the same data"
+            )
+            yield Alarm(kind, id, None, f"member {id:x}", fix)

@@ -1,0 +1,185 @@
+"""Ask members for their status and the member list, without starting `etcdctl`.
+
+Starting `etcdctl` twice costs a host more than the rest of an observation. So we ask through the open SSH connection:
+etcd's JSON gateway, or gRPC where that refuses us. If that is not possible (no certificates here, forwarding forbidden)
+or the answer is unusual, there is no result and the caller falls back to `etcdctl`.
+"""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
+
+from ...desired.inventory.model import ClusterSpec
+from ...etcd_api.gateway import (
+    ALARM,
+    ERRORS,
+    STATUS,
+    WAIT,
+    Denied,
+    Disabled,
+    Gateway,
+    MemberApi,
+    Token,
+    encoded,
+    opening,
+)
+from ...etcd_api.pool import Pool
+from ...etcd_api.responses import DIAL_SECONDS
+from ...local.background import started
+from ...remote.host import Host
+from ...values import untrusted
+from ...values.secret import Login
+from ..certificates.tls import HTTP1, HTTP2
+from ..state import HostState
+from . import etcdctl
+from .member_state import Endpoint, Member
+
+SECONDS = 0.5
+"""How long to wait for the answers once the rest of the host has been observed. After it `etcdctl` gets one second."""
+TIMEOUT = 2.0
+"""Seconds for each answer of a busy member. A later one would be too old for a gate."""
+MEMBERS = "/v3/cluster/member/list"
+READ = "/v3/kv/range"
+_IDS = {"ID", "cluster_id", "member_id", "leader"}
+_NUMBERS = _IDS | {
+    "revision",
+    "raft_term",
+    "raftTerm",
+    "raftIndex",
+    "raftAppliedIndex",
+    "dbSize",
+    "dbSizeInUse",
+}
+"""The gateway sends 64-bit numbers as strings."""
+
+
+@dataclass(frozen=True)
+class Answers:
+    """What a healthy member reports."""
+
+    endpoint: Endpoint
+    members: tuple[Member, ...] | None = None
+    """None for a learner, which serves no reads."""
+    listed_by: tuple[int, int] | None = None
+
+    def of(self, seen: HostState) -> HostState:
+        """Add the answers to the observation of the member's host."""
+        return replace(seen, **vars(self), endpoint_error="", members_error="")
+
+
+class MemberConnections:
+    """Connections to the members. Those to a gateway are kept until its etcd exits or the run ends."""
+
+    def __init__(
+        self,
+        context: Callable[[str, str], ssl.SSLContext | None],
+        login: Callable[[], Login | None] = lambda: None,
+    ) -> None:
+        """`context` returns the TLS context for a node's member and a protocol, or None for http; it may raise a
+        `Problem`. `login` returns our user and password, where no certificate names our user.
+        """
+        self._context, self._login = context, login
+        self._for_requests, self._for_metrics = Pool[MemberApi](), Pool[Gateway]()
+        self._opening: dict[str, Future[bool]] = {}
+        self._tokens: dict[Login, Token] = {}
+        self._refused: Denied | None = None
+        self.given_up: set[str] = set()
+        """Hosts where the last request failed. `etcdctl` is used there until one succeeds."""
+
+    @property
+    def auth_seen(self) -> bool:
+        """Whether there is a sign of etcd's auth: a gateway has refused our certificate, or we have a login."""
+        return not isinstance(self._refused, Disabled | None) or self._login() is not None
+
+    def needs_etcdctl(self, node: str) -> bool:
+        """Whether to ask by `etcdctl` too. Not with a login: each call has a password hashed, which a learner refuses."""
+        return node in self.given_up and self._login() is None
+
+    def connect(self, host: Host, address: str, port: int, wait: float = WAIT) -> MemberApi:
+        """Connect from a host to a member, as etcdctl on that host would. Raises `ERRORS`."""
+        login = self._login()
+        if not (login or self._refused):
+            try:
+                return Gateway.to(host, address, port, partial(self._context, host.name, HTTP1), wait)
+            except Denied as refusal:
+                self._refused = refusal
+        from ...etcd_api.grpc import Grpc  # noqa: PLC0415 (slow to load, and most clusters answer at the gateway)
+
+        token = self._tokens.setdefault(login, Token(login)) if login else None
+        with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
+            return Grpc(tunnel, self._context(host.name, HTTP2), address, wait, token)
+
+    def open_ahead(self, cluster: ClusterSpec, hosts: Mapping[str, Host]) -> None:
+        """Start connecting to the members whose address is known, for the first observation."""
+        for node in cluster.nodes:
+            if node.address and node.name in hosts and not self.auth_seen:
+                self._opening[node.name] = started(
+                    self._open, hosts[node.name], node.bind, cluster.ports.client
+                )
+
+    def reaches(self, host: Host, address: str, port: int) -> bool:
+        """Whether the member takes a connection. That also shows whether it has auth on: see `auth_seen`."""
+        opening = self._opening.pop(host.name, None)
+        return opening.result() if opening else self._open(host, address, port)
+
+    def _open(self, host: Host, address: str, port: int) -> bool:
+        with suppress(*ERRORS):
+            self._for_requests.keep((host.name, address, port), self.connect(host, address, port, TIMEOUT))
+            return True
+        return False
+
+    def ask(self, host: Host, address: str, port: int) -> Answers | None:
+        """Ask the member now, from any thread. None: use `etcdctl` on the host instead."""
+        return self._for_requests.use(
+            (host.name, address, port), partial(self.connect, host, address, port, TIMEOUT), asked
+        )
+
+    def passes_through_log(self, host: Host, address: str, port: int) -> bool:
+        """Whether the member lists the alarms, which takes a log entry as a write does."""
+        connect = partial(self.connect, host, address, port, TIMEOUT)
+        answer = self._for_requests.use((host.name, address, port), connect, lambda etcd: etcd.ask(ALARM, {}))
+        return answer is not None
+
+    def metrics(self, host: Host, address: str, port: int) -> str | None:
+        """Fetch a member's metrics, which need no login; None if that fails."""
+
+        def connect() -> Gateway:
+            with opening(host.dial(address, port, DIAL_SECONDS)) as tunnel:
+                return Gateway(tunnel, self._context(host.name, HTTP1), address, TIMEOUT)
+
+        return self._for_metrics.use((host.name, address, port), connect, lambda kept: kept.get("/metrics"))
+
+
+def asked(gateway: MemberApi, *, quorum: bool = True) -> Answers:
+    """Ask for the status and the member list; raises `ERRORS`.
+
+    With `quorum`, the list proves one. etcd 3.4 returns it from memory, so there we also make a linearizable read.
+    """
+    try:
+        endpoint = etcdctl.status(_numbered(gateway.ask(STATUS, {})))
+        if endpoint.learner:
+            return Answers(endpoint)
+        old = endpoint.version.startswith("3.4.")
+        if old and quorum:
+            gateway.ask(READ, {"key": encoded("health")})
+        listed = _numbered(gateway.ask(MEMBERS, {"linearizable": True} if quorum and not old else {}))
+        return Answers(endpoint, etcdctl.listed(listed), etcdctl.source(listed))
+    except (LookupError, TypeError, AttributeError) as error:
+        raise ValueError(f"not a valid etcd response: {error}") from error
+
+
+def _numbered(found: Any) -> Any:
+    if isinstance(found, list):
+        return list(map(_numbered, found))
+    if not isinstance(found, dict):
+        return found
+    return {
+        key: untrusted.digits(value) if key in _NUMBERS and isinstance(value, str) else _numbered(value)
+        for key, value in found.items()
+    }

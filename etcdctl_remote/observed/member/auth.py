@@ -1,0 +1,52 @@
+"""Explain requests that etcd's auth denies, and how to get access.
+
+etcd uses the common name of a client certificate as the user name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ...pki.profiles import common_name
+from ..state import ClusterState, HostState
+
+GIVE_PASSWORD = "add `attach: {root_password: ask}` to the inventory, so that tasks ask for the password of etcd's root user"  # noqa: S105
+"""For a cluster that we do not manage."""
+
+
+def user(node: str) -> str:
+    """Return the name under which etcdctl on a node is known to etcd."""
+    return common_name("etcdctl", node)
+
+
+def denial(node: str, host: HostState) -> str:
+    """Describe what etcd denied to which certificate, and why a read failed, if one did."""
+    what, words = "` and `".join(host.denied), next(iter(host.denied.values()))
+    whom = (
+        "its host's certificate"
+        if host.installed and host.installed.connect
+        else f"the certificate {user(node)}"
+    )
+    text = f"etcd's auth is enabled and denies `{what}` to {whom} ({words})"
+    failed = host.members_error if "member list" not in host.denied else ""
+    return f"{text}; a read through this member also failed: {failed}" if failed else text
+
+
+def advise_users(nodes: Iterable[str], etcdctl: str) -> str:
+    """Give the commands that create the missing users. They prompt for root's password.
+
+    `etcdctl` is its path on the nodes; our wrapper is next to it.
+    """
+    first, *others = map(user, nodes)
+    also = f". Do the same for {', '.join(others)}" if others else ""
+    return (
+        "run `deploy`, which creates the users if the CA's key is on this computer. Otherwise, "
+        "on a node, with the password of etcd's root user, run "
+        f"`sudo {etcdctl}.sh --user root user add {first} --no-password` (skip this if the user exists), then "
+        f"`sudo {etcdctl}.sh --user root user grant-role {first} root`{also}"
+    )
+
+
+def denials(now: ClusterState) -> str:
+    """Describe the denials on all nodes; empty if there are none."""
+    return "; ".join(f"{node}: {denial(node, now.hosts[node])}" for node in now.denied)

@@ -1,0 +1,221 @@
+"""etcdctl's JSON, typed. Ids are bare uint64 there, and zero values are left out.
+
+Everything a member reports enters here, from etcdctl or the JSON gateway. Its names and addresses end up in the units
+of other hosts, so anything that is not a valid name or address is dropped.
+
+Shapes: etcd `etcdctl/ctlv3/command/printer_json.go`, 3.4 to 3.7.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from typing import Any
+
+from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...values import untrusted
+from ...values.untrusted import SIGNED
+from .member_state import Endpoint, Member
+
+HASH = (1 << 32) - 1
+"""The largest hash that etcd returns."""
+
+_UNITS = {"h": 3_600_000.0, "m": 60_000.0, "s": 1000.0, "ms": 1.0, "µs": 1e-3, "us": 1e-3, "ns": 1e-6}
+
+
+def endpoint(text: str) -> Endpoint | None:
+    """Read `endpoint status -w json` of one endpoint; None if it did not answer ([] or null).
+
+    ValueError on anything that is not etcdctl's.
+    """
+    with _strict("endpoint status"):
+        entries = json.loads(text) or []
+        return status(entries[0]["Status"]) if entries else None
+
+
+def status(status: dict[str, Any]) -> Endpoint:
+    """Read what one member answered; LookupError or TypeError on anything else."""
+    header = status["header"]
+    return Endpoint(
+        cluster_id=_number(header, "cluster_id"),
+        member_id=_number(header, "member_id"),
+        version=untrusted.matching(untrusted.RELEASE, status.get("version")),
+        leader=_number(status, "leader", 0),
+        raft_term=_number(status, "raftTerm", 0),
+        raft_index=_number(status, "raftIndex", 0),
+        raft_applied=_number(status, "raftAppliedIndex", 0),
+        db_size=_number(status, "dbSize", 0, SIGNED),
+        db_in_use=_number(status, "dbSizeInUse", 0, SIGNED),
+        learner=status.get("isLearner") is True,
+        revision=_number(header, "revision", 0, SIGNED),
+        errors=tuple(map(untrusted.clean, status.get("errors") or ())),
+        storage=untrusted.matching(untrusted.RELEASE, status.get("storageVersion")),
+        downgrade=_downgrade(status.get("downgradeInfo") or {}),
+    )
+
+
+def _downgrade(info: dict[str, Any]) -> str:
+    return untrusted.matching(untrusted.RELEASE, info.get("targetVersion")) if info.get("enabled") else ""
+
+
+def members(text: str) -> tuple[Member, ...]:
+    """Read `member list -w json`, ordered by id. ValueError on anything that is not etcdctl's."""
+    with _strict("member list"):
+        return listed(json.loads(text))
+
+
+def listed(answer: dict[str, Any]) -> tuple[Member, ...]:
+    """Read the members of one answer, ordered by id; LookupError or TypeError on anything else.
+
+    A member whose name is another member's id could be mistaken for it, so it gets its own id as its name.
+    """
+    found = sorted(map(_member, answer["members"]), key=lambda member: member.id)
+    ids = {f"{member.id:x}" for member in found}
+    return tuple(replace(member, name=f"{member.id:x}") if member.name in ids else member for member in found)
+
+
+def listed_by(text: str) -> tuple[int, int]:
+    """Read from the same answer which cluster and which member gave it. ValueError as above."""
+    with _strict("member list"):
+        return source(json.loads(text))
+
+
+def source(answer: dict[str, Any]) -> tuple[int, int]:
+    """Read the ids of the cluster and the member that answered; LookupError or TypeError on anything else."""
+    header = answer["header"]
+    return _number(header, "cluster_id"), _number(header, "member_id")
+
+
+def _member(entry: dict[str, Any]) -> Member:
+    id = _number(entry, "ID")
+    peers = _urls(entry, "peerURLs")
+    return Member(
+        id=id,
+        name=untrusted.member(entry.get("name"), id),
+        peer_urls=peers,
+        client_urls=_urls(entry, "clientURLs"),
+        learner=entry.get("isLearner") is True,
+        odd=len(peers) < len(entry.get("peerURLs") or ()),
+    )
+
+
+def _urls(entry: dict[str, Any], key: str) -> tuple[str, ...]:
+    return tuple(filter(None, map(untrusted.url, entry.get(key) or ())))
+
+
+def health(text: str) -> tuple[bool, float | None, str]:
+    """Read `endpoint health -w json` of one endpoint: healthy, milliseconds taken, error.
+
+    ValueError on anything that is not etcdctl's.
+    """
+    with _strict("endpoint health"):
+        entry = json.loads(text)[0]
+        took = milliseconds(str(entry.get("took", "")))
+        return entry["health"] is True, took, untrusted.clean(entry.get("error", ""))
+
+
+def asked(text: str) -> str:
+    """Read from the same answer which endpoint it is about; empty if that is no address."""
+    with _strict("endpoint health"):
+        return untrusted.url(json.loads(text)[0].get("endpoint"))
+
+
+def healthy(text: str) -> bool:
+    """Read from the same answer whether a linearizable read succeeded. ValueError as above."""
+    return health(text)[0]
+
+
+def hashed(text: str) -> tuple[int, int, int]:
+    """Read `endpoint hashkv -w json` of one endpoint: its revision, its compacted revision, and the hash.
+
+    ValueError on anything that is not etcdctl's.
+    """
+    with _strict("endpoint hashkv"):
+        (entry,) = json.loads(text)
+        return hash_of(entry["HashKV"])
+
+
+def hash_of(answer: dict[str, Any]) -> tuple[int, int, int]:
+    """Read one member's answer. If it was never compacted, it reports -1 (in gRPC, unsigned), which becomes 0."""
+    never = answer.get("compact_revision") in (-1, untrusted.LARGEST)
+    compacted = 0 if never else _number(answer, "compact_revision", 0, SIGNED)
+    return _number(answer["header"], "revision", 0, SIGNED), compacted, _number(answer, "hash", 0, HASH)
+
+
+@contextmanager
+def _strict(asked: str) -> Iterator[None]:
+    """Raise one kind of error for any bad answer, truncated or of another shape."""
+    try:
+        yield
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
+        why = untrusted.line(f"{type(error).__name__}: {error}")
+        raise ValueError(f"unexpected output from `{asked} -w json`: {why}") from error
+
+
+def _number(of: dict[str, Any], key: str, default: int | None = None, most: int = untrusted.LARGEST) -> int:
+    return untrusted.number(of[key] if default is None else of.get(key, default), most)
+
+
+_PART = re.compile(r"([0-9]{1,18}(?:\.[0-9]{1,18})?)(h|ms|m|s|µs|us|ns)")
+
+
+def milliseconds(took: str) -> float | None:
+    """Read a Go duration such as `1m2.5s` or `812.4µs`; None if it is not one."""
+    parts = _PART.findall(took[:64])
+    return round(sum(float(number) * _UNITS[unit] for number, unit in parts), 6) if parts else None
+
+
+VAGUE = ("", "context deadline exceeded", "unhealthy cluster")
+"""etcdctl's last line after any timeout. Its log may show the real cause."""
+
+_WRAPPING = re.compile(
+    r"^(?:rpc error: code = \w+ desc = |latest balancer error: |connection error: desc = |\"|transport: |"
+    r"Error while dialing:? )"
+)
+"""What gRPC and etcd's client put around a cause, one inside the other."""
+
+
+_PLAINLY = {"all SubConns are in TransientFailure": "no connection to etcd could be made"}
+"""All that 3.4 reports for a refused connection or handshake, except in `endpoint status`."""
+
+
+def error_line(stderr: str) -> str:
+    """Return the useful part of etcdctl's stderr: its last line, or the logged cause if that line is vague."""
+    lines = [line.strip() for line in stderr.split("\n") if line.strip() not in ("", "null", "[]")]
+    plain = [line for line in lines if not line.startswith(("{", "[{"))]
+    said = _said(plain[-1]) if plain else ""
+    if said not in VAGUE:
+        return said
+    logged = [cause for line in lines if (cause := _logged(line))]
+    return next((cause for cause in reversed(logged) if cause not in VAGUE), logged[-1] if logged else said)
+
+
+def _said(line: str) -> str:
+    """Return a plain line without the endpoint's name, which the caller knows."""
+    found = re.fullmatch(r"Failed to get the status of endpoint \S+ \((.*)\)", line)
+    return _unwrapped(found[1] if found else line.removeprefix("Error: "))
+
+
+def _logged(line: str) -> str:
+    """Return the cause inside one line of JSON, a log entry or a health answer; empty if it has none."""
+    try:
+        entry = json.loads(line)
+    except (ValueError, RecursionError):
+        return ""
+    entry = entry[0] if isinstance(entry, list) and entry else entry
+    return _unwrapped(str(entry.get("error") or "")) if isinstance(entry, dict) else ""
+
+
+def _unwrapped(cause: str) -> str:
+    cause = untrusted.line(cause)
+    while found := _WRAPPING.match(cause):
+        cause = cause[found.end() :].removesuffix('"')
+    return _PLAINLY.get(cause, cause)
+
+
+def argv(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
+    """Return etcdctl on its node: own endpoint and certificates, up to the sub-command."""
+    return cluster.paths.argv(cluster.endpoint(node.bind))

@@ -1,0 +1,154 @@
+"""Check the links that members report in their metrics, by new connections from their hosts.
+
+`etcd_network_active_peers` can be wrong in both directions, and the gate counts on it:
+
+- It stays 0 for a link that works, if a message from before a short cut fails after both have reconnected.
+  Such a link counts once the peer accepts a TLS connection with the member's certificate.
+- It stays 1 for a minute and longer after a firewall begins to drop packets. Such a link stops counting once
+  a plain connection is refused. Certificates are not tried here: `trials/peer_links` does that before a restart.
+
+Where sshd forbids forwarding, or a host gives no clear answer, the metrics are believed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from itertools import permutations
+from urllib.parse import urlsplit
+
+from ...errors import Problem
+from ...pki.generation import Generation
+from ...pki.profiles import Kind
+from ...remote.fleet import Fleet
+from ...remote.host import Host
+from ..certificates.tls import call, peer
+from ..certificates.wire import LINK_SECONDS, own
+from ..state import ClusterState, HostState, clock
+
+CONNECTED = 5.0
+"""Seconds after its start within which a member connects to all reachable peers. It tries ten times a second."""
+AGAIN = 5.0
+"""Seconds until a link is tried again: a port that drops packets delays an observation by more than a second."""
+MOST = 9
+"""The largest cluster in which all reported links are tried. Their number grows with the square; etcd advises seven."""
+ATTEMPTS = 2
+"""Connections that have to time out: a busy host or one lost packet looks like a firewall."""
+
+
+@dataclass(frozen=True)
+class PeerLink:
+    """The connection from one member to another."""
+
+    node: str
+    id: int
+    """Of the member that it leads to."""
+    urls: tuple[str, ...]
+    """The peer URLs of that member, as the members list them."""
+    reported: bool
+    """Whether the metrics of `node` say that it is up."""
+
+
+@dataclass(frozen=True)
+class LinkTrial:
+    """Whether a link was found up, and when, by `clock`."""
+
+    at: float
+    up: bool
+
+
+def questionable(now: ClusterState) -> Iterator[PeerLink]:
+    """List the links between healthy members to try. A missing link is tried once both ends had time to connect."""
+    urls = {member.id: member.peer_urls for member in now.members}
+    serving = [host for host in now.serving.values() if host.member_id in urls]
+    for host, other in permutations(serving, 2):
+        if host.wire is None or host.wire.links is None or other.member_id is None:
+            continue
+        reported = other.member_id in host.wire.links
+        had_time = all((each.unit.age or 0) > CONNECTED for each in (host, other))
+        if len(serving) <= MOST if reported else had_time:
+            yield PeerLink(host.node, other.member_id, urls[other.member_id], reported)
+
+
+@dataclass(frozen=True)
+class LinkProbe:
+    """Tries links, and keeps each result for `AGAIN` seconds."""
+
+    fleet: Fleet
+    trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
+
+    def corrected(self, held: Generation | None, now: ClusterState) -> ClusterState:
+        """Return the observation with its links as new connections find them."""
+        links = [link for link in questionable(now) if self._can_try(link, held)]
+        due = {f"{link.node} to {link.id:x}": link for link in links if self._due(link)}
+        answers = self.fleet.spread(due, lambda link: _up(self.fleet.hosts[link.node], link, held))
+        for name, answer in answers.items():
+            if isinstance(answer, Exception):
+                raise answer
+            self.trials[due[name]] = LinkTrial(clock(), answer)
+        hosts = dict(now.hosts)
+        for link in links:
+            hosts[link.node] = _with_link(hosts[link.node], link.id, up=self.trials[link].up)
+        return replace(now, hosts=hosts)
+
+    def _can_try(self, link: PeerLink, held: Generation | None) -> bool:
+        return link.node in self.fleet.hosts and (link.reported or bool(own(held, (link.node, Kind.PEER))))
+
+    def _due(self, link: PeerLink) -> bool:
+        """Whether to try it now. A link that is up although the metrics say down is tried every time."""
+        last = self.trials.get(link)
+        return last is None or clock() - last.at >= AGAIN or (last.up and not link.reported)
+
+
+def _up(host: Host, link: PeerLink, held: Generation | None) -> bool:
+    if link.reported:
+        return not link.urls or not all(_closed(host, url) for url in link.urls)
+    return held is not None and any(_accepted(host, url, held) for url in link.urls)
+
+
+def _accepted(host: Host, url: str, held: Generation) -> bool:
+    """Whether the peer accepts the host's certificate and presents a valid one."""
+    parts = urlsplit(url)
+    with suppress(Problem, OSError, EOFError):
+        tunnel = host.dial(parts.hostname or "", parts.port or 2380, LINK_SECONDS)
+        try:
+            call(
+                tunnel,
+                peer(held, host.name) if parts.scheme == "https" else None,
+                parts.hostname or "",
+                LINK_SECONDS,
+            )
+            return True
+        finally:
+            with suppress(OSError, EOFError):
+                tunnel.close()
+    return False
+
+
+def _closed(host: Host, url: str) -> bool:
+    """Whether it is certain that the host does not reach this address."""
+    parts = urlsplit(url)
+    for _ in range(ATTEMPTS):
+        began = clock()
+        try:
+            tunnel = host.dial(parts.hostname or "", parts.port or 2380, LINK_SECONDS)
+        except (Problem, PermissionError, EOFError):
+            return False
+        except TimeoutError:
+            if clock() - began <= LINK_SECONDS * 0.9:  # this early, the timeout was another channel's
+                return False
+        except OSError:
+            return True
+        else:
+            with suppress(OSError, EOFError):
+                tunnel.close()
+            return False
+    return True
+
+
+def _with_link(host: HostState, id: int, *, up: bool) -> HostState:
+    if host.wire is None or host.wire.links is None:
+        return host
+    links = host.wire.links | {id} if up else host.wire.links - {id}
+    return replace(host, wire=replace(host.wire, links=links))

@@ -1,0 +1,123 @@
+"""What a member's journal says of elections, restarts and slow work. The host filters it."""
+
+from __future__ import annotations
+
+import enum
+import math
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from ... import scripts
+from ...remote.host import Command, Host
+from ...remote.runners import OUR_UNIT, Runner, Unit
+from ...values import untrusted
+from ..diagnosis import log_reader
+from .log_entry import LogEntry
+
+SECONDS = 5
+"""For reading a journal. What is older than that reaches is left out."""
+LINES = 5000
+"""Of a log that is not in the journal, and so is filtered on this computer."""
+_LINE = re.compile(r"([0-9]{1,10}\.[0-9]{6}) \S+ (\S+?)\[[0-9]+\]: (.*)")
+_DURATION = re.compile(r"([0-9]{1,12}(?:\.[0-9]{1,9})?)(h|ms|m|s|µs|ns)")
+_UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
+
+
+class EventKind(enum.Enum):
+    """An event, by the text that etcd 3.4 to 3.7 or systemd writes for it."""
+
+    LATE_HEARTBEAT = "leader failed to send out heartbeat on time"
+    SLOW_SYNC = "slow fdatasync"
+    SLOW_APPLY = "apply request took too long"
+    SLOW_REQUEST = "request stats"
+    ELECTED = " elected leader "
+    LEADER_CHANGED = " changed leader from "
+    TRANSFERRED = "received MsgTimeoutNow"
+    CAMPAIGN = " is starting a new election"
+    STEPPED_DOWN = " stepped down to follower"
+    PEER_LOST = "peer became inactive"
+    PEER_BACK = "peer became active"
+    SERVER_STARTS = "starting an etcd server"
+    SIGNAL = "received signal; shutting down"
+    PLAIN_SIGNAL = " signal, shutting down..."
+    """From the default logger of 3.4, which writes no JSON."""
+    STARTING = "Starting "
+    STOPPING = "Stopping "
+    EXITED = "Main process exited"
+    OUT_OF_MEMORY = "Failed with result 'oom-kill'"
+
+
+SLOW = (EventKind.LATE_HEARTBEAT, EventKind.SLOW_SYNC, EventKind.SLOW_APPLY)
+SIGNALS = (EventKind.SIGNAL, EventKind.PLAIN_SIGNAL)
+_PLAIN_SIGNAL = re.compile(rf"(pkg/osutil: )?received \w+{re.escape(EventKind.PLAIN_SIGNAL.value)}")
+_OF_SYSTEMD = (EventKind.STARTING, EventKind.STOPPING, EventKind.EXITED, EventKind.OUT_OF_MEMORY)
+
+
+@dataclass(frozen=True)
+class LogEvent:
+    """One line. `at` is in seconds since 1970."""
+
+    at: float
+    kind: EventKind
+    text: str = ""
+    fields: Mapping[str, object] = field(default_factory=dict)
+
+    def get(self, name: str) -> str:
+        """Return a field as one short line; empty if it is missing."""
+        return untrusted.line(self.fields.get(name, ""), 400)
+
+    @property
+    def seconds(self) -> float:
+        """How long the slow work took."""
+        took = self.get("took") or self.get("exceeded-duration") or self.get("time spent")
+        return sum(float(count) * _UNITS[unit] for count, unit in _DURATION.findall(took))
+
+
+@dataclass(frozen=True)
+class Log:
+    """Events, oldest first. Of frequent ones only some are here."""
+
+    events: tuple[LogEvent, ...] = ()
+    complete_since: float = 0.0
+    """Older events may be missing. Infinite if nothing could be read."""
+
+    def of(self, *kinds: EventKind) -> list[LogEvent]:
+        return [event for event in self.events if event.kind in kinds]
+
+
+def read(host: Host, since: int, runner: Runner = OUR_UNIT) -> Log:
+    """Read the last `since` seconds of a member's log."""
+    if not isinstance(runner, Unit):
+        lines = list(filter(None, map(log_reader.parse, runner.log(host, LINES, since=since))))
+        events = filter(None, (_event_at(line.at, line.text, systemd=False) for line in lines))
+        return Log(tuple(events), lines[0].at if len(lines) == LINES else 0.0)
+    words = (str(since), str(SECONDS), "|".join(kind.value for kind in EventKind), runner.name)
+    command = Command(
+        scripts.load("diagnose/log"), words, "read etcd's log", writes=False, timeout=SECONDS + 3
+    )
+    return parse(untrusted.unpacked(host.run(command).stdout))
+
+
+def parse(text: str) -> Log:
+    """Read the output of `diagnose/log.sh`; lines that are no event are skipped."""
+    events = filter(None, map(_event, reversed(text.split("\n"))))
+    cut = re.search(r"^incomplete before ?(.*)$", text, re.M)
+    before = (untrusted.seconds(cut[1]) or math.inf) if cut else 0.0
+    return Log(tuple(sorted(events, key=lambda event: event.at)), before)
+
+
+def _event(line: str) -> LogEvent | None:
+    found = _LINE.fullmatch(line)
+    return _event_at(float(found[1]), found[3], systemd=found[2] == "systemd") if found else None
+
+
+def _event_at(at: float, text: str, *, systemd: bool) -> LogEvent | None:
+    """Only the message decides: the fields may hold a client's keys."""
+    entry = LogEntry.read(text)
+    if _PLAIN_SIGNAL.fullmatch(entry.text):
+        return LogEvent(at, EventKind.PLAIN_SIGNAL)
+    for kind in EventKind:
+        if kind.value in entry.text and (systemd if kind in _OF_SYSTEMD else entry.fields):
+            return LogEvent(at, kind, untrusted.line(entry.text, 200), entry.fields)
+    return None

@@ -1,0 +1,119 @@
+"""Match members to nodes, and advise how to fix a wrong name or address. Pure.
+
+A member is matched by the id that its host reports or is marked with, or else by its whole peer URL. A part of an
+address never counts, and the name counts only as a last resort.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from urllib.parse import urlsplit
+
+from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ..state import ClusterState, HostState
+from .member_state import Member
+
+
+def peer_url(cluster: ClusterSpec, node: NodeSpec) -> str:
+    """The peer URL a node should have; empty while its address is not known."""
+    return cluster.peer_url(node) if node.address or node.advertise else ""
+
+
+def case_matched(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
+    """Write observed peer URLs in the inventory's case, so that they compare equal: DNS names have no case.
+
+    The inventory cannot be lower-cased instead, because member ids and units derive from its spelling.
+    """
+    ours = {url.lower(): url for node in cluster.nodes if (url := peer_url(cluster, node))}
+
+    def spelled(url: str) -> str:
+        return ours.get(url.lower(), url)
+
+    def listed(members: Sequence[Member]) -> tuple[Member, ...]:
+        return tuple(replace(each, peer_urls=tuple(map(spelled, each.peer_urls))) for each in members)
+
+    def of(host: HostState) -> HostState:
+        host = replace(
+            host, members=host.members and listed(host.members), own_members=listed(host.own_members)
+        )
+        if host.installed:
+            pairs = (pair.partition("=") for pair in host.installed.listed)
+            initial = tuple(f"{name}={spelled(url)}" for name, _, url in pairs)
+            host = replace(host, installed=replace(host.installed, listed=initial))
+        return host
+
+    return replace(now, hosts={name: of(host) for name, host in now.hosts.items()})
+
+
+def at(members: Sequence[Member], url: str) -> Member | None:
+    """Find the member with exactly this peer URL."""
+    return next((member for member in members if url and url in member.peer_urls), None)
+
+
+def member_of(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member | None:
+    """Find a node's entry in the member list; None if it has none.
+
+    A marker of another node's member, as on a copied disk, is ignored.
+    """
+    host, listed = now.hosts.get(node.name), {member.id: member for member in now.members}
+    if host and host.member_id is not None:
+        return listed.get(host.member_id)
+    marker = host.marker if host and host.marker and host.marker.name == node.name else None
+    if marker and marker.member_id in listed:
+        return listed[marker.member_id]
+    if found := at(now.members, peer_url(cluster, node)):
+        return found
+    return None if marker else _by_name(cluster, now, node)
+
+
+def _by_name(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member | None:
+    """Find the only member that has the node's name and is not at another node's address."""
+    others = {peer_url(cluster, other) for other in cluster.nodes if other.name != node.name}
+    same = [m for m in now.members if m.name == node.name and not others & set(m.peer_urls)]
+    return same[0] if len(same) == 1 else None
+
+
+def name_argument(cluster: ClusterSpec, now: ClusterState, id: int) -> str:
+    """Return the `--name` for a member that is not in the inventory: its name, or its id if the name is ambiguous."""
+    name = next((member.name for member in now.members if member.id == id), "")
+    taken = {
+        "",
+        *(node.name for node in cluster.nodes),
+        *(member.name for member in now.members if member.id != id),
+    }
+    return f"{id:x}" if name in taken else name
+
+
+def other_port(cluster: ClusterSpec, node: NodeSpec, member: Member) -> bool:
+    """Whether a member is listed at its node's address, with another peer port or scheme."""
+    wanted = urlsplit(peer_url(cluster, node))
+    listed = [urlsplit(url) for url in member.peer_urls]
+    return bool(listed) and all(
+        url.hostname == wanted.hostname and (url.scheme, url.port) != (wanted.scheme, wanted.port)
+        for url in listed
+    )
+
+
+def advise_peer_url(cluster: ClusterSpec, node: NodeSpec, member: Member) -> str:
+    """Advise what to do when a member's peer URL differs from the inventory's."""
+    if other_port(cluster, node, member):
+        same = all(urlsplit(url).port == cluster.ports.peer for url in member.peer_urls)
+        return f"`deploy` moves the members to the new peer {'scheme' if same else 'port'}, one at a time" + (
+            f", but run `promote --name {node.name}` first" if member.learner else ""
+        )
+    first = f"`promote --name {node.name}`, then " if member.learner else ""
+    return f"run {first}`readdress` to move the members to their addresses in the inventory"
+
+
+def advise_name(cluster: ClusterSpec, node: str, name: str) -> str:
+    """Advise what to do when a node's host runs a member of another name. A member cannot be renamed."""
+    from ...desired.inventory import editing  # noqa: PLC0415 (showing a report loads no parser)
+
+    where = f"{editing.line_of(cluster.source, node)}, `{name}` instead of `{node}`"
+    if name in [other.name for other in cluster.nodes]:
+        return (
+            f"if names were swapped in the inventory, put the old ones back ({where}). If the host has a copy of "
+            "that member's disk, remove the host from the inventory by hand"
+        )
+    return f"if the node was renamed in the inventory, put the old name back ({where})"

@@ -1,0 +1,87 @@
+"""Where a member listens now. A new address or port takes effect only when it restarts. Pure."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from urllib.parse import urlsplit
+
+from ...desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec, TlsSpec
+from ...values import untrusted
+from ..host.unit_state import UnitState
+from ..state import ClusterState, Data, HostState
+
+_PORT = re.compile(r":([0-9]{1,5})$")
+_PEERS = "--listen-peer-urls="
+_ADVERTISED = "--initial-advertise-peer-urls="
+
+
+def listening(host: HostState) -> dict[str, int]:
+    """Name its client and its peer port; one that is not known is left out."""
+    client = host.installed.endpoint if host.installed else ""
+    found = {"client": _PORT.search(client), "peer": _PORT.search(_first_url(host, _PEERS))}
+    return {kind: int(port[1]) for kind, port in found.items() if port}
+
+
+def ports_of(host: HostState, wanted: PortsSpec) -> PortsSpec:
+    """Return the ports that it uses, or the desired ones where they are unknown."""
+    now = listening(host)
+    return PortsSpec(now.get("client", wanted.client), now.get("peer", wanted.peer), wanted.metrics)
+
+
+def running_tls(unit: UnitState) -> TlsSpec | None:
+    """Read from the process's command line which ports use TLS; None if there is no such process of ours."""
+    flags = dict(flag.partition("=")[::2] for flag in unit.flags or ())
+    clients, peers = (flags.get(f"--listen-{kind}-urls", "").split(",") for kind in ("client", "peer"))
+    if not (clients[0] and peers[0]):
+        return None
+    found = TlsSpec()
+    if clients[0].startswith("http://"):
+        found = replace(found, clients="off")
+    elif clients[0].replace("https://", "http://") in clients:
+        preferred = flags.get("--advertise-client-urls", "").startswith("https://")
+        found = replace(found, clients="preferred" if preferred else "both")
+    if peers[0].startswith("http://"):
+        found = replace(found, peers="ready" if "--peer-cert-file" in flags else "off")
+    return found
+
+
+def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
+    """Return the cluster with the current address, ports and schemes of this host's member, as far as they are known."""
+    bound, dialled = (_address(host, flag) for flag in (_PEERS, _ADVERTISED))
+    found = replace(cluster, ports=ports_of(host, cluster.ports), tls=running_tls(host.unit) or cluster.tls)
+    if not bound:
+        return found
+    advertise = dialled if dialled not in ("", bound) else None
+
+    def running(node: NodeSpec) -> NodeSpec:
+        same = advertise == (node.advertise or "").lower()
+        return replace(node, address=bound, advertise=node.advertise if same else advertise)
+
+    return replace(found, nodes=tuple(running(n) if n.name == host.node else n for n in cluster.nodes))
+
+
+def rebinding(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+    """Find members that bind another address than the inventory's, by their process or else their unit.
+
+    If they advertise a name, the member list does not show that.
+    """
+    return {
+        node.name: bound
+        for node in cluster.nodes
+        if node.address and (host := now.hosts.get(node.name)) and host.installed and host.data is Data.MEMBER
+        if (bound := _address(host, _PEERS) or urlsplit(host.installed.endpoint).hostname)
+        if bound != node.address
+    }
+
+
+def _address(host: HostState, flag: str) -> str:
+    """Read an address from the running process's command line; empty if it has none, or listens everywhere."""
+    found = urlsplit(_first_url(host, flag)).hostname or ""
+    return "" if found in ("0.0.0.0", "::") else found  # noqa: S104 (recognised, not bound)
+
+
+def _first_url(host: HostState, flag: str) -> str:
+    """Only the first entry of `listen` is certain to have the node's address and the cluster's port."""
+    given = next((each for each in host.unit.flags or () if each.startswith(flag)), "")
+    return untrusted.url(given.removeprefix(flag).partition(",")[0])

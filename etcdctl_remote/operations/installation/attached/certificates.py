@@ -1,0 +1,170 @@
+"""Read a member's certificates, and borrow one with which to ask it. Its key stays in memory; a CA's is never read."""
+
+from __future__ import annotations
+
+import posixpath
+import shlex
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from ssl import SSLContext
+
+from .... import scripts
+from ....desired.inventory.model import AttachSpec
+from ....errors import Failed
+from ....observed.certificates import tls
+from ....observed.certificates.fitness import bundle
+from ....observed.certificates.on_node import OwnersCertificate
+from ....observed.certificates.verdicts import CLIENT_CA, PEER_CA
+from ....pki import chain
+from ....pki.authority import Credential
+from ....pki.inspect import Leaf, is_ca
+from ....remote.host import Command, Host
+from ....remote.runners import StaticPod
+from ....values.secret import Secret
+from ..discovery.candidates import FoundEtcd
+from ..discovery.certificate_files import key_names
+from ..discovery.locate import Located, read_files
+
+_FLAGS = {
+    CLIENT_CA: "trusted-ca-file",
+    PEER_CA: "peer-trusted-ca-file",
+    "server": "cert-file",
+    "peer": "peer-cert-file",
+}
+_KUBEADM = {
+    "server": "etcd-server",
+    "peer": "etcd-peer",
+    "client": "etcd-healthcheck-client",
+    "apiserver": "apiserver-etcd-client",
+}
+"""What `kubeadm certs renew` calls them."""
+_CLIENTS = ("healthcheck-client", "server-client")
+"""The client certificates that kubeadm, and k3s and RKE2, put beside the CA."""
+
+
+@dataclass(frozen=True)
+class Access:
+    """What a TLS connection to one member needs."""
+
+    server: bytes = b""
+    """The certificates by which the member is recognised."""
+    client: Credential | None = None
+    lacking: str = ""
+    """Why no connection is possible."""
+
+    def context(self, speaks: str) -> SSLContext:
+        if self.lacking:
+            raise Failed(self.lacking)
+        return tls.expecting(self.server, self.client, speaks)
+
+
+def borrow(host: Host, member: Located, named: AttachSpec) -> Access:
+    """Take the client certificate that the inventory names, or else the first that the member would accept."""
+    if member.endpoint.scheme == "http":
+        return Access()
+    flags, user = member.etcd.flags, "0" if named.cert else member.etcd.user
+    own = flags.get("cert-file", f"{member.data}/fixtures/client/cert.pem")  # that of `auto-tls`
+    ca = flags.get("trusted-ca-file", "")
+    pairs = {named.cert: named.key} if named.cert and named.key else _pairs(flags)
+    files = {
+        path: bundle(pem) for path, pem in read_files(host, user, "certificates", [own, ca, *pairs]).items()
+    }
+    trusted = chain.pem(each.certificate for each in files.get(ca, ()))
+    server = chain.pem(each.certificate for each in files.get(own, ())) + trusted
+    if not server or (ca and not trusted):
+        return Access(lacking=f"{ca or own} cannot be read, or has no certificate")
+    if not ca:
+        return Access(server)
+    for path, key_path in pairs.items():
+        if files.get(path) and _accepted(files[path], trusted):
+            key = read_files(host, user, "whole", [key_path], secret=True).get(key_path)
+            if key:
+                return Access(
+                    server, Credential(chain.pem(each.certificate for each in files[path]), Secret(key))
+                )
+    where = "name one as `attach.cert` and `attach.key` in the inventory"
+    return Access(lacking=f"no valid client certificate was found on its host: renew it, or {where}")
+
+
+def _pairs(flags: Mapping[str, str]) -> dict[str, str]:
+    """List the paths of certificates with those of their keys. One that was made for a client comes first."""
+    folder = posixpath.dirname(flags.get("trusted-ca-file", ""))
+    clients = {f"{folder}/{stem}.crt": f"{folder}/{stem}.key" for stem in _CLIENTS}
+    own = ((flags.get(f"{kind}cert-file"), flags.get(f"{kind}key-file")) for kind in ("client-", "", "peer-"))
+    return clients | {certificate: key for certificate, key in own if certificate and key}
+
+
+def _accepted(file: tuple[Leaf, ...], trusted: bytes) -> bool:
+    return file[0].not_after > datetime.now(UTC) and _is_for_clients(file, trusted)
+
+
+def _is_for_clients(file: tuple[Leaf, ...], trusted: bytes) -> bool:
+    leaf, *above = file
+    if is_ca(leaf.certificate) or leaf.usages == ("server",):
+        return False
+    return chain.leads_to(leaf.certificate, [each.certificate for each in above], chain.load(trusted))
+
+
+def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, ...]:
+    """Read those that the member uses, and under kubeadm also those of its two clients."""
+    paths = {role: etcd.flags[flag] for role, flag in _FLAGS.items() if flag in etcd.flags}
+    kubeadm = isinstance(etcd.runner, StaticPod) and etcd.runner.by_kubeadm and CLIENT_CA in paths
+    if kubeadm:
+        folder = posixpath.dirname(paths[CLIENT_CA])
+        paths["client"] = f"{folder}/healthcheck-client.crt"
+        paths["apiserver"] = f"{posixpath.dirname(folder)}/apiserver-etcd-client.crt"
+    files = read_files(host, etcd.user, "certificates", list(paths.values()))
+    cas = [paths[role] for role in (CLIENT_CA, PEER_CA) if role in paths]
+    keys = {} if kubeadm else read_files(host, etcd.user, "exists", key_names(cas))
+
+    def described(role: str, path: str) -> OwnersCertificate:
+        leaves = bundle(files.get(path))
+        if role in (CLIENT_CA, PEER_CA) or not leaves:
+            return OwnersCertificate(role, path, max(leaves, key=lambda each: each.not_after, default=None))
+        if kubeadm:
+            return OwnersCertificate(role, path, leaves[0], f"sudo kubeadm certs renew {_KUBEADM[role]}")
+        issuer = next((ca for ca in cas if _issued_alone(leaves, bundle(files.get(ca)))), "")
+        signing_key = next((name for name in key_names([issuer]) if name in keys), "")
+        renew = _signing_again(path, _pairs(etcd.flags).get(path, ""), issuer, signing_key)
+        return OwnersCertificate(role, path, leaves[0], renew)
+
+    return tuple(described(role, path) for role, path in paths.items())
+
+
+def read_other_clients(
+    host: Host, user: str, own: Sequence[OwnersCertificate]
+) -> tuple[OwnersCertificate, ...]:
+    """Find the client certificates of the member's CA that lie beside its own. Their role is their file's name."""
+    authority = next((file.path for file in own if file.role == CLIENT_CA), "")
+    if not authority:
+        return ()
+    own_paths = {file.path for file in own}
+    folders = sorted(set(map(posixpath.dirname, own_paths)))
+    listing = Command(
+        scripts.load("attach/list_certificates"), (user, *folders), "look for certificates", writes=False
+    )
+    paths = [
+        path for path in host.run(listing).text.splitlines() if path.isprintable() and path not in own_paths
+    ]
+    files = read_files(host, user, "certificates", [authority, *paths]) if paths else {}
+    trusted = chain.pem(leaf.certificate for leaf in bundle(files.pop(authority, None)))
+    return tuple(
+        OwnersCertificate(posixpath.basename(path), path, leaves[0])
+        for path, pem in files.items()
+        if trusted and (leaves := bundle(pem)) and _is_for_clients(leaves, trusted)
+    )
+
+
+def _issued_alone(file: tuple[Leaf, ...], ca: tuple[Leaf, ...]) -> bool:
+    """Whether the first CA in its file signed the certificate, and no chain would be lost by signing it again."""
+    return len(file) == 1 and chain.leads_to(file[0].certificate, [], [each.certificate for each in ca[:1]])
+
+
+def _signing_again(path: str, key: str, ca: str, ca_key: str) -> str:
+    """Spell the command of OpenSSL 3 that gives a certificate another year; empty if a file is lacking or unusual."""
+    if path == key or any(shlex.quote(each) != each for each in (path, key, ca, ca_key)):
+        return ""
+    request = f"openssl x509 -x509toreq -in {path} -signkey {key} -copy_extensions copy"
+    sign = f"openssl x509 -req -CA {ca} -CAkey {ca_key} -copy_extensions copy -days 365 -out {path}.new"
+    return f"sudo sh -c '{request} | {sign} && cp -p {path} {path}.old && cat {path}.new >{path}'"

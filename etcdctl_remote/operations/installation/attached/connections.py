@@ -1,0 +1,60 @@
+"""Connections to members that we do not manage. They use gRPC: the owner's JSON gateway may be off, or broken."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from ssl import SSLContext
+
+from ....etcd_api.gateway import ERRORS, WAIT, Gateway, MemberApi, Token, opening
+from ....etcd_api.grpc import Grpc
+from ....observed.certificates.tls import HTTP1, HTTP2
+from ....observed.certificates.wire import reached
+from ....observed.data import keys
+from ....observed.member.answers import TIMEOUT, MemberConnections
+from ....remote.host import Host
+from ....values.secret import Login
+from ..discovery.locate import Located
+from .certificates import Access
+
+
+@dataclass(frozen=True)
+class AttachedMember(Located):
+    """A member, and how it lets us in."""
+
+    access: Access
+
+    @property
+    def place(self) -> tuple[str, int]:
+        """The address and port of its endpoint."""
+        return self.endpoint.hostname or "", self.endpoint.port or 0
+
+
+class AttachedConnections(MemberConnections):
+    """`root` is used when etcd's auth denies a request to the certificate."""
+
+    def __init__(self, members: Mapping[str, AttachedMember], root: Login | None) -> None:
+        super().__init__(self.context)
+        self.members, self._token = members, Token(root) if root else None
+
+    def context(self, node: str, speaks: str) -> SSLContext | None:
+        member = self.members[node]
+        return member.access.context(speaks) if member.endpoint.scheme == "https" else None
+
+    def connect(self, host: Host, address: str, port: int, wait: float = WAIT) -> MemberApi:
+        """The member is at its own endpoint, whatever our units would listen on."""
+        return self.open(host, wait)
+
+    def metrics(self, host: Host, address: str, port: int) -> str | None:
+        """Use a new connection, which also works where sshd forbids forwarding."""
+        with suppress(*ERRORS), closing(reached(host, address, port)) as tunnel:
+            return Gateway(tunnel, self.context(host.name, HTTP1), address, TIMEOUT).get("/metrics")
+        return None
+
+    def open(self, host: Host, wait: float) -> Grpc:
+        """Connect to a host's member. Raises `gateway.ERRORS`."""
+        address, port = self.members[host.name].place
+        context = self.context(host.name, HTTP2)
+        with opening(reached(host, address, port)) as tunnel:
+            return Grpc(tunnel, context, address, wait, self._token, keys.LARGEST_ANSWER)

@@ -1,0 +1,133 @@
+"""Prepare a session for a cluster that we do not manage. It does for that what the ownership checks do for ours."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import closing
+from dataclasses import replace
+from functools import partial
+
+from ....desired.inventory import editing
+from ....desired.inventory.model import ClusterSpec, NodeSpec
+from ....errors import NotOurs, Problem, UsageError, answered, gather
+from ....etcd_api.gateway import ERRORS, Denied
+from ....observed.diagnosis.first_identity import started_alone
+from ....observed.member import answers
+from ....observed.state import ClusterState
+from ....remote.fleet import Fleet
+from ....remote.host import Host
+from ...session.session import Session
+from ..discovery.locate import Located, locate
+from ..discovery.root_password import LOST_PASSWORD, root_login
+from .certificates import borrow
+from .connections import AttachedConnections, AttachedMember
+from .first_identity import KeepsFirstIdentity, examine_identity
+from .observer import AttachedObserver, read_host
+from .record import RestoreRun, read_restores
+
+_NUMBERS = ("election-timeout", "heartbeat-interval", "quota-backend-bytes")
+_TEXTS = ("logger", "log-outputs")
+"""The settings that tasks read from a node."""
+
+
+def attached(session: Session) -> Session:
+    """Find each host's member. A host without one of this cluster is left out, like an unreachable one."""
+    restores = read_restores(session)
+    ids = {*restores.ids, *_ids_of_empty_members(session, restores.unfinished)}
+    cluster = replace(session.cluster, restored_ids=frozenset(ids))
+    return with_members(*find_members(replace(session, cluster=cluster)))
+
+
+def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> set[int]:
+    """A host that boots in the middle of a swap starts an empty member, with a cluster ID that no record may have."""
+    if unfinished is None:
+        return set()
+    any_cluster = replace(session.cluster, cluster_id=None)
+    hosts = session.among(unfinished.nodes).fleet.hosts
+    read = session.fleet.spread(hosts, lambda host: read_host(any_cluster, locate(any_cluster, host), host))
+    return {host.marker.cluster_id for host in answered(read, "observe")[0].values() if host.marker}
+
+
+def follow_cluster_id(session: Session) -> None:
+    """After a rebuild, write the ID that the members now serve under into the inventory."""
+    ids = ClusterState(session.contact.listening).cluster_ids
+    if len(ids) == 1 and session.cluster.cluster_id not in ids:
+        try:
+            editing.set_cluster_id(session.cluster.source, min(ids))
+        except Problem as problem:  # the hosts' record leads from the old ID to the new one
+            session.ui.warn(str(problem))
+
+
+def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
+    """Also return the session without the hosts that have no member."""
+    cluster = session.cluster
+
+    def find(host: Host) -> AttachedMember:
+        member = locate(cluster, host)
+        _require_own_data(cluster, member, host)
+        return AttachedMember(member.etcd, member.endpoint, borrow(host, member, cluster.attach))
+
+    members, problems = answered(session.fleet.spread(session.fleet.hosts, find), "look for etcd")
+    if problems and not members:
+        raise gather(problems, "look for etcd")
+    return session.without(problems), members
+
+
+def _require_own_data(cluster: ClusterSpec, member: Located, host: Host) -> None:
+    """Raises NotOurs if the host has another cluster's data, with the cause where that shows."""
+    try:
+        read_host(cluster, member, host)
+    except NotOurs as problem:
+        if not started_alone(read_host(replace(cluster, cluster_id=None), member, host)):
+            raise
+        reachable = AttachedMember(member.etcd, member.endpoint, borrow(host, member, cluster.attach))
+        if found := examine_identity(host, reachable):
+            raise KeepsFirstIdentity(found, problem.hint) from None
+        raise
+
+
+def with_members(session: Session, members: Mapping[str, AttachedMember]) -> Session:
+    """Have the session observe these members. If it has a source of root's password, read and try that."""
+    password = session.access.root_password
+    connections = AttachedConnections(members, root_login(password) if password else None)
+    if password and denied(connections, session.fleet):
+        raise UsageError(
+            "etcd does not accept that password of its root user; nothing was changed",
+            f"run the task again with the right one; {password.by} says where it is read from. {LOST_PASSWORD}",
+        )
+    return replace(
+        session,
+        cluster=_as_found(session.cluster, members),
+        access=replace(session.access, ignored=True),
+        contact=replace(session.contact, connections=connections),
+        make_observer=partial(AttachedObserver, connections=connections),
+    )
+
+
+def denied(connections: AttachedConnections, fleet: Fleet) -> bool:
+    """Whether etcd's auth denies us what only root may do. False if no member can say."""
+    for host in fleet.hosts.values():
+        try:
+            with closing(connections.open(host, answers.TIMEOUT)) as etcd:
+                etcd.ask("/v3/auth/user/list", {})
+        except Denied:
+            return True
+        except ERRORS:
+            continue
+        break
+    return False
+
+
+def _as_found(cluster: ClusterSpec, members: Mapping[str, AttachedMember]) -> ClusterSpec:
+    """Give each node its owner's settings instead of our defaults. We bind nothing, so a name will do as an address."""
+
+    def found(node: NodeSpec) -> NodeSpec:
+        flags = members[node.name].etcd.flags if node.name in members else {}
+        settings = {
+            name: value
+            for name, value in flags.items()
+            if name in _TEXTS or (name in _NUMBERS and value.isdecimal())
+        }
+        return replace(node, address=node.address or node.dns_name or node.host, settings=settings)
+
+    return replace(cluster, nodes=tuple(map(found, cluster.nodes)))

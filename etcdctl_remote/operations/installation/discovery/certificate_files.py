@@ -1,0 +1,90 @@
+"""The certificates that another installation's member uses, without their keys. Pure.
+
+Whatever cannot be adopted raises ValueError.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ....desired.layout import certificate_flags
+from ....observed.certificates.fitness import bundle
+from ....pki import chain
+from ....pki.crl import Port
+from ....pki.inspect import Leaf, is_ca
+from ....pki.profiles import Kind
+from .config import Flags
+
+IMPORT = "save a snapshot with its own etcdctl, and run `restore --from FILE --foreign` on other hosts"
+"""The way out for a cluster that cannot be adopted."""
+PREFIXES: Mapping[Port, str] = {"client": "", "peer": "peer-"}
+PORTS: Mapping[Port, Kind] = {"client": Kind.SERVER, "peer": Kind.PEER}
+
+
+@dataclass(frozen=True)
+class LeafFile:
+    """A certificate with its intermediates, and the paths of its two files."""
+
+    leaf: Leaf
+    pem: bytes
+    path: str
+    key_path: str
+
+
+@dataclass(frozen=True)
+class CertificateFiles:
+    """What one member presents and trusts. A port without TLS has neither."""
+
+    leaves: Mapping[Kind, LeafFile] = field(default_factory=dict)
+    """The one for etcdctl is one of the other two."""
+    trusted: Mapping[Port, bytes] = field(default_factory=dict)
+    """PEM of the CAs."""
+    ca_paths: Mapping[Port, str] = field(default_factory=dict)
+
+    @property
+    def etcdctl_flags(self) -> tuple[str, ...]:
+        """The flags with which etcdctl reaches the client port."""
+        own = self.leaves.get(Kind.CLIENT)
+        return certificate_flags(self.ca_paths["client"], own.path, own.key_path) if own else ()
+
+
+def key_names(cas: Iterable[str]) -> tuple[str, ...]:
+    """Say where cfssl, openssl and kubeadm would put the keys of these CAs."""
+    stems = map(posixpath.splitext, dict.fromkeys(cas))
+    return tuple(name for stem, suffix in stems for name in (f"{stem}-key{suffix}", f"{stem}.key"))
+
+
+def certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[bytes]]) -> CertificateFiles:
+    """Read the certificates of each port that listens on https."""
+    leaves, trusted, ca_paths = {}, {}, {}
+    for port, prefix in PREFIXES.items():
+        if "https://" not in flags.get(f"listen-{port}-urls", ""):
+            continue
+        paths = [flags.get(f"{prefix}{name}-file", "") for name in ("cert", "trusted-ca", "key")]
+        if not all(paths):
+            raise ValueError(
+                f"its {port} port has TLS without a certificate file or without a trusted CA: {IMPORT}"
+            )
+        shown, cas = map(bundle, read(paths[:2]))
+        if not (shown and cas and all(is_ca(ca.certificate) for ca in cas)):
+            raise ValueError(f"{paths[0]} is not a certificate, or {paths[1]} has more than CAs")
+        leaves[PORTS[port]] = LeafFile(
+            shown[0], chain.pem(each.certificate for each in shown), paths[0], paths[2]
+        )
+        trusted[port], ca_paths[port] = chain.pem(ca.certificate for ca in cas), paths[1]
+    if "client" in trusted:
+        leaves[Kind.CLIENT] = _for_etcdctl(list(leaves.values()), trusted["client"])
+    return CertificateFiles(leaves, trusted, ca_paths)
+
+
+def _for_etcdctl(files: Sequence[LeafFile], trusted: bytes) -> LeafFile:
+    """Choose a certificate of the member that its client port accepts. One without usages may be used for all."""
+    for each in files:
+        above = chain.load(each.pem)[1:]
+        if each.leaf.usages != ("server",) and chain.leads_to(
+            each.leaf.certificate, above, chain.load(trusted)
+        ):
+            return each
+    raise ValueError("its client port accepts neither its server nor its peer certificate from a client")

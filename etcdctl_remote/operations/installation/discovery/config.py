@@ -1,0 +1,128 @@
+"""Read the configuration of another installation's etcd as etcd does: flags, environment, config file. Pure.
+
+The result has etcd's flag names, and values as they would stand on a command line. All input is untrusted: it is only
+parsed, and whatever cannot be read raises ValueError.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterator, Mapping, Sequence
+
+import yaml
+
+from ....desired.etcd import settings
+from ....desired.inventory.model import Version
+from ....values import untrusted
+
+Flags = Mapping[str, str]
+
+_SECURITY = {"client-transport-security": "", "peer-transport-security": "peer-"}
+"""The sections of a config file, and the prefix that their keys have as flags."""
+_IN_SECURITY = (
+    "cert-file",
+    "key-file",
+    "client-cert-file",
+    "client-key-file",
+    "client-cert-auth",
+    "trusted-ca-file",
+    "auto-tls",
+)
+_ALLOWED = {
+    "allowed-hostname": "client-cert-allowed-hostname",
+    "peer-allowed-hostname": "peer-cert-allowed-hostname",
+    "peer-allowed-cn": "peer-cert-allowed-cn",
+}
+_NOT_IN_FILES = (
+    *(
+        "client-crl-file",
+        "peer-crl-file",
+        "peer-skip-client-san-verification",
+        "experimental-snapshot-catchup-entries",
+    ),
+    *("raft-read-timeout", "raft-write-timeout", "socket-reuse-address", "socket-reuse-port"),
+)
+"""Flags for which a config file has no key of the same name."""
+_BOOLEANS = {**dict.fromkeys(("1", "t", "true"), "true"), **dict.fromkeys(("0", "f", "false"), "false")}
+
+
+def from_process(words: Sequence[str], environment: Sequence[str], *, strict: bool = True) -> dict[str, str]:
+    """Read the arguments after the program's name, and `NAME=value` entries. A flag wins over a variable.
+
+    Unless `strict`, an unknown flag is skipped: it may be the reason why a member does not start.
+    """
+    pairs = (entry.partition("=") for entry in environment if entry.startswith("ETCD_"))
+    variables = {name[5:].lower().replace("_", "-"): value for name, _, value in pairs if name.isupper()}
+    known = {name: value for name, value in variables.items() if name in settings.flags()}
+    return _checked(known | dict(_flags(list(words), strict=strict)))
+
+
+def _flags(words: list[str], *, strict: bool) -> Iterator[tuple[str, str]]:
+    """Parse as Go's package `flag`: one dash or two, `=` or the next word, and nothing after the first other word."""
+    while words and words[0].startswith("-") and words[0] not in ("-", "--"):
+        name, equals, value = words.pop(0).removeprefix("-").removeprefix("-").partition("=")
+        known = settings.flags().get(name)
+        if strict and not known:
+            raise ValueError(f"its flag --{untrusted.line(name, 60)} is unknown")
+        if not equals and known and known.kind == "bool":
+            value = "true"
+        elif not equals and words and (known or not words[0].startswith("-")):
+            value = words.pop(0)
+        if known:
+            yield name, value
+
+
+def from_file(text: str) -> dict[str, str]:
+    """Read a config file. With one, etcd ignores all flags and variables, and it ignores keys that it does not know."""
+    try:
+        data = yaml.safe_load(text)
+    except (yaml.YAMLError, RecursionError, ValueError, OverflowError):
+        raise ValueError("its config file is not valid YAML") from None
+    if not isinstance(data, dict):
+        raise ValueError("its config file is not a map of settings")
+    nested = {prefix + key for prefix in _SECURITY.values() for key in _IN_SECURITY} | {*_ALLOWED.values()}
+    found = {name: value for name, value in data.items() if name in settings.flags() and name not in nested}
+    for section, prefix in _SECURITY.items():
+        for key, value in (data[section] if isinstance(data.get(section), dict) else {}).items():
+            if (name := _ALLOWED.get(f"{prefix}{key}", f"{prefix}{key}")) in nested:
+                found[name] = value
+    return _checked({name: _text(name, value) for name, value in found.items() if value is not None})
+
+
+def ignored(flags: Flags, version: Version, *, in_file: bool) -> Iterator[str]:
+    """Name the settings that have no effect. As flags in our unit, they would take effect, or make etcd exit."""
+    for name in sorted(flags):
+        if not settings.flags()[name].known_to(version) or (in_file and name in _NOT_IN_FILES):
+            yield name
+    for port, prefix in (("client", ""), ("peer", "peer-")):
+        needed = "https://" in flags.get(f"listen-{port}-urls", "") and f"{prefix}cert-file" not in flags
+        if flags.get(f"{prefix}auto-tls") == "true" and not needed:
+            yield f"{prefix}auto-tls"
+
+
+def absolute(flags: Flags, cwd: str) -> dict[str, str]:
+    """Resolve paths as the process did, and name the data directory even if it is etcd's default."""
+    found = {"name": "default", **flags}
+    found.setdefault("data-dir", f"{found['name']}.etcd")
+    paths = [name for name in found if name.endswith(("-file", "-dir"))]
+    return found | {name: posixpath.normpath(posixpath.join(cwd, found[name])) for name in paths}
+
+
+def _text(name: str, value: object) -> str:
+    """Spell a file's value as a flag's. A number is a duration in nanoseconds there."""
+    items = value if isinstance(value, list) else [value]
+    if not all(isinstance(item, str | int | float) for item in items):
+        raise ValueError(f"`{name}` in its config file is not a plain value")
+    unit = "ns" if type(value) is int and settings.flags()[name].kind == "duration" else ""
+    return settings.as_text(value) + unit
+
+
+def _checked(found: Flags) -> dict[str, str]:
+    """Drop empty values, which mean etcd's default, and spell booleans one way."""
+    if odd := [name for name, value in found.items() if not value.isprintable()]:
+        raise ValueError(f"its setting `{odd[0]}` has a control character")
+    return {
+        name: _BOOLEANS.get(value.lower(), value) if settings.flags()[name].kind == "bool" else value
+        for name, value in found.items()
+        if value
+    }

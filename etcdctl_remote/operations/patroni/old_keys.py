@@ -1,0 +1,92 @@
+"""Find the keys in old data that clients act on once they are back: locks and leaders, and all of Patroni's."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from ...errors import Damaged, Failed
+from ...etcd_files.revisions import Revisions
+from ...etcd_files.stored_cluster import StoredCluster, stored_cluster
+from ...observed.clients import patroni
+from ...observed.clients.patroni import Scopes
+from ...observed.data.keys import KeyValue
+from ...plan.step import Fact
+from ...plan.steps.snapshot import fetch_file
+from ...values import untrusted
+from ...values.quantities import counted
+from ..session.cache import work_folder
+from ..session.session import Session
+
+NAMED = 5
+
+
+@dataclass(frozen=True)
+class OldKeys:
+    """What a database holds. Without a `revision` it could not be read."""
+
+    revision: int | None = None
+    """Of its last write."""
+    count: int = 0
+    leased: frozenset[bytes] = frozenset()
+    scopes: Scopes = field(default_factory=dict)
+    cluster: StoredCluster = field(default_factory=StoredCluster)
+
+    def notes(self, *, with_patroni: bool) -> Iterator[str]:
+        """Count the keys with a lease that come back."""
+        back = sorted(key for key in self.leased if with_patroni or patroni.prefix_of(key) not in self.scopes)
+        if self.revision is None:
+            yield "keys with a lease (locks, leaders) were not counted, nor Patroni's: the data cannot be read"
+        elif back:
+            names = " ".join(map(untrusted.key, back[:NAMED])) + (" …" if back[NAMED:] else "")
+            yield (
+                f"{counted(len(back), 'key')} with a lease (locks, leaders) will come back, with the owners of that "
+                f"time, until each lease expires: {names}"
+            )
+        else:
+            yield Fact("no key with a lease (a lock, a leader) comes back")
+        if left := len(self.leased) - len(back):
+            yield Fact(f"left out as Patroni's: {counted(left, 'key')} with a lease")
+
+
+def in_file(path: Path) -> OldKeys:
+    """Read a snapshot or a database file. Values are read in a second pass, and only where Patroni may be."""
+    revisions, leased = Revisions(path), {}
+    try:
+        for each in revisions:
+            leased[each.key] = each.leased
+            if each.deleted:
+                del leased[each.key]
+        prefixes = patroni.prefixes(leased)
+        last = {
+            each.key: KeyValue(each.key, *each.content())
+            for each in (revisions if prefixes else ())
+            if each.key in leased and patroni.prefix_of(each.key) in prefixes
+        }
+    except Damaged:
+        return OldKeys()
+    with_lease = frozenset(key for key in leased if leased[key])
+    return OldKeys(
+        revisions.last, len(leased), with_lease, patroni.scopes(last.values()), stored_cluster(path)
+    )
+
+
+def newest(session: Session, directories: Mapping[str, Sequence[str]]) -> OldKeys:
+    """Read the database files of one cluster's members. Only Patroni's keys are worth a download from each."""
+    found = OldKeys()
+    for node, places in sorted(directories.items()):
+        found = max(on_host(session, node, *places), found, key=lambda each: each.revision or 0)
+        if found.revision is not None and not found.scopes:
+            break
+    return found
+
+
+def on_host(session: Session, node: str, *directories: str) -> OldKeys:
+    """Read the database file in the first of these data directories that has one."""
+    for data in directories:
+        with suppress(Failed), work_folder() as folder:
+            fetch_file(session.fleet.hosts[node], data, folder / "db", lambda size: None)
+            return in_file(folder / "db")
+    return OldKeys()

@@ -1,0 +1,150 @@
+"""Find Patroni, and the versions of it that fail with some versions of etcd. The numbers are Patroni's issues."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import closing
+from typing import TypeVar
+
+from ... import scripts
+from ...desired.inventory.model import Version
+from ...errors import Failed, Problem, in_full
+from ...etcd_api.gateway import ERRORS, MemberApi
+from ...observed.clients import patroni as scopes
+from ...observed.data import keys
+from ...observed.state import ClusterState
+from ...plan.permit import disturbance
+from ...plan.quorum_gate import Act
+from ...plan.step import Plan
+from ...remote.host import Command, Host
+from ...values.codes import Coded
+from ..auth import admin
+from ..rollout.stability import SHORT_SETTLE, look_again
+from ..session.session import Session
+
+Answer = TypeVar("Answer")
+
+_NEEDS_LOGIN = (Version(3, 4, 42), Version(3, 5, 28), Version(3, 6, 9))
+"""From these etcd patches on, the member list and lease renewals need a login. These three demand the role root."""
+_LOGS_IN = (Version(3, 3, 9), Version(4, 0, 8), Version(4, 1, 1))
+_KEEPS_LEASE = (Version(3, 3, 10), Version(4, 0, 9), Version(4, 1, 3))
+_RENEWS_TOKEN = Version(3, 2, 0)
+_STAYS_DENIED = (
+    "is denied for up to 5 minutes after any change of etcd's users, as by `add-node`, and demotes its primary "
+    f"(#2911): update it to {_RENEWS_TOKEN} or later, or run `patronictl pause` until it works again"
+)
+PAUSE_FOR_3_4 = (
+    "Patroni may demote its primary if it renews its lease on a member of etcd 3.4 that is stopping (#3118): "
+    "run `patronictl pause --wait` before this task, and `patronictl resume` after it"
+)
+
+
+def ask(session: Session, question: Callable[[MemberApi], Answer]) -> Answer:
+    """Ask the members that served when they were last seen, until one answers; Failed if none does."""
+    errors = {}
+
+    def first_answer() -> list[Answer]:
+        for node in serving(session):
+            try:
+                with closing(admin.as_node(session, node, keys.LARGEST_ANSWER)) as etcd:
+                    return [question(etcd)]
+            except (*ERRORS, Problem) as error:
+                errors[node] = in_full(node, error)
+        return []
+
+    if found := look_again(first_answer, lambda found: errors and not found, SHORT_SETTLE):
+        return found[0]
+    raise Failed("etcd's keys cannot be read to look for Patroni", "see `health`", errors)
+
+
+def in_cluster(session: Session, among: Iterable[bytes] | None = None) -> scopes.Scopes:
+    """Read Patroni's present keys, declared or not. If they cannot be read, say so: that holds up no repair."""
+    try:
+        return ask(session, lambda etcd: scopes.read(etcd, among))
+    except Failed as problem:
+        if problem.hosts:
+            session.ui.tell(problem.what)
+        return {}
+
+
+def serving(session: Session) -> list[str]:
+    """Name the members that served when they were last seen."""
+    return list(ClusterState(dict(session.contact.listening), {}, 0).serving)
+
+
+def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
+    """Compare each host's Patroni with an etcd version. A pair that cannot work needs the cluster's name."""
+    todo, debians = Plan(""), session.cluster.release.distribution
+    for name, patroni in versions(session).items():
+        if patroni is None:
+            todo = todo.with_notes(
+                [f"{name}: Patroni's version could not be read, so it was not compared with etcd's"]
+            )
+            continue
+        prefix = f"{name}: Patroni {patroni}"
+        fatal = failures(patroni, etcd, debians=debians) if auth else ()
+        todo = todo.with_dangers(Coded("locks-out", f"{prefix} {why}") for why in fatal)
+        todo = todo.with_notes(f"{prefix} {why}" for why in weaknesses(patroni, auth=auth))
+    return todo
+
+
+def stale_tokens(session: Session) -> Plan:
+    """Warn before a change of etcd's users, which makes every JWT token stale."""
+    return Plan("").with_dangers(
+        Coded("locks-out", f"{name}: Patroni {patroni} {_STAYS_DENIED}")
+        for name, patroni in versions(session).items()
+        if patroni and patroni < _RENEWS_TOKEN
+    )
+
+
+def restart_notes(session: Session, todo: Plan) -> Iterator[str]:
+    """Warn before etcd 3.4 restarts: while it stops, it answers with an error that Patroni does not retry."""
+    declared = any(client.kind == "patroni" for client in session.cluster.clients)
+    restarts = any(intent and intent.act is Act.RESTART for intent in map(disturbance, todo.steps))
+    running = [host.endpoint.version for host in session.contact.listening.values() if host.endpoint]
+    if declared and restarts and any(version.startswith("3.4.") for version in running):
+        yield PAUSE_FOR_3_4
+
+
+def versions(session: Session) -> dict[str, Version | None]:
+    """Read the version on each host of a Patroni client that can be reached."""
+    names = {
+        host.name for client in session.cluster.clients if client.kind == "patroni" for host in client.hosts
+    }
+    command = Command(scripts.load("clients/patroni"), about="read Patroni's version", writes=False)
+
+    def read(host: Host) -> Version | None:
+        found = re.search(r"patroni ([0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4})", host.run(command).text)
+        return Version.parse(found[1]) if found else None
+
+    fleet = session.client_hosts()[0] if names else session.fleet
+    said = fleet.spread({name: host for name, host in fleet.hosts.items() if name in names}, read)
+    return {name: found if isinstance(found, Version) else None for name, found in said.items()}
+
+
+def failures(patroni: Version, etcd: Version, *, debians: bool = False) -> Iterator[str]:
+    """Say why this pair does not work with auth on. Debian builds etcd 3.5 with the JSON gateway of 3.6."""
+    update = "update Patroni to 3.3.9, 4.0.8, 4.1.1 or a later patch first"
+    if etcd in _NEEDS_LOGIN:
+        yield f"cannot list the members of etcd {etcd}, which allows that only to root: choose a later etcd patch"
+    elif _has(etcd, _NEEDS_LOGIN) and not _has(patroni, _LOGS_IN):
+        yield f"does not log in for all requests, as etcd {etcd} demands, and will demote its primary (#3573): {update}"
+    elif etcd >= Version(3, 5 if debians else 6, 0) and not _has(patroni, _LOGS_IN):
+        yield f"does not understand when this etcd {etcd} asks for a login, and will demote its primary (#3525): {update}"
+
+
+def weaknesses(patroni: Version, *, auth: bool) -> Iterator[str]:
+    """Say what may go wrong with this version, whatever etcd's is."""
+    if auth and patroni < _RENEWS_TOKEN:
+        yield _STAYS_DENIED
+    if not _has(patroni, _KEEPS_LEASE):
+        yield (
+            "may demote its primary if etcd loses its leader during a lease renewal (#3407); "
+            "3.3.10, 4.0.9 and 4.1.3 fix that"
+        )
+
+
+def _has(version: Version, first: Sequence[Version]) -> bool:
+    """Whether a version has a change, given the first patch with it in each minor version."""
+    return version >= next((each for each in first if each.line == version.line), first[-1])

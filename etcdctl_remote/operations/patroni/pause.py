@@ -1,0 +1,111 @@
+"""Keep PostgreSQL's primary through a rebuild: the new data has Patroni paused, and without a leader.
+
+A paused Patroni neither promotes nor demotes, and only a running primary takes the leader key.
+`patroni/resume.py` ends the pause.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+
+from ...backups.spool import refuse_full
+from ...observed.clients.patroni import CONFIG, LASTING, LEADER, SYNC, PatroniScope, Scopes, selection
+from ...plan.steps.edit_snapshot import request
+from ...values import untrusted
+from ..session.session import Session
+from . import old_keys, patroni
+from .old_keys import OldKeys
+from .resume import OUR_PAUSE, RECORD, paused_by_us
+
+
+@dataclass(frozen=True)
+class Pause:
+    """Patroni's keys in the data that comes back, and in the running cluster."""
+
+    old: OldKeys
+    today: Scopes
+    folder: Path
+    read_again: Callable[[], Scopes] = dict
+    """Reads the running cluster: the operator may have paused Patroni while the plan waited for an answer."""
+
+    @classmethod
+    def of(cls, session: Session, old: OldKeys, folder: Path) -> Pause:
+        """Read the running cluster, for a rebuild from data with these keys."""
+        read = partial(patroni.in_cluster, session)
+        return cls(old, read(), folder, read)
+
+    @property
+    def into(self) -> Path:
+        """Where the changed snapshot is saved."""
+        return self.folder / "edited.snapshot"
+
+    @property
+    def needed(self) -> bool:
+        return bool(self.old.scopes or self.today) or self.old.revision is None
+
+    def requests(self, snapshot: Path) -> Iterator[str]:
+        """List the changes to the snapshot. It is read again: the plan may have seen only a host's database file."""
+        old = old_keys.in_file(snapshot)
+        known = self.old if old.revision is None else old
+        for scope, members in replace(self, old=known, today=self.read_again() or self.today)._kept():
+            refuse_full(self.folder, 2 * snapshot.stat().st_size)
+            values = {name: scope.value(name) for name in LASTING if name in scope.keys}
+            if members is not None:
+                values[CONFIG] = json.dumps({**scope.config, "pause": OUR_PAUSE}).encode()
+                yield request("put", RECORD + scope.prefix, b"\n".join(sorted(members)))
+            # Not as ranges: etcdctl 3.6 waits two seconds before it deletes one.
+            keys = selection(scope.prefix)
+            yield from (request("del --prefix", prefix) for prefix in keys.prefixes)
+            yield from (request("del", key) for key in keys.keys)
+            yield from (request("put", scope.prefix + name, value) for name, value in values.items())
+
+    def notes(self) -> Iterator[str]:
+        """Say which keys with a lease come back, and what becomes of each scope."""
+        yield from self.old.notes(with_patroni=False)
+        for scope, members in self._kept():
+            kept = scope is self.today.get(scope.prefix)
+            said = f"{scope} {'keeps its present' if kept else 'gets the restored'} configuration, and no old leader key"
+            if members is not None:
+                yield (
+                    f"{said}. It is paused until its primary has taken that key again; a primary that has demoted "
+                    "itself is promoted again, so Patroni must run on the last primary's host. If this run ends before "
+                    "that, check `patronictl list`, then run `patronictl resume`"
+                )
+            else:
+                yield f"{said}. It stays paused, until you run `patronictl resume`" if scope.paused else said
+
+    def _kept(self) -> Iterator[tuple[PatroniScope, set[bytes] | None]]:
+        """Yield the keys of each scope in the new data, and all members that are known; None if it is not to be paused."""
+        for prefix in sorted({*self.old.scopes, *self.today}):
+            old, today = (
+                each.get(prefix, PatroniScope(prefix, {})) for each in (self.old.scopes, self.today)
+            )
+            # An old `sync` calls a replica synchronous that may lag by now.
+            restored = PatroniScope(prefix, {name: key for name, key in old.keys.items() if name != SYNC})
+            scope = today if today.config else restored
+            may_run = today.members or not today.config
+            pause = paused_by_us(scope) or (scope.config and not scope.paused and may_run)
+            yield scope, {*old.members, *today.members} if pause else None
+
+
+def changed_leaders(old: OldKeys, later: OldKeys) -> Iterator[str]:
+    """Name the scopes whose old leader key would depose a member that has led since."""
+    for prefix in sorted(old.scopes.keys() & later.scopes.keys()):
+        was, since = (untrusted.key(each.scopes[prefix].value(LEADER)) for each in (old, later))
+        if was and since and was != since:
+            yield f"{old.scopes[prefix]} would promote {was}, although {since} has been the primary since"
+
+
+def stale_leaders(old: OldKeys) -> Iterator[str]:
+    """Warn of the leader keys in data that is moved back as it is."""
+    for scope in old.scopes.values():
+        if leader := untrusted.key(scope.value(LEADER)):
+            yield (
+                f"{scope} gets its old leader key back, so {leader} becomes the primary. If another member has been the "
+                "primary since, PostgreSQL commits may be lost: then stop Patroni on all hosts first, and start it "
+                f"{2 * scope.seconds('ttl')} s after this task, the last primary first"
+            )

@@ -1,0 +1,83 @@
+"""How an operator agrees to a plan."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Protocol
+
+from ...errors import Refused, UsageError
+from ...observed.state import clock
+from ...plan.permit import dangers
+from ...plan.step import Plan, as_shown
+
+STALE = 300.0
+"""Seconds after which a plan is too old to confirm. Long enough to read one; gates observe again in any case."""
+
+
+class Asker(Protocol):
+    """Asks the user at a terminal. Raises UsageError if there is no terminal."""
+
+    def confirm(self, question: str) -> bool: ...
+    def typed(self, cluster: str, cost: str) -> bool: ...
+
+
+class Declined(Refused):
+    """The operator was asked and said no; nothing was changed."""
+
+
+@dataclass(frozen=True)
+class Consent:
+    """Show the plan, and ask once; a dry run shows it and never agrees."""
+
+    show: Callable[[Plan], None]
+    asker: Asker
+    yes: bool = False
+    dry_run: bool = False
+    cluster: str = ""
+    confirm: str = ""
+    """What was given as --confirm."""
+    unedited: Callable[[], None] = lambda: None
+    """Raises if the inventory was edited after the plan was made."""
+    clock: Callable[[], float] = clock
+    """Also counts the time that the laptop sleeps."""
+    extend: Callable[[Plan], Plan] = lambda plan: plan
+    """Adds what will follow the plan in the same run, so that one question covers both."""
+
+    def given(self, plan: Plan) -> bool:
+        """Whether to carry the plan out: never in a dry run. Declined if the answer is no.
+
+        A plan with dangers requires the cluster's name; --yes is never enough. Any other accepts the name as a yes.
+        """
+        if self.dry_run:
+            return False
+        plan = self.extend(plan)
+        self.show(plan)
+        if self.confirm:
+            _refuse_other_name(self.confirm, self.cluster)
+        elif found := dangers(plan):
+            self._ask(lambda: self.asker.typed(self.cluster, "; ".join(map(as_shown, found))))
+        elif not self.yes:
+            question = "Run this plan?" if plan else "Continue as the notes describe?"
+            self._ask(lambda: self.asker.confirm(question))
+        return True
+
+    def _ask(self, answer: Callable[[], bool]) -> None:
+        """Ask. Refuse a yes if the inventory was edited meanwhile, or if the plan has gone stale."""
+        asked = self.clock()
+        if not answer():
+            raise Declined("not confirmed; nothing was changed")
+        self.unedited()
+        if self.clock() - asked > STALE:
+            raise Refused(
+                f"the plan was not run: it is more than {STALE / 60:g} minutes old, and the hosts may have changed",
+                "run the task again to get a new plan; `--dry-run` shows the plan without a time limit",
+            )
+
+
+def _refuse_other_name(given: str, cluster: str) -> None:
+    """Refuse a --confirm that names another cluster: most likely, this is the wrong inventory."""
+    if given != cluster:
+        raise UsageError(
+            f"--confirm {given} is not the cluster's name", f"to confirm, give --confirm {cluster}"
+        )

@@ -1,0 +1,143 @@
+"""What a task is, as far as the duties that all tasks share are concerned.
+
+`checked_session.py` does those of the connection, and `connect/perform.py` those of a plan. Each default is the safe
+choice: a task that says nothing gets every check.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+from typing import TYPE_CHECKING, Literal
+
+from ...errors import Refused
+from ...values.codes import Coded
+
+if TYPE_CHECKING:
+    from ...desired.inventory.model import ClusterSpec
+    from ...pki.generation import Due
+
+Mode = Literal["read", "command", "change"]
+"""`read`: the connections refuse every command that could change a host. `command`: they allow such commands, and the
+journal is written. `change`: in addition, the lock is taken, and the hosts get a record of the change."""
+
+ON_ATTACHED = frozenset({
+    "status", "overview", "health", "members", "logs", "diagnose", "usage", "compare", "versions", "certs", "may",
+    "alarms", "backup", "backup.verify", "backup.prune",
+    "defrag", "compact", "alarms.resolve", "move-leader", "restore keys", "remove-node", "restore", "recover",
+    "start",
+})  # fmt: skip
+"""The tasks that may run on a cluster that we do not manage."""
+
+
+class StoreUse(Enum):
+    """What a task does with the certificate store, and so what happens if that is behind the hosts'."""
+
+    INSTALLS = auto()
+    """Refused."""
+    IMPORTS_REVOCATIONS = auto()
+    """Refused, unless only revocations are missing."""
+    CONNECTS = auto()
+    """Refused only if the members would no longer let it in."""
+    OPTIONAL = auto()
+    """The task runs as on a computer without a store."""
+    REPLACES = auto()
+    """The task repairs that. The store may even be another cluster's, so hosts are recognised by the cluster's name."""
+    UNCHECKED = auto()
+    """The hosts' records are not even read."""
+
+
+@dataclass(frozen=True)
+class Job:
+    """What a task does for the clients, after its own plan."""
+
+    sets_auth: bool = False
+    """Whether it applies the inventory's `auth`. Other tasks only deliver files, and delete users that are replaced."""
+    rebuilds: bool = False
+    """Whether the task replaces etcd's data, and with it the users."""
+    due: Due | None = None
+    """Which certificates to renew; by default those that have expired."""
+    new_passwords: bool = False
+    leaving: str = ""
+    """The node that the task removes."""
+
+
+@dataclass(frozen=True)
+class BackupRecord:
+    """The hosts' record of the last change, as a backup's manifest has it."""
+
+    name: str
+    text: str
+    proven: bool
+
+
+@dataclass(frozen=True)
+class Duties:
+    """The description of one task."""
+
+    task: str
+    mode: Mode = "change"
+    needs_all_hosts: bool = True
+    """Otherwise it continues without hosts that are unreachable, are not this cluster's, lack their `interface`, or
+    cannot be locked. A change always needs the lock on a majority."""
+    store: StoreUse = StoreUse.INSTALLS
+    writes_units: bool = True
+    """Whether it may apply the inventory's settings to a member."""
+    clients: Job | None = Job()
+    """None: it leaves the clients alone."""
+    keeps_schedule: bool = True
+    """Whether it brings the nodes' backup schedule up to date, if they have one."""
+    sets_recipients: bool = False
+    """Whether it may revert another folder's change of `pki.shared.recipients`."""
+    needs_users: bool = True
+    """Whether the nodes' users in etcd must exist before it plans."""
+    during_restore: bool = False
+    """Whether it may run while a restore is unfinished: it finishes that, undoes it, or only stops members."""
+    adopts: bool = False
+    """Whether hosts may have an etcd of another installation. No other change runs during an adoption."""
+    outdated: bool | None = None
+    """Whether `--outdated` was given; None if the task has no such flag."""
+    backup: BackupRecord | None = None
+    """Of the backup that it restores. It speaks for blank hosts."""
+
+    @property
+    def installs(self) -> bool:
+        return self.store in (StoreUse.INSTALLS, StoreUse.IMPORTS_REVOCATIONS)
+
+    @property
+    def rebuilds(self) -> bool:
+        return self.clients is not None and self.clients.rebuilds
+
+    @property
+    def sets_auth(self) -> bool:
+        return self.clients is not None and self.clients.sets_auth
+
+
+def upkeep(task: str) -> Duties:
+    """Describe a change that installs nothing from this folder, and needs only a majority of the hosts."""
+    return Duties(
+        task,
+        needs_all_hosts=False,
+        store=StoreUse.CONNECTS,
+        writes_units=False,
+        clients=None,
+        keeps_schedule=False,
+    )
+
+
+def looking(task: str, mode: Mode = "read", store: StoreUse = StoreUse.OPTIONAL) -> Duties:
+    """Describe a task that leaves the cluster as it is."""
+    return replace(upkeep(task), mode=mode, store=store)
+
+
+def rebuilding(task: str, *, outdated: bool, backup: BackupRecord | None = None) -> Duties:
+    """Describe a task that gives all members other data."""
+    job = Job(sets_auth=True, rebuilds=True)
+    return Duties(task, clients=job, needs_users=False, during_restore=True, outdated=outdated, backup=backup)
+
+
+def refuse_attached(cluster: ClusterSpec, task: str) -> None:
+    """Refuse a task that needs our own installation."""
+    if not cluster.managed and task not in ON_ATTACHED:
+        said = f"this task does not run on {cluster.name}, which another tool manages (`managed: false`)"
+        raise Refused(Coded("not-managed", said), "`help attached` lists the tasks that work")

@@ -1,0 +1,102 @@
+"""The certificates of a cluster on this computer, as one task may use them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Problem
+from ...observed.host.change_record import Author
+from ...observed.state import ClusterState, HostState
+from ...pki.generation import EXPIRED, Due, Formed, Generation
+from ...pki.keyring import Keyring, Passphrase
+from ...pki.store import Store
+from ...values.secret import Login
+from .laptop_clock import refuse_undated
+
+
+@dataclass(frozen=True)
+class StoreAccess:
+    """What a task has learned of the certificate store while it connected."""
+
+    keys: Keyring | None = None
+    """Decrypts the CA keys and remembers what was typed. None: use the inventory's settings."""
+    proven: bool = False
+    """Whether a host proved that it belongs to the cluster of these certificates. Then no address has to match."""
+    behind: Mapping[str, Author | None] = field(default_factory=dict)
+    """The parts of the store that another folder has changed: see `records/store_check.py`."""
+    ignored: bool = False
+    """Whether to act as a computer that has no store, because this one is outdated or the cluster is attached."""
+    root_password: Passphrase | None = None
+    """Of an attached cluster with auth."""
+
+
+@dataclass(frozen=True)
+class LocalCertificates:
+    """Reads, issues and saves them."""
+
+    cluster: ClusterSpec
+    access: StoreAccess
+    hosts: Mapping[str, HostState]
+    """As last seen. Their clocks show whether this computer may date a certificate."""
+
+    def store(self) -> Store:
+        """Return this cluster's certificate store. Its passphrase is asked for once in a run."""
+        return Store.beside(self.cluster, self.access.keys)
+
+    def prepare(self, due: Due | None = None, *, replacing: bool = False, moving: bool = False) -> Generation:
+        """Work out the certificates in memory: what exists, and what would be issued.
+
+        Without `due`, only certificates that are missing, expired or do not fit the inventory are issued. If
+        signing needs an encrypted key or an external CA, the new ones are placeholders until `signed`.
+        `replacing` allows other CAs in the inventory than those in use; `moving` allows other hosts.
+        """
+        now = datetime.now(UTC)
+        moving = moving or self.access.proven
+        return self.store().prepare(self.cluster, now, due or EXPIRED, replacing=replacing, moving=moving)
+
+    def signed(self, generation: Generation) -> Generation:
+        """Replace placeholders with signed certificates. Raise Refused while requests wait in a folder."""
+        self._refuse_undated(generation)
+        return self.store().signed(generation, self.cluster, datetime.now(UTC))
+
+    def held(self) -> Generation | None:
+        """Read the certificates this laptop holds, as they are; None if there are none."""
+        return None if self.access.ignored else self.store().load()
+
+    def readable(self) -> Generation | None:
+        """Like `held`, but also None if they are damaged: for tasks that work without certificates."""
+        with suppress(Problem):
+            return self.held()
+        return None
+
+    def login(self) -> Login | None:
+        """Return the user and password of our tasks in etcd; None where the nodes' certificates name their users."""
+        held = self.readable()
+        return held.login if held else None
+
+    def save(self, generation: Generation) -> None:
+        """Make prepared certificates the current ones."""
+        self._refuse_undated(generation)
+        store = self.store()
+        store.save(generation)
+        store.tidy(self.cluster, tuple(generation.credentials.values()))
+
+    def _refuse_undated(self, generation: Generation) -> None:
+        if generation.issued:
+            refuse_undated(generation, self.hosts)
+
+    def issued(self, generation: Generation) -> Generation:
+        """Sign prepared certificates and make them the current ones, which hosts get from then on."""
+        generation = self.signed(generation)
+        self.save(generation)
+        return generation
+
+    def remember(self, generation: Generation, now: ClusterState) -> None:
+        """Record on the laptop, once, that this cluster has formed, so it is never mistaken for a new one."""
+        if generation.formed is None and now.has_quorum and len(now.cluster_ids) == 1:
+            formed = Formed(next(iter(now.cluster_ids)), datetime.now(UTC))
+            self.store().remember(generation.token, formed)

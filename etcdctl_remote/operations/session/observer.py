@@ -1,0 +1,240 @@
+"""Observe all hosts of a cluster at once, and look deeper where a member is unhealthy. Only reads."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from ssl import SSLContext
+
+from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
+from ...errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, answered, bare
+from ...local.background import result_within, started
+from ...observed.certificates.on_node import NodeCertificates, read
+from ...observed.certificates.tls import client
+from ...observed.certificates.unusable import with_unusable
+from ...observed.certificates.wire import LINK_SECONDS, active_peers, links, look
+from ...observed.diagnosis.copied_data import without_copies
+from ...observed.diagnosis.examine import examine
+from ...observed.diagnosis.other_clusters import inventory_cluster_id
+from ...observed.diagnosis.split import several_serve_alone, without_answers
+from ...observed.member.answers import SECONDS, TIMEOUT, MemberConnections
+from ...observed.member.links import LinkProbe, LinkTrial, PeerLink
+from ...observed.member.matching import case_matched
+from ...observed.member.ports import as_running
+from ...observed.observe import Question, observe, same_activity
+from ...observed.state import ClusterState, HostState, clock
+from ...pki.generation import Generation
+from ...plan.execute import FRESH, AllLinks
+from ...plan.explain import explain
+from ...remote.fleet import Fleet
+from ...remote.host import Host
+from ...remote.runners import OUR_UNIT, Runner
+from .local_certificates import LocalCertificates
+from .ownership import with_lost_markers
+
+
+@dataclass(frozen=True)
+class Contact:
+    """What a task keeps from one observation to the next."""
+
+    connections: MemberConnections | None = None
+    """Direct connections to the members. Without them, `etcdctl` is run on every host."""
+    listening: dict[str, HostState] = field(default_factory=dict)
+    """Each host as last seen. Its member may listen on another address than the inventory asks for."""
+    link_trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
+    """The last result of testing each link between members with a new connection."""
+
+
+@dataclass(frozen=True)
+class Placement:
+    """Where a member is on its host."""
+
+    runner: Runner
+    wal: str
+    """The directory with the files of its write-ahead log."""
+    pid: str = ""
+    """Empty if our unit tells it."""
+
+
+@dataclass(frozen=True)
+class Observer:
+    """Looks at the connected hosts, and asks their members with this computer's certificates."""
+
+    cluster: ClusterSpec
+    fleet: Fleet
+    unreachable: Mapping[str, Problem]
+    certs: LocalCertificates
+    contact: Contact
+
+    def observe(
+        self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
+    ) -> ClusterState:
+        """Observe every connected host at once; a host that fails to answer is unreachable.
+
+        `paths` names the paths to look at, by node. `dials` names the nodes whose ports are tested
+        with a new connection, using the certificates on this laptop.
+        """
+        began = clock()
+        asked = paths or {}
+        held = self.certs.held() if dials else None
+
+        def look_at(host: Host) -> HostState:
+            question = Question(self.cluster.node(host.name), tuple(asked.get(host.name, ())))
+            seen = self._look(question, host)
+            self.contact.listening[host.name] = seen
+            return seen
+
+        def ask(host: Host) -> HostState:
+            if held is None or host.name not in dials:
+                return look_at(host)
+            shown = dials.shown if isinstance(dials, AllLinks) else dials
+            dial = look if host.name in shown else links
+            running = self.running(host.name)
+            wire = started(dial, running, held, host)
+            seen = look_at(host)
+            moved = self.running(host.name) != running
+            return replace(seen, wire=dial(self.running(host.name), held, host) if moved else wire.result())
+
+        hosts, failed = answered(self.fleet.spread(self.fleet.hosts, ask), "observe")
+        silent = {**self.unreachable, **failed}
+        lost = {name: bare(name, problem) for name, problem in silent.items()}
+        theirs = frozenset(name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs))
+        known = (NotOurs, LoginFailed, HostKeyRefused)
+        fixes = {name: problem.hint for name, problem in silent.items() if isinstance(problem, known)}
+        now = self._with_markers(case_matched(self.cluster, ClusterState(hosts, lost, began, fixes, theirs)))
+        return now if held is None else self._links_tried(held, now)
+
+    def refreshed(self, seen: ClusterState) -> ClusterState | None:
+        """Ask the members again through etcd's API, and keep what was seen of their hosts' files and disks.
+
+        None if the hosts must be read again: something happened there, a member has stopped or begun to answer, or it
+        cannot be asked in this way.
+        """
+        if not self._same_activity(seen):
+            return None
+        began = clock()
+        asked, _ = answered(self.fleet.spread(seen.hosts, self._ask_again), "observe")
+        hosts = {name: host for name, host in asked.items() if host}
+        if hosts.keys() != seen.hosts.keys():
+            return None
+        now = self._with_markers(case_matched(self.cluster, replace(seen, hosts=hosts, taken_at=began)))
+        held = self.certs.readable()
+        return now if held is None else self._links_tried(held, now)
+
+    def examined(self, now: ClusterState) -> ClusterState:
+        """Look deeper at the members that are unhealthy, unless they were stopped in order: see `examine`."""
+        unhealthy = (host for host in now.hosts.values() if host.installed and not host.health.ok)
+        names = [
+            host.node
+            for host in unhealthy
+            if host.unit.active != "inactive" or host.unit.result == "exit-code"
+        ]
+        if not names:
+            return now
+        held = self.certs.readable()
+        hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
+        found = self.fleet.spread(hosts, lambda host: examine(self.running(host.name), held, now, host))
+        return case_matched(self.cluster, replace(now, hosts={**now.hosts, **answered(found, "examine")[0]}))
+
+    def certificates(self) -> dict[str, NodeCertificates]:
+        """Read the certificates on every host that answers."""
+        return answered(self.fleet.spread(self.fleet.hosts, self.certificates_of), "read certificates")[0]
+
+    def certificates_of(self, host: Host) -> NodeCertificates:
+        return read(self.cluster, host)
+
+    def placement(self, node: str) -> Placement:
+        return Placement(OUR_UNIT, self.cluster.paths.log)
+
+    def with_unusable(
+        self, now: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
+    ) -> ClusterState:
+        """Add the certificates that etcd could not load. For tasks that stop members without writing their files."""
+        return with_unusable(now, self.certs.readable(), self.certificates() if on_disk is None else on_disk)
+
+    def explain(self, now: ClusterState, reason: str) -> Problem:
+        """Say why the members that are unhealthy did not become healthy."""
+        return explain(self.cluster, self.examined(now), reason)
+
+    def running(self, node: str) -> ClusterSpec:
+        """Return the cluster with this member at the address it listens on now; only a restart moves it."""
+        seen = self.contact.listening.get(node)
+        return as_running(self.cluster, seen) if seen else self.cluster
+
+    def tls_context(self, node: str, speaks: str) -> SSLContext | None:
+        """Return the TLS context for asking a node's member, from the certificates on this laptop now; None for http."""
+        if self.running(node).tls.plain_clients:
+            return None
+        held = self.certs.held()
+        if held is None:
+            raise Failed("there are no certificates on this computer")
+        return client(held, node, speaks)
+
+    def _with_markers(self, now: ClusterState) -> ClusterState:
+        now = without_copies(self.cluster, now)
+        if len(now.cluster_ids) > 1:
+            now = replace(now, own=inventory_cluster_id(now, len(self.cluster.nodes)))
+        if several_serve_alone(now):
+            return without_answers(now)
+        if not any(host.written_by for host in now.hosts.values()):
+            return now
+        return with_lost_markers(self.cluster, now, self.certs.held())
+
+    def _links_tried(self, held: Generation | None, now: ClusterState) -> ClusterState:
+        """Test the links that metrics report as down, and those whose port may have been closed since."""
+        return LinkProbe(self.fleet, self.contact.link_trials).corrected(held, now)
+
+    def _look(self, question: Question, host: Host) -> HostState:
+        """Observe a host and ask its member in parallel. If an active member does not respond, use `etcdctl` there.
+
+        Also use `etcdctl` if certificates are missing: a member that fails new connections must not count as healthy.
+        """
+        connections = self.contact.connections
+        if connections is None:
+            return observe(self.cluster, question, host)
+        running, by_etcdctl = self.running(host.name), connections.needs_etcdctl(host.name)
+        address = running.node(host.name).bind
+        answers = started(connections.ask, host, address, running.ports.client)
+        seen = observe(self.cluster, replace(question, etcdctl=by_etcdctl), host)
+        if seen.unit.active != "active":
+            return seen
+        ours = seen.installed is not None and seen.installed.endpoint == running.endpoint(address)
+        usable = ours and not any(Layout.CURRENT in path for path in seen.missing)
+        if usable and (found := result_within(0 if by_etcdctl else SECONDS, answers)):
+            connections.given_up.discard(host.name)
+            return found.of(seen)
+        if by_etcdctl:
+            return seen
+        later = as_running(self.cluster, seen)
+        if (later.node(host.name).bind, later.tls) == (address, running.tls):  # else it has just changed
+            connections.given_up.add(host.name)
+        return observe(self.cluster, question, host)
+
+    def _same_activity(self, seen: ClusterState) -> bool:
+        """Check the hosts that were asked a while ago, and those whose member cannot tell us that it runs."""
+        due = {
+            name: host
+            for name, host in seen.hosts.items()
+            if not host.health.ok or clock() - min(seen.taken_at, host.read_at) > FRESH
+        }
+        found = self.fleet.spread(due, lambda host: same_activity(host, self.fleet.hosts[host.node]))
+        same, silent = answered(found, "observe")
+        return not silent and all(same.values())
+
+    def _ask_again(self, seen: HostState) -> HostState | None:
+        """See `refreshed`. If the metrics come too late, the member keeps the links that it was seen with."""
+        connections, running = self.contact.connections, self.running(seen.node)
+        if connections is None:
+            return None
+        place = self.fleet.hosts[seen.node], running.node(seen.node).bind, running.ports.client
+        answers = started(connections.ask, *place)
+        if not seen.health.ok:
+            found = result_within(SECONDS, answers)
+            return None if found and found.of(seen).health.ok else seen
+        if seen.wire:
+            metrics = result_within(LINK_SECONDS, started(connections.metrics, *place))
+            peers = active_peers(metrics or "")
+            seen = seen if peers is None else replace(seen, wire=replace(seen.wire, links=peers))
+        found = result_within(TIMEOUT, answers)
+        return found.of(seen) if found and found.endpoint.member_id == seen.member_id else None

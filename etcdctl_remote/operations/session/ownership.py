@@ -1,0 +1,211 @@
+"""Is this host ours? Every meaning that this question has, each under its own name. Pure.
+
+The same host may be in two inventories, or run an etcd that was set up by hand. The evidence is the cluster token in
+its unit, the names and ids in its identity file, the marker that links to that file once etcd was ready, and the ids
+in its log. A function named `…_reason` returns a sentence against the host, or nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+
+from ...desired.host.identity import Identity, member_id
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Refused
+from ...observed.data.location import directory
+from ...observed.diagnosis.data_loss import HOLDS, NOT_OURS, data_paths, shared_with_others
+from ...observed.host.file_state import Marker
+from ...observed.host.foreign import STAYS
+from ...observed.member.matching import advise_name
+from ...observed.state import ClusterState, Data, HostState
+from ...pki.generation import Generation
+from ...pki.renewal import refuse_other_nodes
+
+
+def has_our_name(cluster: ClusterSpec, host: HostState) -> bool:
+    """Whether the host says that it belongs to a cluster of this name."""
+    return _cluster_name(cluster, host) == cluster.name
+
+
+def _cluster_name(cluster: ClusterSpec, host: HostState) -> str:
+    """Return the cluster name that a host reports; "" if it has none that can be read."""
+    whose = identity_of(cluster, host)
+    return whose.cluster if whose else ""
+
+
+def identity_of(cluster: ClusterSpec, host: HostState) -> Identity | None:
+    """Return the member that a host is, by its marker or else its identity file; None if neither can be read."""
+    if marker := host.marker:
+        ids = f"{marker.cluster_id:x}", f"{marker.member_id:x}"
+        return Identity(marker.cluster, *ids, marker.name) if marker.cluster else None
+    file = host.paths.get(cluster.paths.identity)
+    try:
+        return Identity.decode((file.text or "").encode()) if file else None
+    except ValueError:
+        return None
+
+
+def may_change(cluster: ClusterSpec, host: HostState, token: str | None) -> bool:
+    """Whether the host belongs to the cluster that this laptop deployed, so that it may be changed.
+
+    The token is random and created once, so a unit with that token proves it. Without a token of
+    our own (the certs folder is elsewhere), the name is enough. Without a unit (a deploy was
+    interrupted early), the name is enough only if the host has no data.
+    """
+    if token is None:
+        return has_our_name(cluster, host)
+    if host.token is None:
+        return has_our_name(cluster, host) and host.data not in (Data.MEMBER, Data.NO_LOG)
+    return host.token == token
+
+
+def matches_store(held: Generation, host: HostState) -> bool:
+    """Whether a host's files prove that it belongs to the cluster of these certificates, whatever its address."""
+    if host.token == held.token:
+        return True
+    ids = {host.marker.cluster_id} if host.marker else {host.written_by[0]} if host.written_by else set()
+    return held.formed is not None and held.formed.cluster_id in ids
+
+
+def refuse_foreign(foreign: Mapping[str, str]) -> None:
+    """Refuse to stop or wipe a cluster if any host has another etcd. `foreign` says what was seen on each."""
+    if foreign:
+        raise Refused(
+            "some hosts in the inventory have an etcd that is not this cluster's",
+            "remove those nodes from the inventory",
+            foreign,
+        )
+
+
+def refuse_other_store(cluster: ClusterSpec, held: Generation | None, now: ClusterState) -> None:
+    """Refuse when neither an address nor a host's own unit ties these nodes to the certificates."""
+    if held and not any(host.token == held.token for host in now.hosts.values()):
+        refuse_other_nodes(held, cluster)
+
+
+def store_is_wrong(cluster: ClusterSpec, token: str | None, hosts: Collection[HostState]) -> bool:
+    """Whether the certs folder is to blame: no host has its token, and the members with our name share another."""
+    rejected = [host for host in hosts if other_cluster_reason(cluster, host, token)]
+    theirs = {host.token for host in rejected if has_our_name(cluster, host)}
+    return len(theirs) == 1 and all(host.token != token for host in hosts)
+
+
+def foreign_process_reason(cluster: ClusterSpec, host: HostState, token: str) -> str:
+    """Describe an etcd on the host that etcdctl-remote did not install."""
+    unit, found = host.unit, other_installation_reason(cluster, host)
+    if not found and unit.running and unit.digest is None and host.token != token:
+        found = f"etcd runs from a unit that etcdctl-remote did not install ({unit.fragment}, {unit.program})"
+    return found and f"{found}: {STAYS}"
+
+
+def foreign_data_reason(cluster: ClusterSpec, host: HostState, token: str) -> str:
+    """Describe data on a host that is not, or may not be, this cluster's."""
+    marked, seen = host.marker is not None, ""
+    ours = marked or host.token == token
+    for path, data in data_paths(cluster, host):
+        if data is Data.UNKNOWN:
+            seen = f"did not report what is in {path}: check that directory, then run the task again"
+        elif data is Data.OTHER and not marked and not other_installation_reason(cluster, host):
+            there = directory(host, path)
+            if there is None or there.owner != cluster.user:
+                seen = shared_with_others(cluster, path)
+        elif data is Data.NO_LOG and not ours:
+            seen = f"{path} {HOLDS[data]}, {NOT_OURS}"
+        elif data is Data.MEMBER and not ours:
+            seen = (
+                f"{path} contains the data of an etcd that is not part of this cluster: {STAYS}, "
+                "or choose another `paths.data`"
+            )
+    return seen
+
+
+def other_cluster_reason(cluster: ClusterSpec, host: HostState, token: str | None) -> str:
+    """Say why a host belongs to another cluster of etcdctl-remote: its cluster name or its unit's token differs.
+
+    If this laptop has no token (its certs folder is elsewhere, or lost), only the name is compared.
+    """
+    name, found = _cluster_name(cluster, host), host.token
+    if name not in ("", cluster.name):
+        return (
+            f"is a member of the cluster {name}, not of {cluster.name}; if you renamed the cluster, put the old name "
+            "back, otherwise remove the node from the inventory"
+        )
+    if token and found and found != token and host.data is Data.MEMBER:
+        return (
+            f"its unit has the cluster token {found}, but the certs folder has {token}. If the host belongs to another "
+            "cluster, remove it from the inventory. Otherwise put back the certs folder that it was deployed with "
+            f"(until then, move certs/{cluster.name} aside to use `status`, `logs` and `backup`)"
+        )
+    return ""
+
+
+def other_installation_reason(cluster: ClusterSpec, host: HostState) -> str:
+    """Describe any etcd of another installation that is in the way on this host."""
+    found = [str(each) for each in host.foreign if each.in_the_way(cluster)]
+    return "" if has_our_name(cluster, host) else "; ".join(found)
+
+
+def wrong_identity_reason(cluster: ClusterSpec, held: Generation, now: ClusterState, name: str) -> str:
+    """Say why a host is not the member of this name in this cluster, by its marker and its token."""
+    host, identity = now.hosts[name], cluster.paths.identity
+    marker = host.marker
+    if marker and not marker.cluster:
+        return (
+            f"{identity} is missing or unreadable, so the cluster of this member is unknown. Put the file back, or "
+            "write it again with the ids that `status` shows"
+        )
+    if marker and marker.cluster != cluster.name:
+        return other_cluster_reason(cluster, host, None)
+    if marker and marker.name != name:
+        return f"is member {marker.name}, not {name}: {advise_name(cluster, name, marker.name)}"
+    if marker and host.cluster_id != marker.cluster_id and not _confirmed(held, now, name):
+        return (
+            f"reports cluster id {host.cluster_id:x}, but {identity} has {marker.cluster_id:x}. If it was restored "
+            f"from a snapshot, run `sudo sed -i s/{marker.cluster_id:x}/{host.cluster_id:x}/ {identity}` on {name}. "
+            f"If not, stop etcd on {name} and move its data aside"
+        )
+    return "" if held.new_authorities else other_cluster_reason(cluster, host, held.token)
+
+
+def _confirmed(held: Generation, now: ClusterState, name: str) -> bool:
+    """Whether other evidence shows that the host's cluster is ours. The deploy then corrects the host's marker."""
+    id, formed = now.hosts[name].cluster_id, held.formed
+    others = {host.marker.cluster_id for other, host in now.hosts.items() if host.marker and other != name}
+    return list(now.cluster_ids) != [id] or (formed is not None and formed.cluster_id == id) or others == {id}
+
+
+def with_lost_markers(cluster: ClusterSpec, now: ClusterState, held: Generation | None) -> ClusterState:
+    """Give a marker back to a host that lost it or its identity file, but kept its data. Its log has the ids.
+
+    The cluster id must be the one that other hosts or the certificate store know. The member id must be this
+    node's own: with another member's disk, or a copy of it, one member would run twice.
+    """
+    known = {host.marker.cluster_id for host in now.hosts.values() if host.marker}
+    if held and held.formed:
+        logs = [host.written_by for host in now.hosts.values() if host.token == held.token]
+        known |= {held.formed.cluster_id, *(ids[0] for ids in logs if ids)}
+    peers = {member.id: member.peer_urls for member in now.members}
+    hosts = dict(now.hosts)
+    for name, host in now.hosts.items():
+        starting = host.unit.running and host.unit.active != "active" and not host.missing
+        marked = host.marker and host.marker.cluster
+        if marked or starting or host.data is not Data.MEMBER or host.written_by is None:
+            continue
+        whose, mine = host.written_by
+        listed = cluster.peer_url(cluster.node(name)) in peers.get(mine, ()) if peers else True
+        ours = whose in known or (whose in now.cluster_ids and not host.marker)
+        if ours and listed and mine not in _other_member_ids(cluster, now, name, held):
+            hosts[name] = replace(host, marker=Marker(cluster.name, whose, mine, name))
+    return replace(now, hosts=hosts)
+
+
+def _other_member_ids(
+    cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None
+) -> set[int | None]:
+    """Return the other nodes' member ids: as they report them, from their logs, and as first assigned by etcd."""
+    others = [host for other, host in now.hosts.items() if other != name]
+    said = {host.member_id for host in others} | {host.marker.member_id for host in others if host.marker}
+    logs = {host.written_by[1] for host in others if host.written_by}
+    nodes = [node for node in cluster.nodes if held and node.name != name]
+    return said | logs | {member_id([cluster.peer_url(node)], held.token) for node in nodes if held}

@@ -1,0 +1,43 @@
+"""Report progress of work that is not a plan: on this computer, or on a node that is only read."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+
+from ...errors import Problem
+from ...plan.events import StageStarted, StepDone, StepFailed, StepStarted, Transferred
+from ...plan.step import adding_up
+from .session import Session
+
+LAPTOP = "laptop"
+"""What this computer is called beside the nodes."""
+
+
+@dataclass
+class StageReporter:
+    """Reports a fixed number of stages to the display, the journal and tests, as a plan would."""
+
+    session: Session
+    total: int
+    number: int = field(default=0, init=False)
+
+    @contextmanager
+    def stage(
+        self, what: str, where: str = LAPTOP, size: int = 0, *, things: bool = False
+    ) -> Iterator[Callable[[int], None]]:
+        """Run one stage. Yields a function to call with the number of bytes (or `things`) in each piece of `size`."""
+        self.number += 1
+        tell = self.session.announce
+        sent = adding_up(lambda done, total: tell(Transferred(where, done, max(total, done), things)), size)
+        tell(StageStarted(self.number, self.total, f"{what[0].upper()}{what[1:]}", (where,)))
+        tell(StepStarted(where, what))
+        began = time.monotonic()
+        try:
+            yield sent
+        except Problem as problem:
+            tell(StepFailed(where, what, problem.message))
+            raise
+        tell(StepDone(where, what, time.monotonic() - began))

@@ -1,0 +1,64 @@
+"""A Prometheus textfile, for node_exporter's textfile collector.
+
+The format: https://prometheus.io/docs/instrumenting/exposition_formats/
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+from ...errors import UsageError
+from ...local import durable
+
+PREFIX = "etcdctl_remote"
+MODE = 0o644
+"""The collector runs as another user."""
+
+Sample = tuple[str, Mapping[str, str], float]
+"""The name without its prefix, the labels, the value."""
+
+
+def writable(path: Path) -> None:
+    """Refuse a file that cannot be written, before any work is done."""
+    if path.is_dir():
+        raise _unwritable(path, "it is a directory")
+    if not path.parent.is_dir():
+        raise _unwritable(path, f"there is no directory {path.parent}")
+    if not os.access(path.parent, os.W_OK | os.X_OK):
+        raise _unwritable(path, f"{path.parent} is not writable")
+
+
+def write(path: Path, text: str) -> None:
+    """Replace the file atomically, so a collector sees either the old or the new one."""
+    try:
+        with durable.atomic(path, MODE, lasting=False) as file:
+            file.write(text.encode())
+    except OSError as error:
+        raise _unwritable(path, error.strerror or str(error)) from error
+
+
+def _unwritable(path: Path, why: str) -> UsageError:
+    return UsageError(f"--metrics {path}: {why}", "give a .prom file in a directory that you can write to")
+
+
+def rendered(helps: Mapping[str, str], cluster: str, samples: Iterable[Sample]) -> str:
+    """Render every metric with its help and its type; each set of labels once, with the lowest value."""
+    lines: list[str] = []
+    found = {name: dict[str, float]() for name in helps}
+    for name, labels, value in samples:
+        key = _labels({"cluster": cluster, **labels})
+        found[name][key] = min(value, found[name].get(key, value))
+    for name, values in found.items():
+        lines += [f"# HELP {PREFIX}_{name} {helps[name]}", f"# TYPE {PREFIX}_{name} gauge"]
+        lines += [f"{PREFIX}_{name}{{{labels}}} {value:.0f}" for labels, value in values.items()]
+    return "\n".join(lines) + "\n"
+
+
+def _labels(labels: Mapping[str, str]) -> str:
+    return ",".join(f'{name}="{_escaped(value)}"' for name, value in labels.items())
+
+
+def _escaped(value: str) -> str:
+    return value.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")

@@ -1,0 +1,28 @@
+"""How an operation talks to the operator. It imports little: it is needed before the first login."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from ...values.secret import Secret
+
+if TYPE_CHECKING:
+    from ...plan.events import Listener
+
+
+@dataclass(frozen=True)
+class UserInterface:
+    """How a session talks to the operator; a test or a script replaces what it needs."""
+
+    tell: Callable[[str], None] = lambda line: None
+    """Shows one line of progress outside a plan: "connecting to 3 hosts"."""
+    password: Callable[[str], Secret] | None = None
+    """Asks for a password or a passphrase; None if there is no terminal."""
+    listen: Listener = lambda event: None
+    """Follows a plan's events: a progress display."""
+    canary: bool = False
+    """Whether to measure what applications see while a plan disturbs members."""
+    warn: Callable[[str], None] = lambda line: None
+    """Shows a warning, also where cron has asked for silence."""

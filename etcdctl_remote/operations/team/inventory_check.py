@@ -1,0 +1,132 @@
+"""Find what another folder has applied from its inventory, and this folder's inventory would revert.
+
+Nothing tells a deliberate rollback from an old copy, except whether this folder ever had that value. Its journal knows:
+it has the ids of its own runs, and of the others' runs whose values this inventory has matched.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from typing import get_args
+
+from ...desired.inventory.model import ClientTls, Version
+from ...desired.inventory.summary import HASHED, RECIPIENT, summary
+from ...errors import Refused, unchanged
+from ...observed.host.change_record import Author, Entry
+from ...plan.step import Plan
+from ...values.codes import Coded, code_of, coded
+from ..session.duties import Duties
+from ..session.session import Session
+
+FETCH = "get the inventory of the folder that made that change"
+
+
+@dataclass(frozen=True)
+class Revert:
+    """A key whose applied value this folder never had."""
+
+    key: str
+    ours: str
+    applied: str
+    by: Author
+
+    def __str__(self) -> str:
+        if self.key.startswith(RECIPIENT) and self.ours:
+            change, here = "removed", "still has that key, whose owner would get ALL FUTURE SECRETS"
+        elif not self.applied:
+            change, here = "removed", "still has it"
+        elif HASHED in self.applied + self.ours or self.applied == "listed":
+            change, here = "set", "has another value" if self.ours else "lacks it"
+        else:
+            change, here = f"set to {self.applied}", f"has {self.ours}" if self.ours else "lacks it"
+        return f"`{self.key}` was {change} by {self.by}, but this inventory {here}"
+
+    @property
+    def changes_access(self) -> bool:
+        """Whether it takes away TLS, auth or some access, or lets in again whom the other folder has removed."""
+        section, order = self.key.partition(".")[0], get_args(ClientTls)
+        if section == "tls":
+            return self.applied in order[order.index(self.ours) + 1 :]
+        if section == "clients":
+            return not self.applied or not set(self.applied.split()) <= set(self.ours.split())
+        return (self.key, self.applied) == ("auth", "true") or self.key.startswith(RECIPIENT)
+
+
+def applies(duties: Duties, key: str) -> bool:
+    """Whether a task brings the cluster to the inventory's value of a key."""
+    section = key.partition(".")[0]
+    if key.startswith(RECIPIENT):
+        return duties.sets_recipients
+    if section in ("auth", "clients"):
+        return duties.sets_auth
+    if duties.clients and key == f"nodes.{duties.clients.leaving}":
+        return True
+    return duties.installs if section == "pki" else duties.writes_units
+
+
+def unseen(session: Session) -> list[Revert]:
+    """List all keys in which this inventory differs from a change that it never saw, or names a removed recipient."""
+    ours, last = summary(session.cluster), session.records.last
+    found = [
+        Revert(key, ours.get(key, ""), entry.value, entry.by)
+        for key, entry in sorted(last.inventory.items() if last else ())
+        if entry.by and entry.value != ours.get(key, "") and (key in ours or not key.startswith("tls."))
+    ]
+    seen = set[str]()
+    for past in session.past() if found else ():
+        seen |= {past["run"], *map(str, past.get("runs") or ())}
+    return [
+        each for each in found if each.by.run not in seen or (each.key.startswith(RECIPIENT) and each.ours)
+    ]
+
+
+def reverted(duties: Duties, found: Sequence[Revert]) -> list[Revert]:
+    """Keep what this task would revert. New CAs or endpoints never reach a client that the inventory lacks."""
+
+    def misses_client(each: Revert) -> bool:
+        delivers = duties.clients is not None and each.key.startswith("clients.")
+        return delivers and (not each.applied or (duties.writes_units and not each.ours))
+
+    return [each for each in found if applies(duties, each.key) or misses_client(each)]
+
+
+def warnings(session: Session, duties: Duties, reverts: Sequence[Revert]) -> Plan:
+    """Return them for the plan. A task that needs the cluster's name anyway also needs `--outdated` to change access."""
+    severe = [each for each in reverts if each.changes_access]
+    if severe and duties.outdated is False:
+        said = f"{session.cluster.source.name} is an old copy: {'; '.join(map(str, severe))}"
+        fix = f"{FETCH}. To go on with this one, add `--outdated --confirm {session.cluster.name}`"
+        raise unchanged(Refused(Coded("inventory-outdated", said), fix))
+    texts = {each: f"this plan REVERTS another folder's change: {each}" for each in reverts}
+    todo = Plan("").with_notes(text for each, text in texts.items() if each not in severe)
+    todo = todo.with_dangers(coded("inventory-outdated", (texts[each] for each in severe)))
+    return todo.with_notes([f"unless you mean to revert that, {FETCH} first"] if reverts else [])
+
+
+@contextmanager
+def explaining(session: Session, reverts: Sequence[Revert]) -> Iterator[None]:
+    """Correct the advice of a refusal: it takes the inventory for what the operator wants."""
+    try:
+        yield
+    except Refused as refusal:
+        upgrade = next(filter(_is_upgrade, reverts), None)
+        if upgrade and "other-version" in map(code_of, refusal.hosts.values()):
+            fix = f'{FETCH}, or set `version: "{upgrade.applied}"` in this one'
+            raise unchanged(Refused(Coded("inventory-outdated", str(upgrade)), fix)) from refusal
+        for each in reverts if refusal.hosts else ():
+            session.ui.warn(f"{each}. Before you follow other advice, {FETCH}")
+        raise
+
+
+def _is_upgrade(revert: Revert) -> bool:
+    with suppress(ValueError):
+        return revert.key == "version" and Version.parse(revert.applied) > Version.parse(revert.ours)
+    return False
+
+
+def matched_runs(ours: Mapping[str, str], applied: Mapping[str, Entry]) -> list[str]:
+    """Name the runs whose values this inventory has, all of them."""
+    runs = [(entry.by.run, entry.value == ours.get(key, "")) for key, entry in applied.items() if entry.by]
+    return sorted({run for run, _ in runs if (run, False) not in runs})

@@ -1,0 +1,48 @@
+"""List what comes back if the operator goes on with an outdated certificate store."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...errors import answered
+from ...pki import chain, history
+from ...pki.authority import plain_name
+from ...pki.clients.issued import issued
+from ...pki.from_nodes import BUNDLES
+from ...plan.step import Plan
+from ...values.codes import coded
+from ..rollout.lost_certificates import require_certificates
+from ..session.session import Session
+from . import by_certificates, store_check
+
+COMES_BACK = {
+    history.CAS: "the old CAs come back: clients with a certificate from a newer CA are locked out",
+    history.NODES: "the nodes' old keys come back: if they have leaked, run `rotate-certs --ca` afterwards",
+    history.REVOCATIONS: "certificates that were revoked since work again: revoke them again afterwards",
+    history.SECRETS: "the old secrets for etcd's auth come back: `rotate-certs --ca` replaces them",
+    history.CLIENTS: "the clients' old keys come back: `rotate-certs --force` replaces them",
+    history.PASSWORDS: "the clients' old passwords may come back: `rotate-certs --passwords` replaces them",
+}
+
+
+def dangers(session: Session) -> Plan:
+    """Name each part that is behind. Hosts that still have their files also show the CAs and serials."""
+    parts = (said for part, said in COMES_BACK.items() if part in session.access.behind)
+    found = coded("store-outdated", (store_check.describe(session), *parts))
+    return Plan("").with_dangers(found).with_notes(_details(session))
+
+
+def _details(session: Session) -> Iterator[str]:
+    held, fleet = require_certificates(session), session.fleet
+    answers = fleet.spread(fleet.hosts, lambda host: by_certificates.public_files(session.cluster, host))
+    hosts = answered(answers, "read certificates")[0].values()
+    names = {one.leaf.serial: one.name for one in issued(session.certs.store().root)}
+    for serial in sorted(
+        {serial for files in hosts for serial in by_certificates.lost_revocations(held, files)}
+    ):
+        holder = f" of {names[serial]}" if serial in names else ""
+        yield f"the revoked certificate{holder} works again, until you run `certs.revoke --serial {serial}`"
+    trusted = b"".join(files.get(name, b"") for files in hosts for name in BUNDLES)
+    for ca in dict.fromkeys(chain.load(held.ca_bundle + held.peer_ca_bundle)):
+        if trusted and chain.pem([ca]).strip() not in trusted:
+            yield f"the dropped CA {plain_name(ca.subject)!r} is trusted again"

@@ -1,0 +1,176 @@
+"""Leave the record of a change on the hosts: before its first step, and again whenever the store has changed.
+
+The order is the store's history, the shared location, the hosts. So after a kill at any point, this folder knows the
+hosts' state, and the hosts name no file that is missing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from ... import scripts
+from ...desired.inventory import reader
+from ...desired.inventory.summary import RECIPIENT, summary
+from ...desired.layout import Layout
+from ...errors import Failed, Problem, UsageError, answered
+from ...observed.host.change_record import Author, Entry, Record, SharedCopy, StoreState
+from ...pki import history
+from ...pki.generation import Generation
+from ...pki.history import Stamp
+from ...plan.journal import Journal, operator
+from ...remote.host import Command, Host
+from ..session.duties import Duties
+from ..session.session import Session
+from . import by_certificates, inventory_check
+from .shared_store import publish
+from .store_check import token_of
+
+SECONDS = 15.0
+PLAUSIBLE = 10**9
+"""No store has had more states. A forged number near the limit would make the next record invalid."""
+
+
+class Recorder:
+    """The record of one run, which holds the lock."""
+
+    def __init__(self, session: Session, duties: Duties, journal: Journal) -> None:
+        self._session, self._duties, self._journal = session, duties, journal
+        self._by = Author(journal.run, operator(), duties.task, f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}")
+        self._blank = Record(session.cluster.name, self._by)
+        self._record = _inherited(session, self._blank)
+        self._written: dict[str, Record] = {}
+        self._failed: set[str] = set()
+        self._shares = session.cluster.pki.shared is not None
+        self._started = False
+        self._summary = summary(session.cluster)
+        self._unseen = {each.key for each in inventory_check.unseen(session)}
+        held, root = session.certs.readable(), session.certs.store().root
+        self._first = history.parts(root, held) if held and duties.installs else {}
+        if (state := self._record.store) and state.digests == self._first:
+            self._remember(state.stamp)
+
+    def before_steps(self) -> None:
+        """Call it once the plan is confirmed, before each part of it."""
+        self._started = True
+        self._update()
+        self._write([name for name, host in self._session.records.hosts.items() if host.directory])
+
+    def finish(self) -> None:
+        """Record what the task did last. One that had nothing to do only makes up for what a record lacks."""
+        last, before = self._session.records.last, self._record
+        if self._started:
+            self._follow_own_edits()
+        if self._started or (self._duties.installs and (last or self._shares)):
+            self._update()
+        if self._started or self._record != before:
+            self._write(self._session.fleet.hosts)
+        if self._started or last:
+            self._journal.saw(inventory_check.matched_runs(self._summary, self._record.inventory))
+
+    def _follow_own_edits(self) -> None:
+        """`upgrade` and `remove-node` edit the inventory. Other edits during the run were not applied."""
+        with suppress(UsageError):
+            edited = summary(reader.load(self._session.cluster.source))
+            keys = {key for key in self._summary.keys() - edited.keys() if key.startswith("nodes.")}
+            if edited["version"] != self._summary["version"]:  # our default settings depend on it
+                keys |= {key for key in (*self._summary, *edited) if key.startswith(("version", "settings."))}
+            self._summary |= {key: edited.get(key, "") for key in keys}
+
+    def _update(self) -> None:
+        self._record = replace(self._record, inventory=self._inventory())
+        if (
+            self._duties.installs
+            and (self._started or self._shares)
+            and (held := self._session.certs.readable())
+        ):
+            state = self._state(held)
+            self._record = replace(self._record, token=token_of(held), store=state, shared=self._share(state))
+
+    def _inventory(self) -> Mapping[str, Entry]:
+        """Take the keys that this task applies. Another folder's change is reverted only by a confirmed plan."""
+        found = dict(self._record.inventory)
+        for key in {*found, *self._summary}:
+            value, applies = self._summary.get(key, ""), inventory_check.applies(self._duties, key)
+            taken = (
+                (applies and self._started) if key in self._unseen else (applies or key.startswith(RECIPIENT))
+            )
+            if taken and (key not in found or found[key].value != value):
+                found[key] = Entry(value, self._by)
+        return found
+
+    def _state(self, held: Generation) -> StoreState:
+        root, before = self._session.certs.store().root, self._record.store
+        parts = history.parts(root, held)
+        if before and before.digests == parts:
+            return before
+
+        def entry(name: str, value: str) -> Entry:
+            if before and before.digests.get(name) == value:
+                return before.parts[name]
+            return Entry(value, self._by if before or self._first.get(name) != value else None)
+
+        directories = {node: by_certificates.directory(held, node) for node, _ in held.credentials}
+        state = StoreState(
+            max(history.read(root).number, before.number if before else 0) + 1,
+            {name: entry(name, value) for name, value in parts.items()},
+            {node: name for node, name in directories.items() if name},
+        )
+        self._remember(Stamp.of(0, self._first), state.stamp)
+        return state
+
+    def _remember(self, *states: Stamp) -> None:
+        """A CI job may have its store read-only. Such a store cannot change, so its content proves it current."""
+        with suppress(Failed):
+            history.extend(self._session.certs.store().root, states)
+
+    def _share(self, state: StoreState) -> SharedCopy | None:
+        """A location that fails is tried only once, and stops nothing."""
+        if self._shares:
+            try:
+                return publish(self._session, self._record, state.number)
+            except Problem as problem:
+                self._shares = False
+                self._session.ui.warn(
+                    f"the certificate store was NOT SHARED, so other folders may be unable to catch up: {problem.what}. "
+                    "When that is fixed, run `deploy` from this folder"
+                )
+        return self._record.shared
+
+    def _for(self, name: str) -> Record:
+        """A task that installs nothing, perhaps from an old copy, changes only the author of each host's record."""
+        if self._duties.installs:
+            return self._record
+        host = self._session.records.hosts.get(name)
+        return replace(host.record if host and host.record else self._blank, by=self._by)
+
+    def _write(self, names: Collection[str]) -> None:
+        """A host with a full disk must not hold up its own repair. It is then judged by its certificates."""
+        fleet, link = self._session.fleet, self._session.cluster.paths.certificates
+
+        def write(host: Host) -> Record:
+            text = self._for(host.name).encode()
+            values = link, Layout.LAST_CHANGE, str(len(text))
+            command = Command(
+                scripts.load("record/write"), values, about="record the change", timeout=SECONDS
+            )
+            host.run(command, text.encode())
+            return self._for(host.name)
+
+        due = [
+            name for name in names if name not in self._failed and self._written.get(name) != self._for(name)
+        ]
+        written, failed = answered(fleet.spread({name: fleet.hosts[name] for name in due}, write), "record")
+        self._written |= written
+        self._failed |= failed.keys()
+        for problem in failed.values():
+            self._session.ui.warn(problem.what)
+
+
+def _inherited(session: Session, blank: Record) -> Record:
+    """Continue the hosts' record. It may be one lying host's, and what this run writes will have a majority."""
+    last = session.records.last or blank
+    plausible = last.store and last.store.number < PLAUSIBLE
+    return replace(last, by=blank.by, store=last.store if plausible else None, shared=session.records.shared)

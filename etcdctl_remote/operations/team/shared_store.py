@@ -1,0 +1,196 @@
+"""Keep the certificate store, encrypted, at `pki.shared.at`, and take a newer one from there.
+
+Dangers, and what is done about them:
+
+- Whoever can write there can encrypt a forged store for our recipients. Only a file whose checksum a majority of the
+  hosts has recorded is opened.
+- An old inventory still lists a colleague who has left. The hosts' record says so, and that key gets nothing.
+- Two folders may both have changed. A store that has anything which the newer one lacks is replaced only on request,
+  and every store that is replaced is moved aside.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import secrets
+from collections.abc import Iterator
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+from ...backups import spool
+from ...backups.certificates import Certificates
+from ...backups.folder import Folder
+from ...backups.manifest import STAMP
+from ...backups.open import store_of
+from ...backups.store import BackupStore, at_most
+from ...desired.inventory.model import SharedSpec
+from ...desired.inventory.summary import recipient_key
+from ...errors import Failed, Problem, Refused, UsageError, unchanged
+from ...local import disk
+from ...observed.host.change_record import Record, Records, SharedCopy
+from ...pki import archive, history
+from ...pki.clients.issued import issued
+from ...pki.history import Stamp
+from ...pki.keyring import decrypt, encrypt
+from ...pki.store import Store
+from ..certificates.backup import staged, swap_in
+from ..session.cache import work_folder
+from ..session.duties import Duties
+from ..session.session import Session
+from .store_check import read_records
+
+
+def publish(session: Session, record: Record, number: int) -> SharedCopy | None:
+    """Write the store as a new file, unless the record's file has it already. Return the file for the record."""
+    (spec, location), store, last = _location(session), session.certs.store(), record.shared
+    if last and last.number == number and last.name not in history.read(store.root).copies:
+        return last  # it could not be taken, and may have more than this store
+    listed = {key for key, entry in record.inventory.items() if entry.value}
+    recipients = {recipient_key(each): each for each in spec.recipients if recipient_key(each) in listed}
+    if not recipients:
+        raise Failed("another folder has removed all recipients that this inventory lists")
+    store.signer()  # or each folder would make a key of its own
+    same = last and (last.number, last.content) == (number, _content(store.root))
+    if last and same and recipients.keys() <= {*last.recipients} <= listed and last.name in location.sizes():
+        return last
+
+    name = f"{session.cluster.name}-store-{datetime.now(UTC):{STAMP}}-{secrets.token_hex(4)}.tar.age"
+    history.extend(store.root, copies=[name])
+    with disk.exclusive(store.root / ".lock"):
+        packed = archive.pack(archive.StoreArchive(session.cluster.name, _files(store.root)))
+        content = _content(store.root)
+    sealed = encrypt(packed, list(recipients.values()))
+    with work_folder() as folder:
+        location.put(name, spool.write(folder / name, sealed), lambda size: None)
+    session.ui.tell(f"the certificate store is shared as {name} in {location.url}")
+    return SharedCopy(name, hashlib.sha256(sealed).hexdigest(), number, content, tuple(sorted(recipients)))
+
+
+def _files(root: Path, *, requests: bool = False) -> archive.Tree:
+    """Read what is shared, or else the `requests` that wait for an external CA: those stay with their folder."""
+    files = archive.tree(root) if root.exists() else {}
+    return {
+        name: each for name, each in files.items() if name.startswith(("pending/", "requests/")) == requests
+    }
+
+
+def _content(root: Path) -> str:
+    files = _files(root).items()
+    return history.digest(repr(file).encode() for file in files if file[0] != history.FILE)
+
+
+def catch_up(session: Session, duties: Duties, records: Records) -> None:
+    """Take the store that the hosts vouch for, if it is new here. If that fails, the store is judged as it is."""
+    copy, root = _vouched(duties, records), session.certs.store().root
+    try:
+        if copy and copy.name not in history.read(root).copies and not _only_here(session, records):
+            session.ui.tell(f"took the newer certificate store {copy.name}: {_take(session, copy)}")
+    except Problem as problem:
+        hint = f"; {problem.hint}" if problem.hint else ""
+        session.ui.warn(f"the shared certificate store was not taken: {problem.what}{hint}")
+    if duties.backup and not root.exists() and records.last and records.last.shared:
+        raise _unvouched(session, records)  # the restore would make new CAs
+
+
+def restore_from_shared(session: Session, duties: Duties) -> str:
+    """Take the store that the hosts vouch for, whatever this one has. Return what was done."""
+    session.require_a_host()
+    records = read_records(session, duties)  # the session has only those that fit this store
+    copy = _vouched(duties, records)
+    if copy is None:
+        raise _unvouched(session, records)
+    if _only_here(session, records):
+        raise unchanged(
+            Refused("this folder's certificate store is newer than the shared one", "run `deploy`")
+        )
+    return _take(session, copy, replacing=True)
+
+
+def _vouched(duties: Duties, records: Records) -> SharedCopy | None:
+    """Return the file that most hosts name, or else a manifest with our signature."""
+    signed = [each.record for each in records.backup.values() if duties.backup and duties.backup.proven]
+    return records.shared or next((record.shared for record in signed if record), None)
+
+
+def _only_here(session: Session, records: Records) -> bool:
+    """Whether this store has the hosts' state, and the location does not."""
+    last, held = records.last, session.certs.readable()
+    if not (last and last.store and last.unshared and held):
+        return False
+    return last.store.digests == history.parts(session.certs.store().root, held)
+
+
+def _unvouched(session: Session, records: Records) -> Refused:
+    url, last = _location(session)[1].url, records.last
+    take = (
+        Certificates(url, last.shared.name).command if last and last.shared else "`certs.restore --from FILE`"
+    )
+    return Refused(
+        f"no majority of the hosts vouches for a readable certificate store in {url}; nothing was changed",
+        f"if only people you trust can write to that location, run {take}. Or create new CAs with `certs.init`: every "
+        "client then needs a new certificate",
+    )
+
+
+def _take(session: Session, copy: SharedCopy, *, replacing: bool = False) -> str:
+    store, found = session.certs.store(), _fetch(session, copy)
+    with staged(store) as newer:
+        if not replacing and copy.name in history.read(store.root).copies:
+            return "another run was faster"
+        archive.write(replace(found, tree={**found.tree, **_files(store.root, requests=True)}), newer.root)
+        if not replacing and (own := ", ".join(_unshared(store, newer))):
+            raise Refused(
+                f"this folder and another have both changed, and only {store.root} has {own}",
+                "run `certs.restore --from-shared`, which moves this folder's store aside. Certificates that only this "
+                "folder knew stay valid until you run `certs.revoke --serial SERIAL`",
+            )
+        return swap_in(store, newer.root, datetime.now(UTC))
+
+
+def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
+    spec, location = _location(session)
+    if copy.name not in location.sizes():
+        raise unchanged(Failed(f"{location.url} has no {copy.name}", "if that folder is in git, pull it"))
+    with work_folder() as folder:
+        location.get(copy.name, folder / copy.name, at_most(archive.LARGEST, copy.name, lambda size: None))
+        sealed = (folder / copy.name).read_bytes()
+    if hashlib.sha256(sealed).hexdigest() != copy.sha256:
+        said = f"{copy.name} in {location.url} is not the file that the hosts have recorded"
+        raise unchanged(Refused(said, "delete it, then deploy from a folder that is up to date"))
+    try:
+        return archive.unpack(decrypt(sealed, copy.name, spec.identity, session.ui.password), copy.name)
+    except UsageError as problem:
+        problem.hint = (
+            "check `pki.shared.identity`, or ask a colleague to add your key to the recipients and deploy"
+        )
+        raise
+
+
+def _unshared(store: Store, newer: Store) -> Iterator[str]:
+    """Name what this store has, and the newer one never had."""
+    held, theirs = store.load(), newer.load()
+    if held is None:
+        return
+    own = Stamp.of(0, history.parts(store.root, held)).content
+    # After a destroy, a store has a state of its own, but no host depends on that.
+    if held.leaves and own not in {state.content for state in history.read(newer.root).states}:
+        yield "its present certificates and passwords"
+    if theirs and theirs.authorities.client.key_lost and not held.authorities.client.key_lost:
+        yield "a CA's key"
+    serials = {one.leaf.serial for one in issued(newer.root)}
+    for one in issued(store.root):
+        if one.leaf.serial not in serials:
+            yield f"the certificate {one.leaf.serial} of {one.name}"
+
+
+def _location(session: Session) -> tuple[SharedSpec, BackupStore]:
+    spec = session.cluster.pki.shared
+    if spec is None:
+        raise UsageError("the inventory has no `pki.shared`", "add it, or give --from FILE")
+    location = store_of(spec.at, session.cluster.source, session.ui.password)
+    if isinstance(location, Folder):
+        if location.path.is_relative_to(session.certs.store().root.absolute()):
+            raise UsageError("`pki.shared.at` is inside the certificate store", "choose another folder")
+        location.for_git = True
+    return spec, location

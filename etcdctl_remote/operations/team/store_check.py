@@ -1,0 +1,174 @@
+"""Judge whether this folder's certificate store is behind the hosts'.
+
+Dangers, and what is done about them:
+
+- An old store brings back revoked certificates, dropped CAs and leaked keys. A task that would install it is refused.
+- A host may lie. It is outvoted by a majority, unless our own CA's signature proves it right.
+- A host that missed the last change makes an old store look current. So hosts that cannot be asked count against it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from ...errors import Refused, UsageError, answered, gather, unchanged
+from ...observed.host import change_record
+from ...observed.host.change_record import Author, HostRecord, Record, Records, StoreState
+from ...observed.state import quorum
+from ...pki import history
+from ...pki.generation import Generation
+from ...pki.history import CAS, REVOCATIONS, SECRETS, TITLES
+from ...values.codes import Coded
+from ..session.duties import Duties, StoreUse
+from ..session.session import Session
+from . import by_certificates
+
+Behind = Mapping[str, Author | None]
+"""The parts of the store that another folder has changed, each with its author if that is known."""
+SECONDS = {"read": 10.0, "command": 10.0, "change": 60.0}
+
+
+def read_records(session: Session, duties: Duties) -> Records:
+    """Ask all hosts. If most are blank, the manifest of the backup that is to be restored answers for them."""
+    cluster, fleet = session.cluster, session.fleet
+    answers = fleet.spread(fleet.hosts, lambda host: change_record.read(cluster, host, SECONDS[duties.mode]))
+    hosts, failed = answered(answers, "read the record of the last change")
+    if duties.installs and failed and len(failed) >= len(hosts):
+        raise gather(failed, "read the record of the last change")
+    records = Records(hosts, len(cluster.nodes) - len(hosts))
+    backup = duties.backup if len(records.voters) < quorum(len(cluster.nodes)) else None
+    if backup and (record := change_record.decode(backup.text, cluster.name)):
+        if record.store and record.store.number < history.read(session.certs.store().root).number:
+            # The store is newer than the backup, but the inventory may not be.
+            record = replace(record, store=None, shared=None)
+        return replace(records, backup={backup.name: HostRecord(record=record)})
+    return records
+
+
+def judged(session: Session, duties: Duties, records: Records) -> Session:
+    """Return the session with the hosts' records and the verdict. Refused if the task must not use this store."""
+    session, held = replace(session, records=records), session.certs.readable()
+    if held is None or (duties.store is StoreUse.REPLACES and not session.access.proven):
+        return session
+    try:
+        session = replace(session, records=_of_this_cluster(session, duties, held))
+        session = replace(
+            session, access=replace(session.access, behind=_behind(session, held, session.records))
+        )
+    except UsageError as damage:
+        if duties.installs:
+            raise
+        session.ui.warn(damage.message)
+        return replace(session, access=replace(session.access, behind=dict.fromkeys((history.NODES,))))
+    if _forbids(duties, session.access.behind) and not duties.outdated:
+        raise unchanged(Refused(describe(session), advise(session, duties)))
+    if session.access.behind and duties.store is StoreUse.OPTIONAL:
+        access, contact = replace(session.access, ignored=True), replace(session.contact, connections=None)
+        return replace(session, access=access, contact=contact)
+    return session
+
+
+def _forbids(duties: Duties, behind: Behind) -> bool:
+    if duties.store is StoreUse.IMPORTS_REVOCATIONS:
+        return bool(behind.keys() - {REVOCATIONS})
+    if duties.store is StoreUse.CONNECTS:
+        return bool(behind.keys() & {CAS, SECRETS})
+    return duties.installs and bool(behind)
+
+
+def token_of(held: Generation) -> str:
+    """Return what a record has in place of the cluster token."""
+    return history.digest([held.token.encode()])
+
+
+def _of_this_cluster(session: Session, duties: Duties, held: Generation) -> Records:
+    """Drop the records that a destroyed cluster of this name has left, unless it had this store or a later one."""
+    records, known = session.records, history.read(session.certs.store().root)
+    revives = duties.outdated is not None and held.formed is not None
+
+    def ours(record: Record | None) -> bool:
+        state = record.store if record else None
+        if state and (state.stamp in known.states or (revives and state.number > known.number)):
+            return True
+        return record is not None and record.token in ("", token_of(held))
+
+    return replace(
+        records,
+        hosts={
+            name: each if ours(each.record) else replace(each, record=None)
+            for name, each in records.hosts.items()
+        },
+        backup={name: each for name, each in records.backup.items() if ours(each.record)},
+    )
+
+
+def _behind(session: Session, held: Generation, records: Records) -> Behind:
+    """Let each host vote: by its record, or else by its certificates."""
+    store, voters = session.certs.store(), records.voters
+    parts, known = history.parts(store.root, held), history.read(store.root).states
+    states = {name: host.record.store for name, host in voters.items() if host.record and host.record.store}
+    votes = {name: _changes(parts, state) for name, state in states.items() if state.stamp not in known}
+    unknown = {
+        name: host
+        for name, host in session.fleet.hosts.items()
+        if session.access.proven and name in voters.keys() - states.keys()
+        if voters[name].directory not in by_certificates.own_directories(store, held, name)
+    }
+    answers = session.fleet.spread(unknown, lambda host: by_certificates.public_files(session.cluster, host))
+    files, failed = answered(answers, "read certificates")
+    votes |= {
+        name: dict.fromkeys(by_certificates.newer_parts(held, name, each)) for name, each in files.items()
+    }
+    votes |= {name: {history.NODES: None} for name in failed}
+    against = {name: vote for name, vote in votes.items() if vote}
+    proven = any(by_certificates.proves_renewal(held, name, each) for name, each in files.items())
+    if against and records.majority(len(voters) - len(against)) and not proven:
+        session.ui.warn(
+            f"{', '.join(against)}: its certificates are from an unknown state of certs/{session.cluster.name}. The "
+            "other hosts agree with this folder, and outvote it"
+        )
+        return {}
+    found = list(against.values())
+    return max(found, key=found.count, default={})
+
+
+def _changes(parts: Mapping[str, str], state: StoreState) -> Behind:
+    return {
+        name: entry.by for name, entry in state.parts.items() if parts.get(name, entry.value) != entry.value
+    }
+
+
+def describe(session: Session) -> Coded:
+    """Say who changed what, and when."""
+    changes = "; ".join(_by_author(session.access.behind))
+    return Coded("store-outdated", f"certs/{session.cluster.name} is an old copy: {changes}")
+
+
+def _by_author(behind: Behind) -> Iterator[str]:
+    for author in dict.fromkeys(behind.values()):
+        what = ", ".join(title for name, title in TITLES.items() if name in behind and behind[name] == author)
+        yield f"the {what} were changed by {author or 'a run that left no record'}"
+
+
+def advise(session: Session, duties: Duties | None = None) -> str:
+    """Say how to catch up, and what is left if the newer store is lost.
+
+    A task for the other folder has no backticks: the output would add this folder's `-i` to it.
+    """
+    name, last = session.cluster.name, session.records.last
+    ways = [
+        "replace it with the newer one: run the task certs.backup in the folder that made that change, then "
+        "`certs.restore --from FILE` here, and take that folder's inventory too"
+    ]
+    if session.cluster.pki.shared and last and last.unshared:
+        ways.append("A deploy in that folder also helps: it writes the missing file to `pki.shared.at`")
+    elif session.cluster.pki.shared and session.records.shared:
+        ways = ["follow the warning above: it says why the shared store was not taken"]
+    if any(host.directory for host in session.records.hosts.values()):
+        ways.append("Only if the newer store is lost for good, run `certs.restore --from-hosts`")
+    if duties and duties.outdated is not None:
+        ways.append(
+            f"To go on with this copy, add `--outdated --confirm {name}`; the plan lists what comes back"
+        )
+    return ". ".join(ways)

@@ -1,0 +1,190 @@
+"""What runs a member: a systemd unit, such as ours, a static pod, or a container."""
+
+from __future__ import annotations
+
+import json
+import posixpath
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import datetime
+
+from .. import scripts
+from ..desired.layout import Layout
+from . import units
+from .host import Command, Host
+
+KUBEADM_MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
+WEEK = 7 * 86400.0
+"""Seconds for following a log, which has no end."""
+
+
+class Runner(ABC):
+    """As text, it says where the member's settings are."""
+
+    acts_at_once = True
+    """Whether the process comes and goes with the command. kubelet takes its time, and tries a pod again by itself."""
+
+    @abstractmethod
+    def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
+        """Read the end of the member's log, as journald's JSON entries. `since` is in seconds before now."""
+
+    @abstractmethod
+    def advise_start(self, node: str) -> str:
+        """Say how the member is started by hand."""
+
+
+class Stoppable(Runner):
+    """A runner whose member can be stopped and started again, with its settings as they were."""
+
+    @abstractmethod
+    def advise_stop(self, node: str) -> str:
+        """Say how the member is stopped by hand."""
+
+    @abstractmethod
+    def stop_command(self, *, kill: bool = False) -> Command:
+        """With `kill`, the process may be killed instead of waiting for its clients."""
+
+    @abstractmethod
+    def start_command(self) -> Command:
+        """It does not wait until etcd is ready, which needs a quorum."""
+
+
+@dataclass(frozen=True)
+class Unit(Stoppable):
+    """A systemd service."""
+
+    name: str
+
+    def __str__(self) -> str:
+        return self.name
+
+    def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
+        return host.lines(units.journal(lines, self.name, follow=follow, since=since))
+
+    def advise_start(self, node: str) -> str:
+        return f"run `sudo systemctl start --no-block {self.name}` on {node}"
+
+    def advise_stop(self, node: str) -> str:
+        return f"run `sudo systemctl stop {self.name.removesuffix('.service')}` on {node}"
+
+    def stop_command(self, *, kill: bool = False) -> Command:
+        return units.end(self.name) if kill else units.stop(self.name)
+
+    def start_command(self) -> Command:
+        return units.start(self.name)
+
+
+OUR_UNIT = Unit(units.UNIT)
+
+
+@dataclass(frozen=True)
+class StaticPod(Stoppable):
+    """A pod that kubelet runs from a file."""
+
+    acts_at_once = False
+
+    manifest: str
+    patience: float | None = None
+    """Seconds without an answer after which kubelet may kill etcd; None without a liveness probe."""
+    stopped: bool = False
+    """Whether its manifest was found at `stopped_manifest`."""
+    probes: tuple[str, ...] = field(default=(), compare=False)
+    """Describes each probe whose failure makes kubelet stop it."""
+
+    def __str__(self) -> str:
+        return f"the static pod {self.manifest}"
+
+    @property
+    def by_kubeadm(self) -> bool:
+        return self.manifest == KUBEADM_MANIFEST
+
+    @property
+    def stopped_manifest(self) -> str:
+        """Out of kubelet's sight, but on the same file system."""
+        folder, name = posixpath.split(self.manifest)
+        return f"{posixpath.dirname(folder)}/{name}.stopped"
+
+    def advise_stop(self, node: str) -> str:
+        return f"run `sudo mv {self.manifest} {self.stopped_manifest}` on {node}"
+
+    def stop_command(self, *, kill: bool = False) -> Command:
+        values = (self.manifest, self.stopped_manifest, Layout.POD_LOGS)
+        return Command(scripts.load("attach/stop_pod"), values, f"stop {self}")
+
+    def start_command(self) -> Command:
+        return Command(
+            scripts.load("attach/start_pod"), (self.manifest, self.stopped_manifest), f"start {self}"
+        )
+
+    def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
+        values = (str(lines), "follow" if follow else "")
+        read = Command(
+            scripts.load("attach/pod_log"),
+            values,
+            "read etcd's log",
+            writes=False,
+            timeout=WEEK if follow else 60,
+        )
+        return _entries(_whole_lines(host.lines(read)), since)
+
+    def advise_start(self, node: str) -> str:
+        if self.stopped:
+            return f"run `sudo mv {self.stopped_manifest} {self.manifest}` on {node}"
+        kubelet = "kubelet" if self.by_kubeadm else "rke2-server"
+        return (
+            f"kubelet starts it again by itself, within five minutes. If it does not, `sudo journalctl -u {kubelet} -n 50` "
+            f"on {node} shows why"
+        )
+
+
+KUBEADM_ETCD = StaticPod(KUBEADM_MANIFEST)
+API_SERVER = StaticPod("/etc/kubernetes/manifests/kube-apiserver.yaml")
+
+
+@dataclass(frozen=True)
+class Container(Runner):
+    """A container of root's `docker` or `podman`."""
+
+    engine: str
+    name: str
+
+    def __str__(self) -> str:
+        return f"the {self.engine} container {self.name}"
+
+    def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
+        values = (str(lines), "follow" if follow else "", self.engine, self.name)
+        read = Command(
+            scripts.load("attach/container_log"),
+            values,
+            "read etcd's log",
+            writes=False,
+            timeout=WEEK if follow else 60,
+        )
+        return _entries(host.lines(read), since)
+
+    def advise_start(self, node: str) -> str:
+        return f"run `sudo {self.engine} start {self.name}` on {node}"
+
+
+def _whole_lines(lines: Iterable[str]) -> Iterator[str]:
+    """Turn kubelet's `TIME STREAM MARK TEXT` into `TIME TEXT`. The mark P stands before a part of a long line."""
+    begun = ""
+    for line in lines:
+        with suppress(ValueError):
+            stamp, _, mark, text = line.split(" ", 3)
+            begun += text
+            if mark != "P":
+                yield f"{stamp} {begun}"
+                begun = ""
+
+
+def _entries(lines: Iterable[str], since: int) -> Iterator[str]:
+    oldest = time.time() - since if since else 0
+    for line in lines:
+        stamp, _, text = line.partition(" ")
+        with suppress(ValueError, OverflowError):
+            if (at := datetime.fromisoformat(stamp).timestamp()) >= oldest:
+                yield json.dumps({"__REALTIME_TIMESTAMP": f"{at * 1e6:.0f}", "MESSAGE": text})

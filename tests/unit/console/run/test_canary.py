@@ -1,0 +1,117 @@
+"""What a canary saw, as a person reads it."""
+
+from __future__ import annotations
+
+import json
+from contextlib import nullcontext
+from dataclasses import replace
+from typing import Any
+
+import pytest
+from invoke.exceptions import Exit
+
+from etcdctl_remote.console.run.canary import document, summary
+from etcdctl_remote.console.terminal.output import Output
+from etcdctl_remote.errors import Failed
+from etcdctl_remote.plan.canary import CanaryReport
+from etcdctl_remote.plan.events import StepStarted, Watched
+from etcdctl_remote.plan.permit import stops
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.leadership import MoveLeader
+from etcdctl_remote.plan.steps.membership import MoveMember
+from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd, StopEtcd
+from etcdctl_remote.tasks.runner.running import canary_listener, finish
+
+QUIET = CanaryReport(412, 0, 0, 0.214, 1.0, 0, {"n1": 0.0, "n2": None})
+ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "n2": 0.0, "n3": 2.1})
+
+
+@pytest.mark.parametrize(
+    ("report", "line"),
+    [
+        (
+            QUIET,
+            "canary: 412 writes acknowledged, none lost; longest gap 0.21 s, within 1 election timeout of 1 s; "
+            "no leader change; no stop of a member seen; n2 not seen",
+        ),
+        (
+            ROLLED,
+            "canary: 412 writes acknowledged, none lost; longest gap 1.34 s, within 2 election timeouts of 1 s; "
+            "1 leader change; longest stop: n1 1.94 s, n3 2.10 s",
+        ),
+        (
+            replace(QUIET, lost=3, stale=2),
+            "canary: 412 writes acknowledged, 3 LOST; 2 STALE READS THAT MISSED AN ACKNOWLEDGED WRITE; "
+            "longest gap 0.21 s, within 1 election timeout of 1 s; no leader change; no stop of a member seen; n2 not seen",
+        ),
+        (
+            replace(QUIET, lost=None, why="n1: no answer", leader_changes=2),
+            "canary: 412 writes acknowledged, not read back (n1: no answer); longest gap 0.21 s, "
+            "within 1 election timeout of 1 s; 2 leader changes; no stop of a member seen; n2 not seen",
+        ),
+        (
+            CanaryReport(why="n1: the JSON gateway is off there"),
+            "canary: no measurement: n1: the JSON gateway is off there",
+        ),
+    ],
+)
+def test_report_is_summarised_in_one_line(report: CanaryReport, line: str) -> None:
+    assert summary(report, ("n1", "n2", "n3")) == line
+
+
+def test_summary_omits_short_pauses_of_members_that_were_not_stopped() -> None:
+    busy = replace(ROLLED, stops={"n1": 1.94, "n2": 0.84, "n3": 7.1})
+    end = summary(busy, ("n1",)).partition("1 leader change")[2]
+    assert end == "; longest stop: n1 1.94 s; n3 did not respond for 7.10 s, although no step stopped it"
+    assert summary(ROLLED, ()).endswith("1 leader change")
+    found: Any = document(busy)["canary"]
+    assert found["stops"] == {"n1": 1.94, "n2": 0.84, "n3": 7.1}
+
+
+@pytest.mark.parametrize(
+    ("report", "fails"), [(QUIET, False), (replace(QUIET, lost=1), True), (replace(QUIET, stale=1), True)]
+)
+def test_serious_canary_finding_fails_the_task(report: CanaryReport, fails: bool) -> None:
+    todo = Plan("restart demo", (Stage("Restart n1", (RestartEtcd("n1"),)),))
+    with pytest.raises(Exit) if fails else nullcontext():
+        finish(Output("json"), todo, "all serve", report)
+
+
+def test_listener_records_only_members_that_a_step_stops() -> None:
+    steps = (
+        RestartEtcd("n1"),
+        StopEtcd("n2"),
+        StartEtcd("n3"),
+        MoveLeader("n4", "n1", 1, ()),
+        MoveMember("n5", "n1", 1, "https://10.0.0.9:2380", ()),
+    )
+    assert [step.host for step in steps if stops(step)] == ["n1", "n2"]
+    with canary_listener(Output("json")) as seen:
+        for step in steps:
+            seen(StepStarted(step.host, str(step), stops(step)))
+    assert seen.stopped == {"n1", "n2"}
+
+
+def test_report_is_shown_at_the_end_of_a_task_in_text_and_json(capsys: pytest.CaptureFixture[str]) -> None:
+    finish(Output("text"), Plan("restart demo"), "done", ROLLED, ("n1",))
+    assert capsys.readouterr().out.splitlines()[1] == summary(ROLLED, ("n1",))
+    finish(Output("json"), Plan("restart demo"), "done", ROLLED)
+    found = json.loads(capsys.readouterr().out)["canary"]
+    assert found == json.loads(json.dumps(document(ROLLED)["canary"]))
+    assert (found["lost"], found["longest_gap"], found["election_timeouts"]) == (0, 1.34, 2)
+
+
+def test_report_is_shown_when_the_task_fails(capsys: pytest.CaptureFixture[str]) -> None:
+    def fail(report: CanaryReport | None) -> None:
+        with canary_listener(Output("json")) as seen:
+            if report:
+                seen(Watched(report))
+            raise Failed("the step")
+
+    with pytest.raises(Failed):
+        fail(QUIET)
+    said = capsys.readouterr()
+    assert (said.out, said.err) == ("", summary(QUIET, ()) + "\n")
+    with pytest.raises(Failed):
+        fail(None)
+    assert capsys.readouterr().err == ""

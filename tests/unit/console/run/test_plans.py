@@ -1,0 +1,191 @@
+"""Plans as text and as documents."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from etcdctl_remote.console.run import plans
+from etcdctl_remote.console.terminal.style import Paint, ansi, plain
+from etcdctl_remote.plan.permit import Permit
+from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
+from etcdctl_remote.plan.step import Plan, Progress, Stage
+from etcdctl_remote.remote.host import Host
+
+NEW = "--- /etc/etcd/e.env\n+++ /etc/etcd/e.env (new, 0644 root:root)\n@@ -0,0 +1,2 @@\n+A=1\n+B={node}"
+CHANGED = "--- /u\n+++ /u\n@@ -3,2 +3,2 @@\n same\n---old-flag\n+--new-flag"
+
+
+@dataclass(frozen=True)
+class Do:
+    """A step that is only shown."""
+
+    host: str
+    title: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return self.title
+
+    def run(self, host: Host, progress: Progress) -> None:
+        raise AssertionError("a view runs nothing")
+
+
+def everywhere(title: str, diff: str = "") -> list[Do]:
+    """The same step on three hosts; `{node}` in the diff becomes the host."""
+    return [Do(node, title, diff.replace("{node}", node)) for node in ("n1", "n2", "n3")]
+
+
+PLAN = Plan(
+    "deploy demo: etcd 3.6.14",
+    (
+        Stage("Install", (*everywhere("create user etcd"), *everywhere("write e.env", NEW))),
+        Stage("Nothing here", ()),
+        Stage("Restart n2", (Do("n2", "write the unit", CHANGED), Do("n2", "restart etcd"))),
+    ),
+    ("an even number of nodes",),
+)
+
+
+def shown(plan: Plan, paint: Paint = plain, *, diffs: bool = True) -> str:
+    return plans.PlanView(plan, diffs).text(paint)
+
+
+def test_the_question_shows_the_short_form() -> None:
+    assert shown(PLAN, diffs=False) == (
+        "deploy demo: etcd 3.6.14\n"
+        "note: an even number of nodes\n"
+        "\n"
+        "1. Install\n"
+        "   n1 n2 n3  create user etcd\n"
+        "   n1 n2 n3  write e.env  +2\n"
+        "\n"
+        "2. Restart n2\n"
+        "   n2  write the unit  +1 −1\n"
+        "       --- /u\n"
+        "       +++ /u\n"
+        "       @@ -3,2 +3,2 @@\n"
+        "        same\n"
+        "       ---old-flag\n"
+        "       +--new-flag\n"
+        "   n2  restart etcd\n"
+        "\n"
+        "8 changes on 3 hosts"
+    )
+
+
+def test_the_plan_shows_every_diff() -> None:
+    text = shown(PLAN)
+    assert "   n1 n2 n3  create user etcd\n   n1        write e.env  +2\n" in text
+    for node in ("n1", "n2", "n3"):
+        assert f"       +B={node}\n" in text
+
+
+def test_long_changes_are_counted_in_the_question() -> None:
+    """A long diff of an existing file would hide the plan."""
+    diff = "--- /u\n+++ /u\n@@ -1,1 +1,14 @@\n-x\n" + "\n".join(f"+{i}" for i in range(12))
+    plan = Plan("p", (Stage("s", (Do("n1", "write /u", diff),)),))
+    assert shown(plan, diffs=False) == "p\n\n1. s\n   n1  write /u  +12 −1\n\n1 change on 1 host"
+
+
+def test_empty_plan_prints_nothing_to_do() -> None:
+    assert shown(Plan("deploy demo")) == "deploy demo\nnothing to do"
+    keys = Plan("restore", if_empty="no key is missing").then(Plan(""))
+    assert shown(keys) == "restore\nnothing to do: no key is missing"
+    waits = Plan("recover demo", left_out=("n2", "n3"), incomplete=True)
+    assert shown(waits) == "recover demo\nnothing can be done yet; left out: n2 n3"
+
+
+def test_colours_follow_the_diff() -> None:
+    text = shown(PLAN, ansi, diffs=False)
+    assert "\x1b[31m---old-flag\x1b[0m" in text
+    assert "\x1b[32m+--new-flag\x1b[0m" in text
+    assert "\x1b[36m@@ -3,2 +3,2 @@\x1b[0m" in text
+    assert "   \x1b[36mn1 n2 n3\x1b[0m  create user etcd" in text
+
+
+def test_remote_text_in_diffs_is_harmless() -> None:
+    """A file's old content comes from the host."""
+    diff = "--- /u\n+++ /u\n@@ -1,1 +1,1 @@\n-\x1b[2Jold\n+new"
+    plan = Plan("p", (Stage("s", (Do("n1", "write /u", diff),)),))
+    assert "\x1b" not in shown(plan)
+    assert "       -old\n" in shown(plan)
+
+
+def test_json_has_changes_notes_and_stages() -> None:
+    """The shape that scripts rely on; `changes` counts steps, so 0 means nothing to do."""
+    document = plans.document(PLAN)
+    assert document["changes"] == 8
+    assert document["notes"] == ["an even number of nodes"]
+    stages = document["stages"]
+    assert isinstance(stages, list)
+    assert [stage["title"] for stage in stages] == ["Install", "Restart n2"]
+    assert stages[1]["steps"] == [
+        {"host": "n2", "step": "write the unit", "diff": CHANGED},
+        {"host": "n2", "step": "restart etcd", "diff": ""},
+    ]
+    assert plans.document(Plan("p")) == {
+        "changes": 0,
+        "notes": [],
+        "risks": [],
+        "risk_codes": [],
+        "dangers": [],
+        "danger_codes": [],
+        "confirm": False,
+        "stages": [],
+    }
+
+
+def test_counting_leaves_the_headers_out() -> None:
+    """`---` and `+++` of a header are no changes; a changed line that begins with dashes is."""
+    assert plans.counts(CHANGED) == "+1 −1"
+    assert plans.counts(f"{CHANGED}\n{NEW}\n/etc/k: 0640 root:etcd (private key, not shown)") == "+3 −1"
+    assert plans.counts("/etc/k: 0640 root:etcd (private key, not shown)") == ""
+
+
+def test_json_lists_risks_and_whether_the_cluster_name_is_needed() -> None:
+    def answer_for(*taken: Risk) -> tuple[object, object]:
+        gate = Permit((Intent(Act.RESTART, "n1"),), frozenset(taken))
+        found = plans.document(Plan("p", (Stage("Restart n1", (Do("n1", "restart etcd"),), gate=gate),)))
+        return found["risks"], found["confirm"]
+
+    assert answer_for(Risk.SPARE) == ([Risk.SPARE.value], False)
+    assert answer_for(Risk.SPARE, Risk.OUTAGE) == ([Risk.SPARE.value, Risk.OUTAGE.value], True)
+
+
+def test_each_risk_has_its_code_beside_its_released_sentence() -> None:
+    """Scripts that were written before the codes compare these sentences."""
+    gate = Permit((Intent(Act.RESTART, "n1"),), frozenset(Risk))
+    found = plans.document(Plan("p", (Stage("Restart n1", (Do("n1", "restart etcd"),), gate=gate),)))
+    assert found["risk_codes"] == ["spare-in-use", "no-spare", "outage"]
+    assert found["risks"] == [
+        "while one member is unavailable, the others must keep running: one more failure stops the cluster",
+        "no spare member left: one more failure stops the cluster",
+        "the cluster will be unavailable: too few members remain for a quorum",
+    ]
+
+
+def test_an_outage_is_shown_as_caused_by_the_plan():
+    gate = Permit((Intent(Act.STOP, "n1"),), frozenset({Risk.OUTAGE}))
+    text = shown(Plan("p", (Stage("Stop n1", (Do("n1", "stop etcd"),), gate=gate),)))
+    assert "will be unavailable, because this plan takes too many members" in text
+
+
+def test_only_stages_that_read_the_same_are_folded_and_only_on_a_terminal():
+    steps = [Do(f"n{number}", "move data aside" if number == 5 else "write a file") for number in range(1, 8)]
+    plan = Plan("p", tuple(Stage(f"Prepare {step.host}", (step,)) for step in steps))
+    text = plans.PlanView(plan, diffs=False).text(width=80)
+    assert "4. Prepare n4 (like 1)\n\n5. Prepare n5\n   n5  move data aside\n6. Prepare n6 (like 1)" in text
+    assert (
+        "like"
+        not in plans.PlanView(plan, diffs=True).text(width=80) + plans.PlanView(plan, diffs=False).text()
+    )
+
+
+def test_a_stage_that_reverts_another_edit_is_not_folded():
+    steps = [
+        Do(f"n{n}", "write a file", "@@ -1 +1 @@\n-by hand\n+new" if n == 2 else "") for n in range(1, 8)
+    ]
+    plan = Plan("p", tuple(Stage(f"Prepare {step.host}", (step,)) for step in steps))
+    text = plans.PlanView(plan, diffs=False).text(width=80)
+    assert "2. Prepare n2\n" in text
+    assert text.endswith("--diff shows every step")

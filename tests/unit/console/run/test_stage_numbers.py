@@ -1,0 +1,24 @@
+"""The numbers of a run's progress."""
+
+from etcdctl_remote.console.run.stage_numbers import StageNumbers
+from etcdctl_remote.plan.events import StageStarted
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.node import RestartEtcd
+
+
+def test_parts_count_through_the_shown_plan_and_other_work_has_no_number():
+    shown = []
+    numbers = StageNumbers(shown.append)
+    numbers(StageStarted(1, 1, "Test restore", ("n1",)))
+    numbers.follow(
+        Plan(
+            "p",
+            (
+                Stage("Empty", ()),
+                *(Stage(title, (RestartEtcd("n1"),)) for title in ("A", "B", "Second part: A")),
+            ),
+        )
+    )
+    for title in ("B", "Back up", "A", "A", "A"):
+        numbers(StageStarted(1, 1, title, ("n1",)))
+    assert [(each.number, each.total) for each in shown] == [(0, 0), (1, 3), (0, 0), (2, 3), (3, 3), (0, 0)]

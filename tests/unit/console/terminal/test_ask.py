@@ -1,0 +1,87 @@
+"""Questions and consent."""
+
+import io
+from dataclasses import replace
+from typing import NoReturn
+
+import pytest
+from invoke.exceptions import Exit
+
+from etcdctl_remote.console.terminal.ask import TerminalAsker
+from etcdctl_remote.errors import LeftAtQuestion, UsageError
+from etcdctl_remote.tasks.runner.flags import reported
+from etcdctl_remote.values.secret import Secret
+from tests.unit.console.streams import Terminal, files, terminals
+
+
+def asker(answer: str) -> tuple[TerminalAsker, Terminal]:
+    """Return somebody at a terminal who answers so, and what they see."""
+    output, _, err = terminals(environ={"NO_COLOR": "1"})
+    return TerminalAsker(output, Terminal(answer), lambda prompt: answer.strip()), err
+
+
+@pytest.mark.parametrize(
+    ("answer", "agreed"),
+    [("y\n", True), ("YES\n", True), ("\n", False), ("n\n", False), ("yep\n", False), ("", False)],
+)
+def test_only_an_explicit_yes_confirms(answer: str, agreed: bool) -> None:
+    asked, err = asker(answer)
+    assert asked.confirm("Run this plan?") is agreed
+    assert err.getvalue().startswith("Run this plan? [y/N]: ")
+
+
+def test_ctrl_c_at_a_question_says_that_nothing_happened(capsys: pytest.CaptureFixture[str]) -> None:
+    """It stays an interrupt, so that no frozen host is waited for."""
+
+    class Pressed(Terminal):
+        def readline(self, size: int | None = -1, /) -> NoReturn:
+            raise KeyboardInterrupt
+
+    asked, _ = asker("")
+    with pytest.raises(LeftAtQuestion):
+        replace(asked, stdin=Pressed("")).confirm("Go on?")
+    with pytest.raises(Exit), reported("text", changes=True):
+        raise LeftAtQuestion
+    assert capsys.readouterr().err == "error: interrupted at the question; nothing was changed\n"
+
+
+def test_an_abort_echoes_the_answer() -> None:
+    asked, err = asker("yep\n")
+    asked.confirm("Go on?")
+    assert err.getvalue() == "Go on? [y/N]: aborted (the answer was 'yep'): nothing was changed\n"
+
+
+def test_data_loss_is_confirmed_only_by_the_cluster_name() -> None:
+    for answer, agreed in (("demo\n", True), ("yes\n", False), ("demo2\n", False), ("", False)):
+        asked, err = asker(answer)
+        assert asked.typed("demo", "the data of demo is moved aside") is agreed
+        assert err.getvalue().startswith(
+            "warning: the data of demo is moved aside\nType the name of the cluster (demo) to continue: "
+        )
+
+
+def test_password_is_returned_as_a_secret_and_not_echoed() -> None:
+    asked, err = asker("hunter2\n")
+    assert asked.password("sudo password for ops") == Secret(b"hunter2")
+    assert "hunter2" not in err.getvalue()
+
+
+@pytest.mark.parametrize("blind", ["stdin", "stderr"])
+def test_without_a_terminal_the_flag_is_named(blind: str) -> None:
+    output, _, _ = files() if blind == "stderr" else terminals()
+    stdin = io.StringIO("y\n") if blind == "stdin" else Terminal("y\n")
+    asked = TerminalAsker(output, stdin, lambda prompt: pytest.fail("asked for a password"))
+    with pytest.raises(UsageError) as yes:
+        asked.confirm("Run this plan?")
+    with pytest.raises(UsageError) as name:
+        asked.typed("demo", "data is lost")
+    with pytest.raises(UsageError) as password:
+        asked.password("sudo password")
+    assert "--yes" in yes.value.hint
+    assert yes.value.message == "Run this plan? Cannot ask without a terminal"
+    assert name.value.message == (
+        "this plan needs your confirmation, and there is no terminal; nothing was changed. The risk: data is lost"
+    )
+    assert "--confirm demo" in name.value.hint
+    assert password.value.hint == "run the task from a terminal"
+    assert stdin.tell() == 0

@@ -1,0 +1,44 @@
+"""What a program on a node says, on its way to whoever asked."""
+
+import io
+import os
+import pty
+
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from etcdctl_remote.console.terminal.passthrough import passthrough
+
+HOSTILE = b"a\x1b]0;title\x07b\x1b[2Jc\r\n \xc3\xa4\xff \x9b31m\n"
+
+
+def test_a_pipe_gets_every_byte() -> None:
+    stream = io.TextIOWrapper(written := io.BytesIO())
+    passthrough(stream)(HOSTILE)
+    assert written.getvalue() == HOSTILE
+
+
+def on_a_terminal(*pieces: bytes) -> bytes:
+    """Return what a terminal is sent."""
+    master, slave = pty.openpty()
+    os.set_blocking(master, False)
+    seen = b""
+    with os.fdopen(slave, "w", encoding="utf-8") as stream, os.fdopen(master, "rb", buffering=0) as screen:
+        write = passthrough(stream)
+        for piece in pieces:
+            write(piece)
+        while said := screen.read(65536):
+            seen += said
+    return seen
+
+
+def test_a_terminal_gets_text_only() -> None:
+    assert on_a_terminal(HOSTILE).decode() == "abc\r\n ä\ufffd \ufffd31m\r\n"
+
+
+@settings(max_examples=60, deadline=None)
+@given(at=st.integers(0, len(HOSTILE)))
+def test_escape_sequence_split_across_chunks_is_neutralised(at: int) -> None:
+    seen = on_a_terminal(HOSTILE[:at], HOSTILE[at:] + b".").decode()
+    assert not [char for char in seen if (char < " " and char not in "\r\n") or "\x7f" <= char <= "\x9f"]
+    assert "ä" in seen

@@ -1,0 +1,197 @@
+"""Past runs, read back from the journal."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.console.terminal.style import plain
+from etcdctl_remote.console.views import audit as history
+from etcdctl_remote.errors import UsageError
+from etcdctl_remote.plan.entries import backwards
+from etcdctl_remote.plan.events import StageStarted, StepDone, StepFailed, StepStarted
+from etcdctl_remote.plan.journal import Journal
+from etcdctl_remote.plan.step import Plan
+from tests.journals import runs
+
+WHEN = datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC)
+
+
+@pytest.fixture
+def journal(tmp_path: Path) -> Path:
+    """Return a journal of three runs: one done, one failed, one killed in mid-write."""
+    path = tmp_path / "inventory.journal.jsonl"
+    for ending in ("done", "failed", "killed"):
+        run = Journal(path, lambda: WHEN)
+        run.run = f"20261121T051233-{ending}"
+        run.start("deploy", "demo", {"yes": True})
+        run.plan(Plan("deploy demo"))
+        run(StageStarted(1, 1, "Install", ("n1",)))
+        run(StepStarted("n1", "start etcd"))
+        if ending == "done":
+            run(StepDone("n1", "start etcd", 0.84))
+            run.end(0)
+        if ending == "failed":
+            run(StepFailed("n1", "start etcd", "port taken"))
+            run.end(1, "deploy failed on n1")
+    with path.open("a") as file:
+        file.write('{"run": "20261121T051233-killed", "at": "2026-')
+    return path
+
+
+def read(path: Path) -> list[history.Run]:
+    """Read a journal's runs."""
+    return runs(path.read_text().splitlines())
+
+
+def test_run_list_shows_done_failed_and_unfinished_runs_oldest_first(journal: Path) -> None:
+    found = read(journal)
+    assert [(run.task, run.outcome, run.steps) for run in found] == [
+        ("deploy", "done", 1),
+        ("deploy", "failed", 0),
+        ("deploy", "unfinished", 0),
+    ]
+    who = found[0].who
+    pad = " " * max(0, len(who) - 3)
+    assert history.runs_table(found).text(plain) == (
+        f"RUN                     WHEN                  USER{pad} TASK    OUTCOME     STEPS\n"
+        f"20261121T051233-done    2026-11-21T05:12:33Z  {who}  deploy  done            1\n"
+        f"20261121T051233-failed  2026-11-21T05:12:33Z  {who}  deploy  failed          0\n"
+        f"20261121T051233-killed  2026-11-21T05:12:33Z  {who}  deploy  unfinished      0"
+    )
+
+
+def test_run_list_in_json_has_one_object_per_run(journal: Path) -> None:
+    found = read(journal)
+    document = history.runs_document(found)
+    listed = document["runs"]
+    assert isinstance(listed, list)
+    assert listed[1] == {
+        "id": "20261121T051233-failed",
+        "at": "2026-11-21T05:12:33.000+00:00",
+        "who": found[1].who,
+        "task": "deploy",
+        "asked": "deploy",
+        "outcome": "failed",
+        "steps": 0,
+        "message": "deploy failed on n1",
+        "message_code": None,
+    }
+
+
+def test_mode_flag_such_as_undo_is_shown_with_the_task_name(tmp_path: Path) -> None:
+    path = tmp_path / "inventory.journal.jsonl"
+    for task, given in (
+        ("restore", {"from": "x"}),
+        ("restore", {"undo": True}),
+        ("rotate-certs", {"ca": "all"}),
+    ):
+        Journal(path, lambda: WHEN).start(task, "demo", {"yes": True, **given})
+    found = read(path)
+    assert [run.asked for run in found] == ["restore", "restore --undo", "rotate-certs --ca"]
+    assert [run.task for run in found] == ["restore", "restore", "rotate-certs"]
+    assert "  restore --undo     " in history.runs_table(found).text(plain)
+
+
+def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
+    run = history.one(backwards(journal), "20261121T051233-f")
+    when = "2026-11-21T05:12:33Z"
+    assert history.run_table(run).text(plain) == (
+        f"run 20261121T051233-failed: deploy by {run.who}, failed, 0 steps done\n"
+        "WHEN                  WHERE  WHAT\n"
+        f"{when}         start deploy on demo (yes=True)\n"
+        f"{when}         plan deploy demo: 0 changes\n"
+        f"{when}         stage 1 of 1: Install\n"
+        f"{when}  n1     start etcd …\n"
+        f"{when}  n1     start etcd … failed: port taken\n"
+        f"{when}         failed: deploy failed on n1"
+    )
+    document = history.run_document(run)
+    entries = document["entries"]
+    assert isinstance(entries, list)
+    assert entries[-1] == {
+        "at": "2026-11-21T05:12:33.000+00:00",
+        "event": "end",
+        "exit": 1,
+        "message": "deploy failed on n1",
+    }
+
+
+def test_an_unknown_or_ambiguous_id_is_a_usage_error(journal: Path) -> None:
+    for id, seen in (("nope", "no run"), ("2026", "several runs")):
+        with pytest.raises(UsageError, match=seen) as error:
+            history.one(backwards(journal), id)
+        assert "`audit`" in error.value.hint
+
+
+def test_malformed_journal_lines_are_skipped() -> None:
+    lines = ["", "[]", "null", "{", '{"at": "x"}', '{"run": 7, "event": "start"}', "\x00\x00"]
+    lines.append('{"run": "7", "event": "fancy", "host": "n1"}')
+    (run,) = runs(lines)
+    assert (run.id, run.outcome) == ("7", "unfinished")
+    assert "n1     fancy" in history.run_table(run).text(plain)
+    assert history.runs_table(runs([])).text(plain) == "no runs yet"
+
+
+def test_every_exit_code_has_a_name() -> None:
+    lines = [f'{{"run": "{code}", "event": "end", "exit": {code}}}' for code in (0, 1, 2, 3, 4, 5, 130, 9)]
+    assert [run.outcome for run in runs(lines)] == [
+        "done",
+        "failed",
+        "usage",
+        "unreachable",
+        "refused",
+        "changes found",
+        "interrupted",
+        "exit 9",
+    ]
+
+
+def many(count: int) -> list[str]:
+    """A journal of so many runs, the later half of each written while the next one began."""
+    kinds = ("start", "task"), ("done", "host"), ("end", "message")
+    events = [
+        (5 * number + (0, 3, 6)[place], f"run-{number:05}", event, field)
+        for number in range(count)
+        for place, (event, field) in enumerate(kinds)
+    ]
+    return [
+        json.dumps(
+            {"run": run, "at": f"2026-11-21T00:00:{at % 60:02}+00:00", "event": event, field: "x", "exit": 0}
+        )
+        for at, run, event, field in sorted(events)
+    ]
+
+
+def test_newest_runs_are_listed_without_reading_the_whole_journal(tmp_path: Path) -> None:
+    path = tmp_path / "inventory.journal.jsonl"
+    path.write_text("\n".join(many(5000)) + "\n")
+    taken: list[str] = []
+    back = (taken.append(line) or line for line in backwards(path))
+    found, older = history.newest(back, 20)
+    assert [run.id for run in found] == [f"run-{number:05}" for number in range(4980, 5000)]
+    assert {(run.outcome, run.steps, run.task) for run in found} == {("done", 1, "x")}
+    assert older
+    assert len(taken) < 70
+    assert history.OLDER in history.runs_table(found, older=older).text(plain)
+
+
+def test_damaged_line_among_the_newest_runs_is_reported(journal: Path) -> None:
+    messages: list[str] = []
+    with journal.open("a") as file:
+        file.write("\n[1, 2]\n")
+    history.newest(backwards(journal), 1, messages.append)
+    assert messages == ["skipped a damaged line of the journal: '[1, 2]'"]
+
+
+def test_short_journal_is_listed_in_full(journal: Path) -> None:
+    found, older = history.newest(backwards(journal), 20)
+    assert [replace(run, entries=()) for run in read(journal)] == list(found)
+    assert not older
+    assert history.newest(backwards(journal), 2) == (found[1:], True)
+    assert history.newest(backwards(journal), 3) == (found, False)
+    assert history.newest(backwards(journal.with_name("none")), 3) == ([], False)

@@ -1,0 +1,52 @@
+"""What `backup` says: no more than was seen."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.backups.agreement import Agreement, Confirmation
+from etcdctl_remote.console.views.backup_results import saved
+from etcdctl_remote.operations.backups.publish import Saved
+from tests.unit.backups.manifests import manifest
+
+
+@pytest.mark.parametrize(
+    ("ok", "why", "proof"),
+    [
+        (True, "", "test restore passed on this computer in 1.5 s"),
+        (True, "HashKV was not compared", "test restore passed on this computer in 1.5 s"),
+        (False, "n1 has 57 keys", "TEST RESTORE FAILED: n1 has 57 keys"),
+    ],
+)
+def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof: str) -> None:
+    found = manifest()
+    lines = saved(
+        Saved(replace(found, drills=(replace(found.drills[0], ok=ok, said=why),)), ("/backups",))
+    ).splitlines()
+    assert lines[0].endswith(f"from n1; {proof}")
+    assert why in "\n".join(lines)
+    assert lines[-1] == "stored in /backups"
+
+
+@pytest.mark.parametrize(
+    ("verdict", "line"),
+    [
+        ("confirmed", "the data matches n1, n2"),
+        ("not-compared", "it was not compared with a majority of the members (a reason)"),
+        ("disputed", "it is disputed, and does not count"),
+        ("unconfirmed", "it is unconfirmed, and does not count"),
+    ],
+)
+def test_summary_states_which_members_agreed(verdict, line):
+    found = replace(manifest(), agreement=Agreement(Confirmation(verdict), ("n1", "n2"), why="a reason"))
+    assert line in saved(Saved(found, ())).splitlines()
+
+
+def test_summary_states_that_no_test_restore_ran() -> None:
+    assert "no test restore has shown that it can be restored" in saved(Saved(manifest(drilled=None), ()))
+
+
+def test_summary_ends_with_not_stored_when_every_store_failed() -> None:
+    assert saved(Saved(manifest(), (), ("no room",))).splitlines()[-1].startswith("not stored")

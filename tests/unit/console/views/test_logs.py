@@ -1,0 +1,184 @@
+"""Several journals as one."""
+
+from __future__ import annotations
+
+import json
+import queue
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from itertools import count
+
+import pytest
+
+from etcdctl_remote.console.views.logs import TICK, WINDOW, LogLine, ReadableLog, follow, merge, show
+from tests.unit.console.streams import files, terminals
+from tests.waiting import PATIENCE
+
+
+def entries(node: str, *times: int) -> list[LogLine]:
+    """Return one entry at each time."""
+    return [LogLine(at, node, f"{node}@{at}") for at in times]
+
+
+def nobody(line: str) -> None:
+    """Accept no lost stream."""
+    raise AssertionError(line)
+
+
+def test_finished_journals_merge_by_time() -> None:
+    merged = merge([entries("n1", 1, 4, 9), entries("n2", 2, 3), entries("n3", 5)])
+    assert [entry.at for entry in merged] == [1, 2, 3, 4, 5, 9]
+
+
+class Link:
+    """A node's journal, which goes on until it is closed."""
+
+    def __init__(self) -> None:
+        self._given = queue.Queue[LogLine | None]()
+
+    def __iter__(self) -> Iterator[LogLine]:
+        while entry := self._given.get(timeout=PATIENCE):
+            yield entry
+            self._given.task_done()
+
+    def send(self, entry: LogLine) -> None:
+        """Return once it has arrived."""
+        self._given.put(entry)
+        self._given.join()
+
+    def close(self) -> None:
+        self._given.put(None)
+
+
+def test_following_sorts_what_arrives_within_one_window() -> None:
+    slow, quick = Link(), Link()
+
+    def meanwhile(seconds: float) -> None:
+        quick.send(LogLine(3, "n2", "later"))
+        slow.send(LogLine(2, "n1", "earlier, but arrived later"))
+
+    stream = follow({"n1": slow, "n2": quick}, nobody, meanwhile)
+    assert [next(stream).at, next(stream).at] == [2, 3]
+    slow.close()
+    quick.close()
+
+
+def test_following_does_not_wait_for_more() -> None:
+    link = Link()
+    with ThreadPoolExecutor(1) as beside:
+        began = time.monotonic()
+        beside.submit(link.send, LogLine(1, "n1", "alone"))
+        stream = follow({"n1": link}, nobody)
+        assert next(stream).message == "alone"
+        assert WINDOW <= time.monotonic() - began < PATIENCE
+    link.close()
+    assert list(stream) == []
+
+
+def test_a_flood_does_not_hold_entries_back() -> None:
+    over, ended = threading.Event(), threading.Event()
+
+    def flood() -> Iterator[LogLine]:
+        end = time.monotonic() + PATIENCE
+        for at in count():
+            if over.wait(0.001) or time.monotonic() > end:
+                break
+            yield LogLine(at, "n1", "x")
+        ended.set()
+
+    stream = follow({"n1": flood()}, nobody)
+    got = [next(stream).at for _ in range(20)]
+    assert not ended.is_set()
+    assert got == sorted(got)
+    over.set()
+
+
+def test_a_lost_node_does_not_end_the_others() -> None:
+    lost: list[str] = []
+
+    def broken() -> Iterator[LogLine]:
+        yield LogLine(1, "n1", "last words")
+        raise ConnectionError("link down")
+
+    found = list(
+        follow(
+            {"n1": broken(), "n2": entries("n2", 2, 3)},
+            lost.append,
+        )
+    )
+    assert [entry.at for entry in found] == [1, 2, 3]
+    assert lost == ["n1: link down"]
+
+
+def test_log_line_has_utc_time_padded_node_and_no_escape_codes() -> None:
+    output, out, _ = files()
+    at = 1795237953_123456
+    show(output, [LogLine(at, "n1", "one\ntwo \x1b[31mred"), LogLine(at, "node2", "x")], ("n1", "node2"))
+    assert out.getvalue() == (
+        "2026-11-21T05:12:33.123456Z n1    | one\n"
+        "                                  | two red\n"
+        "2026-11-21T05:12:33.123456Z node2 | x\n"
+    )
+
+
+def test_each_node_has_its_colour() -> None:
+    output, out, _ = terminals()
+    show(output, [*entries("n1", 0), *entries("n2", 0)], ("n1", "n2"))
+    assert out.getvalue() == (
+        "1970-01-01T00:00:00.000000Z \x1b[36mn1\x1b[0m | n1@0\n"
+        "1970-01-01T00:00:00.000000Z \x1b[33mn2\x1b[0m | n2@0\n"
+    )
+
+
+def warning(second, node, text, **fields):
+    return LogLine(second * 10**6, node, json.dumps({"level": "warn", "msg": text, **fields}))
+
+
+def readable(*lines):
+    output, out, _ = terminals(environ={"NO_COLOR": "1"})
+    ReadableLog(output, ("n1", "n2")).show(lines)
+    return out.getvalue().splitlines()[1:]
+
+
+def test_alternating_repeats_are_counted_and_the_last_event_stays_last():
+    lines = (warning(at, f"n{1 + at // 2 % 2}", ("lost", "back")[at % 2]) for at in range(7))
+    assert readable(*lines, warning(3600, "n1", "lost")) == [
+        "00:00:00.000 n1 warn  lost",
+        "00:00:01.000 n1 warn  back",
+        "00:00:05.000 n1 n2 2 more times: back (see 00:00:01.000)",
+        "00:00:06.000 n1 n2 3 more times: lost (see 00:00:00.000)",
+        "01:00:00.000 n1 warn  lost",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("name", "values", "repeat"),
+    [
+        ("error", ("no user k8s", "no user k3s"), False),
+        ("error", ("dial 10.0.0.1:2379", "dial 10.0.0.1:2380"), False),
+        ("path", ("x" * 99 + "a", "x" * 99 + "b"), False),
+        ("remote-addr", ("10.0.0.1:40001", "10.0.0.2:40001"), False),
+        ("remote-addr", ("10.0.0.1:40001", "10.0.0.1:40002"), True),
+    ],
+)
+def test_a_distinct_error_is_no_repeat(name, values, repeat):
+    shown = readable(*(warning(0, "n1", "failed", **{name: value}) for value in values))
+    assert ("more time" in shown[-1]) == repeat
+
+
+def test_following_reports_a_repeat_although_no_line_comes_after_it():
+    output, out, _ = terminals(environ={"NO_COLOR": "1"})
+    log, link, screens = ReadableLog(output, ("n1", "n2")), Link(), []
+
+    def meanwhile(seconds):
+        screens.append(out.getvalue())
+        if len(screens) <= 2:
+            link.send(warning(0, f"n{len(screens)}", "disk full"))
+        if len(screens) == TICK + 1:
+            link.close()
+
+    log.show(follow({"all": link}, nobody, meanwhile, log.write_counts))
+    assert "n1 warn  disk full" in screens[1]
+    assert "n2 1 more time: disk full" in screens[TICK]

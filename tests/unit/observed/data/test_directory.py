@@ -1,0 +1,141 @@
+"""What a data directory holds: the script in a real shell, and the judge."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote import scripts
+from etcdctl_remote.observed.data.directory import read_contents
+from etcdctl_remote.observed.state import Data
+from tests.shells import runs, sh
+
+from .bolt import PAGE, database, log
+
+pytestmark = runs()
+
+FIRST, SECOND = "0000000000000000-0000000000000000.wal", "0000000000000001-0000000000000040.wal"
+HEAD = log(4, 1, 5, size=64 << 10)
+
+
+ORDINARY: dict[str, Any] = {} if os.geteuid() else {"user": "nobody"}
+"""Whom modes hold back: root reads everything."""
+
+
+def holds(data: Path, wal: Path | None = None, **who: Any) -> tuple[Data, Data]:
+    words = sh(scripts.load("data/holds"), data, wal or "")
+    done = subprocess.run(words, capture_output=True, text=True, check=True, **who)
+    assert done.stderr == ""
+    return read_contents(done.stdout.splitlines())
+
+
+@pytest.fixture
+def open_folder() -> Iterator[Path]:
+    """A folder that everybody may look into, unlike those that pytest makes."""
+    with tempfile.TemporaryDirectory() as name:
+        Path(name).chmod(0o755)
+        yield Path(name)
+
+
+def lay(folder: Path, files: dict[str, bytes | None]) -> Path:
+    """Make files, and directories where there is no content."""
+    folder.mkdir(exist_ok=True)
+    for name, content in files.items():
+        path = folder / name
+        (path if content is None else path.parent).mkdir(parents=True, exist_ok=True)
+        if content is not None:
+            path.write_bytes(content)
+    return folder
+
+
+@pytest.mark.parametrize(
+    ("files", "found"),
+    [
+        ({".touch": b""}, Data.EMPTY),
+        ({"member/.touch": b""}, Data.EMPTY),
+        ({"member/snap/db": b""}, Data.EMPTY),
+        ({"member/snap/db": database()[:PAGE]}, Data.NO_LOG),
+        ({"member/snap/db": database()}, Data.NO_LOG),
+        ({"member/snap/db": database(), "member/wal.tmp/0.wal": HEAD}, Data.NO_LOG),
+        ({"member/snap/db": database(), "member/wal": None}, Data.NO_LOG),
+        ({"member/snap/db": database(), "notes": b"mine"}, Data.NO_LOG),
+        ({f"member/wal/{FIRST}": HEAD}, Data.NO_LOG),
+        ({f"member/wal/{FIRST}": b""}, Data.NO_LOG),
+        ({"member/snap/db": database(), f"member/wal/{FIRST}": HEAD}, Data.NO_LOG),
+        ({"member/snap/db": database(), f"member/wal/{FIRST}": log(4, 1, 5, 3)}, Data.MEMBER),
+        ({"member/snap/db": database(), f"member/wal/{FIRST}": log(4, 1, 5, 2)}, Data.MEMBER),
+        ({"member/snap/db": database(), f"member/wal/{SECOND}": HEAD}, Data.MEMBER),
+        ({f"member/wal/{FIRST}": HEAD, f"member/wal/{SECOND}": HEAD}, Data.MEMBER),
+        ({f"member/wal/{FIRST}": log(4, 1, 5, *[2] * 40)}, Data.MEMBER),
+        ({f"member/wal/{FIRST}": None}, Data.MEMBER),
+        ({f"member/wal/{FIRST}": HEAD, "notes": b"mine"}, Data.NO_LOG),
+    ],
+)
+def test_first_start_leftovers_are_distinguished_from_member_data(
+    tmp_path: Path, files: dict[str, bytes | None], found: Data
+) -> None:
+    assert holds(lay(tmp_path / "data", files)) == (found, Data.ABSENT)
+
+
+@pytest.mark.parametrize(
+    ("data", "wal", "found"),
+    [
+        ({"member/snap/db": database()}, {}, (Data.NO_LOG, Data.EMPTY)),
+        ({"member/snap/db": database()}, {f"wal/{FIRST}": HEAD}, (Data.NO_LOG, Data.NO_LOG)),
+        ({}, {f"wal/{FIRST}": HEAD}, (Data.NO_LOG, Data.NO_LOG)),
+        ({}, {f"wal/{FIRST}": log(4, 1, 5, 2)}, (Data.EMPTY, Data.MEMBER)),
+        ({"member/snap/db": database()}, {f"wal/{FIRST}": log(4, 1, 5, 2)}, (Data.MEMBER, Data.MEMBER)),
+        ({"member/snap/db": database()}, {"notes": b"mine"}, (Data.NO_LOG, Data.OTHER)),
+    ],
+)
+def test_separate_wal_directory_is_classified_with_the_database(
+    tmp_path: Path, data: dict[str, bytes | None], wal: dict[str, bytes | None], found: tuple[Data, Data]
+) -> None:
+    assert holds(lay(tmp_path / "data", data), lay(tmp_path / "wal", wal)) == found
+
+
+@pytest.mark.parametrize(
+    ("files", "closed", "mode"),
+    [
+        ({"member/snap/db": database()}, "member", 0o000),
+        ({"member/snap/db": database()}, "member", 0o444),
+        ({"member/snap/db": database()}, "member/snap", 0o000),
+        ({"member/snap/db": database()}, "member/snap", 0o444),
+        ({f"member/wal/{FIRST}": HEAD, "member/snap/db": database()}, "member/wal", 0o000),
+        ({"member/wal": None}, "member/wal", 0o000),
+        ({}, ".", 0o000),
+    ],
+)
+def test_unreadable_data_directory_is_unknown(
+    open_folder: Path, files: dict[str, bytes | None], closed: str, mode: int
+) -> None:
+    data = lay(open_folder / "data", files)
+    assert holds(data, **ORDINARY)[0] is not Data.UNKNOWN
+    before = (data / closed).stat().st_mode
+    (data / closed).chmod(mode)
+    assert holds(data, **ORDINARY) == (Data.UNKNOWN, Data.ABSENT)
+    (data / closed).chmod(before)
+
+
+@runs("data/holds")
+def test_a_log_elsewhere_that_cannot_be_read_leaves_both_unknown(open_folder: Path) -> None:
+    data = lay(open_folder / "data", {"member/snap/db": database()})
+    wal = lay(open_folder / "log", {f"wal/{FIRST}": HEAD})
+    assert holds(data, wal, **ORDINARY) == (Data.NO_LOG, Data.NO_LOG)
+    (wal / "wal").chmod(0o000)
+    assert holds(data, wal, **ORDINARY) == (Data.UNKNOWN, Data.UNKNOWN)
+    (wal / "wal").chmod(0o755)
+
+
+def test_an_answer_that_is_cut_off_proves_nothing() -> None:
+    assert read_contents([]) == (Data.UNKNOWN, Data.ABSENT)
+    assert read_contents(["odd"]) == (Data.UNKNOWN, Data.ABSENT)
+    assert read_contents(["empty", "db "]) == (Data.NO_LOG, Data.ABSENT)
+    assert read_contents(["empty", "unread /d/member", "db 0"]) == (Data.UNKNOWN, Data.ABSENT)
+    assert read_contents(["empty", "log "]) == (Data.MEMBER, Data.ABSENT)

@@ -1,0 +1,27 @@
+"""Pages of keys follow the size of the values."""
+
+from __future__ import annotations
+
+from base64 import b64decode
+
+from etcdctl_remote.observed.data import keys
+from etcdctl_remote.observed.data.keys import Selection, text
+
+
+class Member:
+    def __init__(self, values):
+        self.values, self.limits = values, []
+
+    def ask(self, path, body):
+        self.limits.append(limit := body["limit"])
+        left = [key for key in self.values if key >= b64decode(body["key"])]
+        page = [{"key": text(key), "value": text(self.values[key])} for key in left[:limit]]
+        return {"kvs": page, "more": len(left) > limit}
+
+
+def test_pages_shrink_for_large_values_and_grow_again(monkeypatch):
+    monkeypatch.setattr(keys, "PAGE_BYTES", 1000)
+    sizes = [400] * 17 + [5000] + [1] * 150
+    member = Member({b"/%03d" % number: bytes(size) for number, size in enumerate(sizes)})
+    assert [len(each.value) for each in keys.read(member, Selection((b"/",)))] == sizes
+    assert member.limits == [16, 2, 1, 100, 100]

@@ -1,0 +1,152 @@
+"""A member's data is found where it was put, wherever its unit sends etcd: by the script, in a real shell."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.host.identity import Identity
+from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
+from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.etcd_api import protobuf
+from etcdctl_remote.etcd_files import wal
+from etcdctl_remote.observed.diagnosis.obstacles import missing_files
+from etcdctl_remote.observed.host.answer import parse
+from etcdctl_remote.observed.host.unit_state import WrongDataDir
+from etcdctl_remote.observed.observe import Question, command
+from etcdctl_remote.observed.state import Data, HostState
+from tests.shells import runs, sh
+from tests.unit.observed.script_host import NODE, SYSTEMCTL
+
+pytestmark = runs()
+
+MINE, OTHERS = (0xC1, 0xA1), (0xC2, 0xA1)
+
+
+def member(place: Path, ids: tuple[int, int], log: Path | None = None) -> None:
+    """Have a member's data there, and its log, perhaps elsewhere."""
+    (place / "member" / "snap").mkdir(parents=True)
+    (place / "member" / "snap" / "db").write_bytes(b"something")
+    log = log / "wal" if log else place / "member" / "wal"
+    log.mkdir(parents=True)
+    head, _ = wal._record(wal.METADATA, protobuf.message({1: ids[1], 2: ids[0]}), 0)
+    (log / "0000000000000000-0000000000000000.wal").write_bytes(head + b"entries" * 1000)
+
+
+def look(
+    tmp_path: Path,
+    sent: str,
+    log: str = "",
+    dropin: str = "",
+    guard: str = "",
+    inventory: str = "",
+    certificates: str = "",
+) -> HostState:
+    """Look at a host whose data is to be in `data`, and whose unit names `sent`."""
+    (tmp_path / "bin").mkdir()
+    stub = tmp_path / "bin" / "systemctl"
+    stub.write_text(SYSTEMCTL)
+    stub.chmod(0o755)
+    config = tmp_path / "config"
+    config.mkdir()
+    (config / "identity").write_bytes(Identity("demo", f"{MINE[0]:x}", f"{MINE[1]:x}", "n1").encode())
+    (config / "member").symlink_to("identity")
+    lines = [
+        f"AssertPathIsSymbolicLink=|!{config}/member",
+        f"AssertPathExistsGlob=|{guard or tmp_path / 'data/member'}/wal/*.wal",
+        "Environment=ETCDCTL_REMOTE_DIGEST=1",
+        "ExecStart=/usr/local/bin/etcd \\",
+        f"  --cert-file={certificates or config}/pki/current/server.crt \\",
+        *([f"  --wal-dir={log}/wal \\"] if log else []),
+        f"  --data-dir={sent}",
+    ]
+    (tmp_path / "etcd.service").write_text("\n".join(lines) + "\n")
+    if dropin:
+        (tmp_path / "mine.conf").write_text(
+            f"[Service]\nExecStart=\nExecStart=/usr/local/bin/etcd \\\n  {dropin}\n"
+        )
+    paths = Layout(config=str(config), data=inventory or f"{tmp_path}/data", wal=None, bin="/nowhere")
+    cluster = ClusterSpec("demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=paths)
+    asked = command(cluster, Question(NODE, ()))
+    path = f"{tmp_path}/bin:/usr/bin:/bin"
+    done = subprocess.run(
+        sh(asked.script, *(tmp_path / "etcd.service" if arg == Layout.UNIT else arg for arg in asked.args)),
+        env={"PATH": path, "LC_ALL": "C"},
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    assert done.stderr == ""
+    return parse("n1", done.stdout)
+
+
+@pytest.mark.parametrize("there", ["nothing", "an empty directory", "another's member", "a log of its own"])
+def test_data_is_found_although_the_unit_names_another_directory(tmp_path: Path, there: str) -> None:
+    member(tmp_path / "data", MINE)
+    if there == "another's member":
+        member(tmp_path / "wrong", OTHERS)
+    elif there == "an empty directory":
+        (tmp_path / "wrong").mkdir()
+    log = f"{tmp_path}/log" if there == "a log of its own" else ""
+    seen = look(tmp_path, f"{tmp_path}/{'data' if log else 'wrong'}", log)
+    assert seen.installed is not None
+    assert (seen.installed.data, seen.installed.wal, seen.data, seen.former) == (
+        f"{tmp_path}/data",
+        "",
+        Data.MEMBER,
+        (),
+    )
+    assert seen.wrong_dir == WrongDataDir(f"{tmp_path}/data and {log}" if log else f"{tmp_path}/wrong")
+    assert seen.missing[-1] == "the right --data-dir or --wal-dir in etcd.service"
+    assert str(missing_files(seen)).endswith(
+        f"but its data is in {tmp_path}/data; run `deploy` to fix the unit"
+    )
+
+
+def test_drop_in_with_a_wrong_data_directory_gets_advice_to_remove_it(tmp_path: Path) -> None:
+    member(tmp_path / "data", MINE)
+    seen = look(tmp_path, f"{tmp_path}/data", dropin=f"--name=n1 --data-dir={tmp_path}/wrong")
+    assert seen.installed is not None
+    assert (seen.installed.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
+    assert seen.wrong_dir == WrongDataDir(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
+    assert (
+        f"`sudo mv {tmp_path}/mine.conf {tmp_path}/mine.conf.off` on n1, then run `deploy`"
+        in missing_files(seen).fix
+    )
+
+
+def test_data_is_found_although_unit_and_inventory_both_changed(tmp_path: Path) -> None:
+    member(tmp_path / "data", MINE)
+    seen = look(tmp_path, f"{tmp_path}/new", inventory=f"{tmp_path}/new")
+    assert seen.installed is not None
+    assert (seen.installed.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
+
+
+def test_member_data_in_the_new_directory_wins_over_the_old_copy(tmp_path: Path) -> None:
+    member(tmp_path / "data", MINE)
+    member(tmp_path / "wrong", MINE)
+    seen = look(tmp_path, f"{tmp_path}/wrong")
+    assert seen.installed is not None
+    assert (seen.installed.data, seen.data, seen.wrong_dir) == (f"{tmp_path}/wrong", Data.MEMBER, None)
+    assert seen.former == (f"{tmp_path}/data",)
+
+
+def test_marker_is_found_although_the_unit_names_other_certificates(tmp_path: Path) -> None:
+    member(tmp_path / "data", MINE)
+    seen = look(tmp_path, f"{tmp_path}/data", certificates="/wrong")
+    assert seen.installed is not None
+    assert (seen.installed.config, seen.marker is not None) == (f"{tmp_path}/config", True)
+
+
+def test_another_members_data_is_not_taken_for_the_missing_data(tmp_path: Path) -> None:
+    member(tmp_path / "data", OTHERS)
+    seen = look(tmp_path, f"{tmp_path}/wrong")
+    assert seen.installed is not None
+    assert (seen.installed.data, seen.data, seen.wrong_dir, seen.former) == (
+        f"{tmp_path}/wrong",
+        Data.ABSENT,
+        None,
+        (),
+    )

@@ -1,0 +1,172 @@
+"""What goes on around etcd on a host: its start, a pending end, a package manager at work."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdctl_remote import scripts
+from etcdctl_remote.observed.host.activity import HostActivity, read_activity
+from etcdctl_remote.observed.host.answer import parse
+from tests.shells import runs, sh
+
+pytestmark = runs()
+
+STAT = "stat=S 0 0 0 0 -1 4194560 3 2 0 2 7 5 5 2 10 -10 14 0 {ticks} 50225152 4078"
+STARTED = "UserspaceTimestampMonotonic={usec}"
+
+
+@pytest.mark.parametrize(
+    ("up", "ticks", "usec", "booted"),
+    [
+        ("61191.73", "24", "1500000", 61190.23),
+        ("61191.73", "6119000", "61190100000", 1.63),
+        ("61191.73", "24", "61190000000", 1.73),
+        ("5.00", "6119000", "61190100000", 5.0),
+        ("61191.73", "24", "", 61191.49),
+        ("61191.73", "", "1500000", 61190.23),
+        ("61191.73", "", "", None),
+        ("", "24", "1500000", None),
+        ("soon", "24", "1500000", None),
+    ],
+)
+def test_uptime_is_computed_for_machines_and_containers(
+    up: str, ticks: str, usec: str, booted: float | None
+) -> None:
+    activity = read_activity([f"uptime={up}", STAT.format(ticks=ticks or "x"), STARTED.format(usec=usec)])
+    assert activity.booted == (None if booted is None else pytest.approx(booted))
+
+
+def test_missing_activity_output_means_unknown() -> None:
+    assert read_activity([]) == HostActivity(None, "", "")
+    assert parse("n1", "\n@@end\n").booted is None
+
+
+@pytest.mark.parametrize(
+    ("lines", "halting"),
+    [
+        (["SystemState=running"], ""),
+        (["SystemState=degraded"], ""),
+        (["SystemState=stopping"], "systemd is shutting down"),
+        (
+            ["scheduled=USEC=1795242735594963", "scheduled=WARN_WALL=1", "scheduled=MODE=reboot"],
+            "reboot is scheduled for 2026-11-21T06:32:15+00:00",
+        ),
+        (["scheduled=MODE=poweroff"], "poweroff is scheduled"),
+        (["scheduled=garbage"], "shutdown is scheduled"),
+        (
+            [
+                "SystemState=starting",
+                "job=12 reboot.target start waiting",
+                "job=13 ssh.service start waiting",
+            ],
+            "a job for reboot.target is queued",
+        ),
+        (
+            ["nologin=/run/nologin: System is going down. "],
+            "logins are blocked by /run/nologin: System is going down.",
+        ),
+        (["SystemState=stopping", "nologin=/run/nologin: x"], "systemd is shutting down"),
+    ],
+)
+def test_pending_shutdown_is_detected(lines: list[str], halting: str) -> None:
+    assert read_activity(lines).halting == halting
+
+
+def test_holders_of_package_manager_locks_are_named() -> None:
+    front, back = "/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock"
+    lines = [
+        f"lock={front}|77|apt-get",
+        f"lock={back}|78|dpkg",
+        f"lock={back}|-1|",
+        "pid=/run/dnf.pid|9|sshd",
+    ]
+    assert read_activity(lines).packaging == (
+        f"apt-get (process 77) holds {front}; dpkg (process 78) holds {back}; an unknown process holds {back}"
+    )
+    both = read_activity([f"lock={front}|77|aptitude", f"lock={back}|77|aptitude"])
+    assert both.packaging == f"aptitude (process 77) holds {front} and {back}"
+    assert read_activity(["pid=/run/dnf.pid|9|dnf"]).packaging == "dnf (process 9) holds /run/dnf.pid"
+    assert parse("n1", f"\n@@around\nlock={front}|77|apt-get\n").packaging.startswith("apt-get")
+
+
+@given(
+    st.lists(st.sampled_from(["uptime", "stat", "scheduled", "lock", "pid", "job"]) | st.text(max_size=9)),
+    st.text(),
+)
+def test_any_activity_output_is_parsed_without_an_exception(keys: list[str], value: str) -> None:
+    assert isinstance(read_activity([f"{key}={value}" for key in keys]), HostActivity)
+
+
+# -- the shell -------------------------------------------------------------------------------
+
+
+def locked(path: Path) -> list[str]:
+    """Ask the shell who has a file locked."""
+    done = subprocess.run(
+        sh(scripts.load("lib/host_activity") + 'locked "$1"', path),
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.stderr == ""
+    return done.stdout.splitlines()
+
+
+def test_only_a_lock_that_is_held_counts(tmp_path: Path) -> None:
+    """By fcntl as dpkg and rpm do, alone: not by flock, not shared, not on another file, not by its mere presence."""
+    path, other = tmp_path / "lock", tmp_path / "other"
+    path.touch()
+    other.touch()
+    with path.open("r+") as file:
+        assert locked(path) == []
+        fcntl.flock(file, fcntl.LOCK_EX)
+        assert locked(path) == []
+        fcntl.flock(file, fcntl.LOCK_UN)
+        fcntl.lockf(file, fcntl.LOCK_SH)
+        assert locked(path) == []
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        own = Path("/proc/self/comm").read_text(encoding="utf-8").strip()
+        assert locked(path) == [f"lock={path}|{os.getpid()}|{own}"]
+        assert locked(other) == []
+    assert locked(path) == []
+
+
+WAITS = "import fcntl, sys; f = open(sys.argv[1], 'r+'); print('waits', flush=True); fcntl.lockf(f, fcntl.LOCK_EX)"
+
+
+def test_process_waiting_for_a_lock_is_not_named_as_its_holder(tmp_path: Path) -> None:
+    path = tmp_path / "lock"
+    path.touch()
+    waiting = f":{path.stat().st_ino} "
+    with path.open("r+") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        with subprocess.Popen([sys.executable, "-c", WAITS, str(path)], stdout=subprocess.PIPE) as other:
+            assert other.stdout
+            assert other.stdout.readline() == b"waits\n"
+            while not any("->" in line and waiting in line for line in lines_of_locks()):
+                assert other.poll() is None
+            (line,) = locked(path)
+            assert line.startswith(f"lock={path}|{os.getpid()}|")
+            other.kill()
+
+
+def lines_of_locks() -> list[str]:
+    return Path("/proc/locks").read_text(encoding="ascii").splitlines()
+
+
+def test_script_reports_this_machines_uptime() -> None:
+    done = subprocess.run(
+        sh(scripts.load("lib/host_activity") + "host_activity"), capture_output=True, text=True, check=False
+    )
+    up = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
+    booted = read_activity(done.stdout.splitlines()).booted
+    assert booted is not None
+    assert 0 <= booted <= up

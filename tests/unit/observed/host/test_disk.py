@@ -1,0 +1,67 @@
+"""A full disk is named before anything else is said of a member that ends at each start."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdctl_remote.observed.diagnosis.log_reader import find_failure
+from etcdctl_remote.observed.diagnosis.member import describe_unhealthy, unhealthy_notes
+from etcdctl_remote.observed.host.disk import disk, mounts
+from etcdctl_remote.observed.host.file_state import Disk
+from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.report import status
+from etcdctl_remote.observed.state import ClusterState, Data
+from etcdctl_remote.plan.explain import explain
+from tests.unit.observed.host_states import HANGING_HOST, cluster_spec, healthy_hosts, stopped_host
+
+DF = [
+    "Filesystem     1024-blocks    Used Available Capacity Mounted on",
+    "/dev/sdb1           409600  409600         0     100% /var/lib/etcd",
+    "tmpfs             52428800     100  52428700       1% /wal",
+]
+
+
+def test_the_fuller_disk_counts() -> None:
+    assert disk(DF) == Disk("/var/lib/etcd", 400 << 20, 0)
+    assert disk(["df: /var/lib/etcd: No such file or directory"]) is None
+
+
+def test_full_disk_is_reported_as_the_cause_of_crashes() -> None:
+    falls = replace(
+        HANGING_HOST, unit=UnitState("activating", "auto-restart", pid=7, crashes=9), disk=disk(DF)
+    )
+    now = ClusterState({**healthy_hosts(), "n3": falls})
+    said = status(cluster_spec(), now, {}).advice
+    assert len(said) == 1, said
+    assert said[0].startswith(
+        "n3 keeps crashing: the disk /var/lib/etcd on n3 is full (100 %, 0 B of 400 MiB free)"
+    )
+    assert "then run `start`" in said[0]
+    assert "/var/lib/etcd on n3 is full" in describe_unhealthy(cluster_spec(), now, "n3")
+    journal = ['{"MESSAGE": "{\\"level\\":\\"fatal\\",\\"msg\\":\\"failed to recover v3 backend\\"}"}']
+    logged = replace(falls, failure=replace(find_failure("n3", journal), ended=True))
+    problem = explain(cluster_spec(), ClusterState({**healthy_hosts(), "n3": logged}), "not serving")
+    assert "is full" in problem.hosts["n3"]
+    assert "damaged" not in problem.hosts["n3"]
+
+
+def test_serving_member_that_crashed_on_a_full_disk_is_unsteady() -> None:
+    host = replace(healthy_hosts()["n3"], installed=HANGING_HOST.installed)
+    crashed = replace(host, unit=replace(host.unit, crashes=3), disk=disk(DF))
+    assert set(unhealthy_notes(cluster_spec(), ClusterState({**healthy_hosts(), "n3": crashed}))) == {"n3"}
+    assert (
+        unhealthy_notes(cluster_spec(), ClusterState({**healthy_hosts(), "n3": replace(crashed, disk=None)}))
+        == {}
+    )
+
+
+def test_unmounted_disk_gets_advice_to_mount_it_first() -> None:
+    lines = [r"var-lib-my\x2detcd.mount /var/lib/my-etcd"]
+    away = {
+        name: replace(stopped_host(name), data=Data.EMPTY, unmounted=mounts(lines))
+        for name in healthy_hosts()
+    }
+    said = "\n".join(status(cluster_spec(), ClusterState(away), {}).advice)
+    assert r"`sudo systemctl start 'var-lib-my\x2detcd.mount'` on n3, then `start`" in said
+    assert "restore" not in said
+    assert said.index("`sudo systemctl start") < said.index("If that disk is lost, run `replace-node")

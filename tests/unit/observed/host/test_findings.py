@@ -1,0 +1,26 @@
+"""What a preflight found."""
+
+from etcdctl_remote.observed.host.findings import Finding, Grade, document, ordered
+
+FOUND = (
+    Finding("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
+    Finding("n1", "ssh", Grade.PASS, "ops@10.0.0.11"),
+    Finding("n2", "clock", Grade.WARN, "0.7 s ahead"),
+    Finding("n2", "ssh", Grade.PASS, "ops@10.0.0.12"),
+)
+
+
+def test_failures_are_sorted_last() -> None:
+    """The end of a long table is what a terminal shows; the rest keeps its order."""
+    assert [(f.node, f.check) for f in ordered(FOUND)] == [
+        ("n1", "ssh"),
+        ("n2", "ssh"),
+        ("n2", "clock"),
+        ("n1", "disk"),
+    ]
+
+
+def test_json_document_lists_node_check_result_and_message() -> None:
+    assert document(FOUND[:1]) == {
+        "result": [{"node": "n1", "check": "disk", "result": "fail", "message": "1 GiB free, 2 needed"}]
+    }

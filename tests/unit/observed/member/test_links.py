@@ -1,0 +1,90 @@
+"""Links that metrics deny: whoever lets a new connection in is linked, and nobody else."""
+
+from dataclasses import dataclass, field, replace
+
+import pytest
+
+from etcdctl_remote.observed.certificates.tls import contexts
+from etcdctl_remote.observed.member.links import AGAIN, CONNECTED, LinkProbe, questionable
+from etcdctl_remote.plan.quorum_gate import Act, Intent, may
+from etcdctl_remote.remote.fleet import Fleet
+from tests.unit.observed.certificates.tls_servers import OURS, LoopbackHost, http_response, tls_server
+from tests.unit.observed.peer_links import N1, N2, N3, state_with_links
+from tests.unit.plan.clusters import Voter
+
+
+def peer_port(node):
+    return contexts(OURS, [node])[node].serve["peer"]
+
+
+def links(now):
+    return {(link.node, link.id) for link in questionable(now) if not link.reported}
+
+
+@pytest.mark.parametrize(
+    ("now", "found"),
+    [
+        (state_with_links({}), set()),
+        (state_with_links({"n1": frozenset((3,))}), {("n1", 2)}),
+        (state_with_links({"n1": frozenset(), "n3": frozenset((1,))}), {("n1", 2), ("n1", 3), ("n3", 2)}),
+        (state_with_links({"n1": None}), set()),
+        (state_with_links({"n1": frozenset((3,))}, Voter(), Voter(alive=False), Voter()), set()),
+        (state_with_links({"n1": frozenset((3,))}, age=CONNECTED - 1), set()),
+        (state_with_links({"n1": frozenset((3,))}, age=None), set()),
+    ],
+    ids=["none", "one", "several", "untold", "to one that is down", "just started", "of unknown age"],
+)
+def test_missing_links_are_probed_only_between_settled_serving_members(now, found):
+    assert links(now) == found
+
+
+@dataclass
+class Door(LoopbackHost):
+    """A host from which the ports of a test's servers are reached by the address that is dialled."""
+
+    doors: dict[str, int] = field(default_factory=dict)
+
+    def dial(self, address, port, timeout):
+        return super().dial(address, self.doors.get(address, 1), timeout)
+
+
+def test_link_counts_if_the_right_peer_accepts_a_new_connection():
+    with (
+        tls_server(peer_port("n2"), http_response("{}")) as two,
+        tls_server(peer_port("n1"), http_response("{}")) as another,
+    ):
+        for doors, links in (({N2: two}, {2}), ({N3: another}, set())):
+            host = Door("n1", doors=doors)
+            now = LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({"n1": frozenset()}))
+            assert now.hosts["n1"].wire.links == links
+            assert sorted(address for address, _ in host.dialled) == [N2, N3]
+
+
+def test_failed_probe_is_repeated_only_after_a_pause(monkeypatch):
+    """Each try may take most of the two seconds that a gate's look has."""
+    host = Door("n1")
+    probe, now = LinkProbe(Fleet({"n1": host})), state_with_links({"n1": frozenset()}, Voter(), Voter())
+    for later, tries in ((0, 1), (AGAIN / 2, 1), (AGAIN, 2)):
+        monkeypatch.setattr("etcdctl_remote.observed.member.links.clock", lambda later=later: 1000 + later)
+        assert probe.corrected(OURS, now) == now
+        assert len(host.dialled) == tries
+
+
+def test_no_probe_without_a_peer_certificate():
+    host, now = Door("n1"), state_with_links({"n1": frozenset()})
+    assert LinkProbe(Fleet({"n1": host})).corrected(replace(OURS, leaves={}), now) == now
+    assert not host.dialled
+
+
+def test_gate_accepts_a_link_proven_by_a_probe():
+    """n1 and n3 serve without a link, by the metrics of both: n2 may restart once n3 is seen to let n1 in."""
+    now = state_with_links({"n1": frozenset((2,)), "n3": frozenset((2,))})
+    restart = [Intent(Act.RESTART, "n2")]
+    assert "n1 has no link to n3" in may(restart, now).refusals[0]
+    with (
+        tls_server(peer_port("n1"), http_response("{}")) as one,
+        tls_server(peer_port("n2"), http_response("{}")) as two,
+        tls_server(peer_port("n3"), http_response("{}")) as three,
+    ):
+        hosts = {name: Door(name, doors={N1: one, N2: two, N3: three}) for name in ("n1", "n3")}
+        assert not may(restart, LinkProbe(Fleet(hosts)).corrected(OURS, now)).refusals

@@ -1,0 +1,102 @@
+"""What keeps an attached cluster from a restore in place, and the hosts' record of one."""
+
+from __future__ import annotations
+
+import base64
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+from urllib.parse import urlsplit
+
+import pytest
+
+from etcdctl_remote.desired.inventory import editing, reader
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.operations.installation.attached.obstacles import obstacles, stoppable
+from etcdctl_remote.operations.installation.attached.record import (
+    RestoreRun,
+    Restores,
+    read_restores,
+    writing,
+)
+from etcdctl_remote.operations.installation.discovery.candidates import FoundEtcd
+from etcdctl_remote.operations.installation.discovery.locate import Located
+from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.remote.runners import KUBEADM_ETCD, Container, StaticPod, Unit
+
+INVENTORY = 'cluster: k8s\nmanaged: false\ncluster_id: a\nversion: "3.6.18"\nnodes: {n1: 192.0.2.1}\n'
+CLUSTER = reader.parse(INVENTORY, Path("inventory.yaml"))
+UNIT = Unit("etcd.service")
+FIRST = RestoreRun("restore", "a.db", "20260102T030405", ("n1",), (0xA, 0xB))
+SECOND = replace(FIRST, stamp="20250102T030405", ids=(0xA, 0xB, 0xC))
+
+
+def member(runner=UNIT, flags=None, **more):
+    return Located(
+        FoundEtcd(runner, {"data-dir": "/d", **(flags or {})}, **more), urlsplit("https://127.0.0.1:2379")
+    )
+
+
+@pytest.mark.parametrize(
+    ("found", "facts", "said"),
+    [
+        (member(flags={"force-new-cluster": "true"}), {}, "would split"),
+        (member(flags={"wal-dir": "/w"}), {}, "Keep that setting"),
+        (member(undeclared=("data-dir",)), {}, "differ in data-dir"),
+        (member(user="etcd"), {"owner": "0", "user": "101"}, "`sudo chown etcd /d`"),
+        (member(KUBEADM_ETCD), {}, "kubelet does not run"),
+        (member(KUBEADM_ETCD, {"data-dir": "/proc/7/root/d"}), {"kubelet": "1"}, "in no volume"),
+        (member(), {"api_server": "1", "kubelet": "1", "strays": "/m/a b"}, "`sudo mv -b '/m/a b' /root/`"),
+    ],
+)
+def test_obstacles(found, facts, said):
+    (obstacle,) = obstacles(found, HostState("n1"), facts)
+    assert said in obstacle
+
+
+@pytest.mark.parametrize(
+    ("found", "way"),
+    [
+        (member(Container("docker", "store")), "Move /d/member aside"),
+        (member(Unit("k3s.service"), {"data-dir": "/k3s/server/db/etcd"}), "k3s server --cluster-reset"),
+        (member(StaticPod("/rke2/etcd.yaml")), "rke2 server --cluster-reset"),
+    ],
+)
+def test_other_runners_get_their_own_way(found, way):
+    with pytest.raises(Refused) as refused:
+        stoppable("n1", found)
+    assert way in refused.value.hint
+
+
+def read(*records):
+    """Each host has an unfinished and a last run, or None."""
+
+    def host(name, runs):
+        files = (writing(CLUSTER, name, run, "last").files[0].data if run else b"" for run in runs)
+        answer = SimpleNamespace(text=b"\n".join(map(base64.b64encode, files)).decode())
+        return SimpleNamespace(name=name, run=lambda command: answer)
+
+    fleet = Fleet({f"n{number}": host(f"n{number}", runs) for number, runs in enumerate(records)})
+    return read_restores(SimpleNamespace(cluster=CLUSTER, fleet=fleet), strict=True)
+
+
+def test_the_newest_record_counts_whatever_its_date():
+    assert read((None, FIRST), (SECOND, FIRST)) == Restores(SECOND, FIRST)
+    assert read((FIRST, None), (None, SECOND)) == Restores(None, SECOND)
+
+
+def test_the_record_of_another_cluster_is_ignored():
+    assert read((replace(FIRST, ids=(1, 2)), None)) == Restores()
+
+
+def test_a_stamp_cannot_name_another_path():
+    with pytest.raises(Refused, match="is damaged"):
+        read((replace(FIRST, stamp="20260102T030405/../.."), None))
+
+
+@pytest.mark.parametrize("id", [0xABC, 0x123, 0x1E5])
+def test_the_inventory_gets_an_id_that_looks_like_a_number(tmp_path, id):
+    (path := tmp_path / "inventory.yaml").write_text(INVENTORY)
+    editing.set_cluster_id(path, id)
+    assert reader.load(path).cluster_id == id

@@ -1,0 +1,31 @@
+"""Keys as Patroni writes them."""
+
+from __future__ import annotations
+
+import json
+
+from etcdctl_remote.observed.clients import patroni
+from etcdctl_remote.observed.data.keys import KeyValue
+
+PREFIX = b"/service/sql/"
+
+
+def member(role="replica", timeline=2, wal=100, **more):
+    return {"conn_url": "postgres://db", "role": role, "timeline": timeline, "xlog_location": wal, **more}
+
+
+def keys(members, prefix=PREFIX, **named):
+    values = {"config": {"ttl": 30}, "initialize": "7", **named}
+    values |= {f"members/{name}": said for name, said in members.items()}
+    return [
+        KeyValue(
+            prefix + name.encode(),
+            (value if isinstance(value, str) else json.dumps(value)).encode(),
+            name.startswith(("leader", "members/")),
+        )
+        for name, value in values.items()
+    ]
+
+
+def scopes(members, **named):
+    return patroni.scopes(keys(members, **named))

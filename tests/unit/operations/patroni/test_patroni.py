@@ -1,0 +1,56 @@
+"""The pairs of Patroni and etcd that fail."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+import pytest
+
+from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.operations.patroni.patroni import failures, restart_notes
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd
+from tests.unit.desired.inventories import parse_inventory
+
+
+@pytest.mark.parametrize(
+    ("patroni", "etcd", "said"),
+    [
+        ("3.0.2", "3.5.16", ""),
+        ("3.0.2", "3.4.23", ""),
+        ("4.0.7", "3.5.37", "will demote its primary"),
+        ("4.1.0", "3.7.5", "will demote its primary"),
+        ("4.0.7", "3.6.5", "does not understand"),
+        ("4.0.8", "3.6.18", ""),
+        ("5.0.0", "3.7.5", ""),
+        ("4.1.5", "3.5.28", "choose a later etcd patch"),
+    ],
+)
+def test_a_pair_that_fails_is_named(patroni, etcd, said):
+    found = list(failures(Version.parse(patroni), Version.parse(etcd)))
+    assert [said in each for each in found] == ([True] if said else [])
+
+
+def test_debians_build_of_etcd_counts_as_a_later_version():
+    patroni, etcd = Version(4, 0, 7), Version(3, 5, 16)
+    assert [len(list(failures(patroni, etcd, debians=debians))) for debians in (False, True)] == [0, 1]
+
+
+@pytest.mark.parametrize(
+    ("client", "etcd", "step", "notes"),
+    [
+        ("kind: patroni", "3.4.23", RestartEtcd, 1),
+        ("kind: patroni", "3.5.37", RestartEtcd, 0),
+        ("kind: patroni", "3.4.23", StartEtcd, 0),
+        ("prefix: /app/", "3.4.23", RestartEtcd, 0),
+    ],
+)
+def test_a_pause_is_advised_only_before_etcd_3_4_restarts_under_patroni(client, etcd, step, notes):
+    hosts = {
+        "n1": SimpleNamespace(endpoint=SimpleNamespace(version=etcd)),
+        "n2": SimpleNamespace(endpoint=None),
+    }
+    cluster = parse_inventory(extra=f"clients: {{pg: {{{client}}}}}\n")
+    session = SimpleNamespace(cluster=cluster, contact=SimpleNamespace(listening=hosts))
+    said = restart_notes(session, Plan("", (Stage("", (step("n1"),)),)))
+    assert "".join(said).count("`patronictl pause --wait`") == notes

@@ -1,0 +1,105 @@
+"""Operators' folders, and hosts that are directories here: the scripts for the record really run."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+from etcdctl_remote.desired.host.spec import FileSpec
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.operations.session.duties import Duties
+from etcdctl_remote.operations.session.user_interface import UserInterface
+from etcdctl_remote.operations.team import by_certificates, shared_store
+from etcdctl_remote.operations.team.recorder import Recorder
+from etcdctl_remote.operations.team.store_check import judged, read_records
+from etcdctl_remote.pki.generation import Due
+from etcdctl_remote.plan.journal import Journal, beside
+from etcdctl_remote.tasks.deploy import DEPLOY
+from tests.simulation.fake_hosts import LocalHost, fake_session
+
+NODES = {f"n{number}": f"192.0.2.{number}" for number in (1, 2, 3)}
+RENEW = Duties("rotate-certs", writes_units=False)
+
+
+@dataclass
+class OperatorFolder:
+    path: Path
+    warnings: list[str] = field(default_factory=list)
+
+    def write(self, **keys):
+        self.path.mkdir(exist_ok=True)
+        inventory = {"cluster": "demo", "version": "3.6.18", "nodes": NODES, **keys}
+        (self.path / "inventory.yaml").write_text(json.dumps(inventory))
+        return self
+
+    def copy(self, name, *without):
+        place = self.path.with_name(name)
+        return OperatorFolder(shutil.copytree(self.path, place, True, shutil.ignore_patterns(*without)))
+
+    def on(self, node, path="/var/lib/etcdctl-remote/last-change"):
+        return self.path.with_name(node) / path.lstrip("/")
+
+    def connected(self, hosts=NODES):
+        def host(name):
+            return LocalHost(name, rename=lambda word: str(self.on(name, word)) if word[:1] == "/" else word)
+
+        session = fake_session(*map(host, hosts), spec=reader.load(self.path / "inventory.yaml"))
+        return replace(
+            session, access=replace(session.access, proven=True), ui=UserInterface(warn=self.warnings.append)
+        )
+
+    def session(self, duties=DEPLOY, hosts=NODES):
+        session = self.connected(hosts)
+        records = read_records(session, duties)
+        if session.cluster.pki.shared:
+            shared_store.catch_up(session, duties, records)
+        return judged(session, duties, records)
+
+    @contextmanager
+    def changing(self, duties=DEPLOY, hosts=NODES):
+        session = self.session(duties, hosts)
+        recorder = Recorder(session, duties, Journal(beside(session.cluster.source)))
+        yield replace(session, guards=replace(session.guards, record_change=recorder.before_steps))
+        recorder.finish()
+
+    def renew(self, duties=RENEW, hosts=NODES):
+        with self.changing(duties, hosts) as session:
+            self.install(session, session.certs.prepare(Due(force=True)))
+
+    def renew_without_record(self, only=None):
+        """As a release before 0.4.0 does, some time later."""
+        session, later = self.connected(), datetime.now(UTC) + timedelta(minutes=1)
+        self.install(
+            session, session.certs.store().prepare(session.cluster, later, Due(force=True, only=only))
+        )
+
+    def deploy(self):
+        with self.changing() as session:
+            self.install(session, session.certs.prepare())
+        return self
+
+    def install(self, session, held):
+        session.certs.save(held)
+        session.guards.record_change()
+        for node in session.fleet.hosts:
+            place = self.on(node, f"/etc/etcd/pki/{by_certificates.directory(held, node)}")
+            for folder in (place, self.on(node, "/var/lib")):
+                folder.mkdir(parents=True, exist_ok=True)
+            for name, content in held.node_files(node).items():
+                (place / name).write_bytes(FileSpec("", content).data)
+            place.with_name("current").unlink(missing_ok=True)
+            place.with_name("current").symlink_to(place.name)
+
+    def falsify(self, node, edit):
+        first, text = self.on(node).read_text().splitlines()
+        record = json.loads(text)
+        edit(record)
+        self.on(node).write_text(f"{first}\n{json.dumps(record)}\n")
+
+    @property
+    def certificates(self):
+        return self.connected().certs.held().credentials

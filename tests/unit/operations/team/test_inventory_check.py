@@ -1,0 +1,55 @@
+"""Which changes of another folder an inventory would revert, and which of them need the cluster's name."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.operations.team.inventory_check import reverted, unseen
+from tests.unit.operations.team.team import DEPLOY, RENEW, OperatorFolder
+
+APP = {"clients": {"app": {"prefix": "/a/"}}}
+WIDER = {"clients": {"app": {"prefix": ["/a/", "/b/"]}}}
+READER = {"clients": {"app": {"prefix": "/a/", "access": "read"}}}
+
+
+def reverts(folder, duties=DEPLOY):
+    return {each.key: each.changes_access for each in reverted(duties, unseen(folder.session()))}
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "by_deploy", "by_cron"),
+    [
+        ({}, {"settings": {"snapshot-count": 7}}, {"settings.snapshot-count": False}, {}),
+        ({}, {"auth": False}, {"auth": False}, {}),
+        ({"tls": {"clients": "both"}}, {}, {"tls.clients": True}, {}),
+        ({}, APP, {"clients.app": True}, {}),
+        (APP, WIDER, {"clients.app": True}, {}),
+        (READER, APP, {"clients.app": True}, {}),
+        (WIDER, APP, {"clients.app": False}, {}),
+        (APP, {}, {"clients.app": True}, {"clients.app": True}),
+    ],
+)
+def test_only_the_folder_that_never_had_the_value_reverts_it(tmp_path, before, after, by_deploy, by_cron):
+    first = OperatorFolder(tmp_path / "a").write(**before).deploy()
+    old = first.copy("b")
+    first.write(**after).deploy()
+    assert (reverts(old), reverts(old, RENEW)) == (by_deploy, by_cron)
+    assert reverts(first.write(**before)) == {}
+
+
+def test_a_task_with_nothing_to_do_sees_a_change_only_with_the_new_inventory(tmp_path):
+    first = OperatorFolder(tmp_path / "a").write().deploy()
+    other = first.copy("b")
+    first.write(**APP).deploy()
+    for inventory, left in (({}, {"clients.app": True}), (APP, {})):
+        with other.write(**inventory).changing():
+            pass
+        assert reverts(other.write()) == left
+
+
+def test_the_record_has_no_private_value(tmp_path):
+    private = {"service": {"Environment": "KEY=hunter2"}, "clients": {"app": {"prefix": "/hunter2/"}}}
+    first = OperatorFolder(tmp_path / "a").write(**private).deploy()
+    record = first.on("n1").read_text()
+    assert ("clients.app" in record, "hunter2" in record) == (True, False)
+    assert first.connected().certs.held().token not in record

@@ -1,0 +1,150 @@
+"""Folders catch up from `pki.shared`."""
+
+from __future__ import annotations
+
+import hashlib
+from datetime import UTC, datetime
+
+import pytest
+from cryptography.hazmat.primitives import serialization as keys
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.operations.certificates.issue import issue
+from etcdctl_remote.operations.session.duties import Duties, Job
+from etcdctl_remote.operations.team.shared_store import restore_from_shared
+from etcdctl_remote.pki import archive
+from etcdctl_remote.pki.clients.applications import IssueOptions
+from etcdctl_remote.pki.keyring import decrypt, encrypt
+from etcdctl_remote.values.secret import Secret
+from tests.cluster.folders import new_identity
+from tests.unit.operations.team.team import DEPLOY, NODES, OperatorFolder
+
+
+def sharing(*recipients):
+    return {"shared": {"at": "../disk/shared", "recipients": recipients, "identity": "identity"}}
+
+
+@pytest.fixture
+def recipients(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    (tmp_path / "disk").mkdir()
+    return [new_identity(OperatorFolder(tmp_path / name).write().path) for name in "ab"]
+
+
+@pytest.fixture
+def first(tmp_path, recipients):
+    return OperatorFolder(tmp_path / "a").write(pki=sharing(*recipients)).deploy()
+
+
+@pytest.fixture
+def second(tmp_path, recipients, first):
+    made = OperatorFolder(tmp_path / "b").write(pki=sharing(*recipients))
+    made.session()
+    return made
+
+
+def newest(folder):
+    return folder.path.parent / "disk/shared" / folder.session().records.last.shared.name
+
+
+def test_folders_take_turns_and_no_file_is_overwritten_or_written_in_vain(first, second):
+    oldest, content = newest(first), newest(first).read_bytes()
+    for folder in (second, first, second):
+        folder.renew()
+    first.deploy()
+    assert first.certificates == second.certificates
+    assert (len(list(oldest.parent.iterdir())), oldest.read_bytes()) == (4, content)
+    assert first.warnings + second.warnings == []
+
+
+def test_a_forged_file_is_not_taken_even_if_one_host_names_it(first, second, recipients):
+    forged = encrypt(archive.pack(archive.StoreArchive("demo", {"forged": b""})), recipients)
+    first.renew()
+    newest(first).write_bytes(forged)
+    first.falsify("n1", lambda record: record["shared"].update(sha256=hashlib.sha256(forged).hexdigest()))
+    for hosts in (NODES, ["n1", "n2"], ["n1"]):
+        with pytest.raises(Refused, match="old copy"):
+            second.session(hosts=hosts)
+    assert not list(second.path.rglob("forged"))
+    newest(first).unlink()  # as the warning advises
+    first.deploy()
+    assert not second.session().access.behind
+
+
+def test_a_location_that_is_down_holds_up_nothing_and_gets_the_store_later(first, second, tmp_path):
+    (tmp_path / "disk").rename(tmp_path / "unmounted")
+    first.renew()
+    assert ["NOT SHARED" in line for line in first.warnings] == [True]
+    (tmp_path / "unmounted").rename(tmp_path / "disk")
+    with pytest.raises(Refused, match="A deploy in that folder"):
+        second.session()
+    with first.changing():
+        pass
+    assert second.session().certs.held().credentials == first.certificates
+
+
+def test_two_changed_folders_are_not_merged_and_no_key_is_deleted(first, second):
+    issue(second.connected().cluster, IssueOptions("app"), datetime.now(UTC))
+    first.renew()
+    with pytest.raises(Refused, match="old copy"):
+        second.session()
+    assert "of app; run `certs.restore --from-shared`" in second.warnings[0]
+    restore_from_shared(second.connected(), DEPLOY)
+    assert second.certificates == first.certificates
+    assert len(list(second.path.glob("certs/demo.moved-aside.*/issued/*/app.key"))) == 1
+
+
+def test_an_old_inventory_encrypts_nothing_for_a_colleague_who_has_left(first, second, recipients):
+    cron = first.copy("cron")
+    first.write(pki=sharing(recipients[0])).deploy()
+    cron.renew(Duties("rotate-certs", clients=Job(sets_auth=True, new_passwords=True)))
+    with pytest.raises(UsageError, match="cannot decrypt"):
+        decrypt(newest(first).read_bytes(), "store", second.path / "identity")
+    assert first.certificates == cron.certificates
+    first.write(pki=sharing(*recipients)).renew()  # an old branch in the folder that removed the key
+    assert len(first.session().records.last.shared.recipients) == 1
+
+
+def test_a_lie_in_a_tie_is_not_copied_to_a_majority(first):
+    first.falsify("n2", lambda record: record["by"].update(at="2099-01-01T00:00:00Z"))
+    first.falsify("n2", lambda record: record["shared"].update(sha256="0" * 64))
+    with first.changing(hosts=["n1", "n2"]) as session:
+        session.guards.record_change()
+    assert first.session().records.shared.sha256 == hashlib.sha256(newest(first).read_bytes()).hexdigest()
+
+
+def test_the_only_current_store_is_never_replaced_by_the_shared_one(first, second, tmp_path):
+    with second.changing() as session:
+        issue(session.cluster, IssueOptions("app"), datetime.now(UTC))
+    (tmp_path / "disk").rename(tmp_path / "unmounted")
+    first.renew()
+    (tmp_path / "unmounted").rename(tmp_path / "disk")
+    with pytest.raises(Refused, match="newer than the shared one"):
+        restore_from_shared(first.session(), DEPLOY)
+    assert "--from-shared" not in "".join(first.warnings)
+
+
+def test_requests_to_an_external_ca_stay_with_their_folder(first, second):
+    key = second.path / "certs/demo/pending/app.key"
+    key.parent.mkdir()
+    key.write_text("key")
+    first.renew()
+    assert (second.session().access.behind, key.read_text()) == ({}, "key")
+
+
+def test_an_ssh_key_with_a_passphrase_is_an_identity(tmp_path):
+    key, path = Ed25519PrivateKey.generate(), tmp_path / "id_ed25519"
+    locked = keys.PrivateFormat.OpenSSH.encryption_builder().kdf_rounds(1).build(b"right")
+    path.write_bytes(key.private_bytes(keys.Encoding.PEM, keys.PrivateFormat.OpenSSH, locked))
+    public = key.public_key().public_bytes(keys.Encoding.OpenSSH, keys.PublicFormat.OpenSSH).decode()
+    sealed = encrypt(Secret(b"store"), [public])
+    assert decrypt(sealed, "store", path, lambda prompt: Secret(b"right")) == Secret(b"store")
+    with pytest.raises(UsageError, match=r"passphrase of .* is wrong"):
+        decrypt(sealed, "store", path, lambda prompt: Secret(b"wrong"))
+
+
+def test_the_folder_that_destroyed_the_cluster_catches_up_after_anothers_undo(first, second):
+    first.connected().certs.save(first.connected().certs.held().with_new_token())
+    second.renew()
+    assert first.session().certs.held().credentials == second.certificates

@@ -1,0 +1,132 @@
+"""The hosts' vote on a folder's certificate store."""
+
+from __future__ import annotations
+
+import shutil
+from datetime import UTC, datetime
+
+import pytest
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.operations.session.duties import BackupRecord, looking, rebuilding, upkeep
+from etcdctl_remote.pki.generation import Due, Formed
+from tests.shells import runs
+from tests.unit.operations.team.team import NODES, RENEW, OperatorFolder
+
+
+@pytest.fixture
+def first(tmp_path):
+    return OperatorFolder(tmp_path / "a").write().deploy()
+
+
+@pytest.fixture
+def old(first):
+    return first.copy("b")
+
+
+def assert_outdated(
+    folder, hosts=NODES, said="node certificates were changed by .+@.+ with rotate-certs on 20"
+):
+    with pytest.raises(Refused, match=said):
+        folder.session(hosts=hosts)
+
+
+@runs("record/read", "record/write")
+def test_a_restart_from_the_old_copy_does_not_make_it_current(first, old):
+    first.renew()
+    with old.changing(upkeep("restart")) as session:
+        session.guards.record_change()
+    assert_outdated(old)
+    assert first.session().records.last.by.task == "restart"
+    assert old.session(looking("status")).certs.held() is None
+
+
+def test_after_a_rollback_the_copy_with_the_later_certificates_is_outdated(first, old):
+    first.renew()
+    later = first.copy("c")
+    with first.changing(RENEW) as session:
+        first.install(session, session.certs.store().former())
+    assert_outdated(later)
+    assert not old.session().access.behind
+
+
+def test_a_run_that_was_killed_before_its_first_step_is_continued_only_by_its_folder(first, old):
+
+    with first.changing(RENEW) as session:
+        session.certs.save(session.certs.prepare(Due(force=True)))
+        session.guards.record_change()
+    assert_outdated(old)
+    assert not first.session().access.behind
+
+
+def test_a_host_that_missed_the_change_does_not_let_the_old_copy_in(first, old):
+    first.renew(hosts=["n1", "n2"])
+    assert_outdated(old, ["n2", "n3"])
+    assert not first.session(hosts=["n2", "n3"]).access.behind
+
+
+def test_one_lying_host_is_outvoted_and_sets_no_number(first):
+    first.falsify("n2", lambda record: record["store"].update(number=999))
+    first.falsify("n2", lambda record: record["store"]["parts"]["cas"].update(value="other"))
+    first.renew()
+    assert [line[:3] for line in first.warnings] == ["n2:"]
+    assert first.session().records.last.store.number == 2
+
+
+@pytest.mark.parametrize("text", ["", "x\n{", "x\n" + "[" * 9999, 'x\n{"cluster": "demo", "by": 1}'], ids=len)
+def test_without_a_readable_record_the_certificates_decide(first, old, text):
+    first.renew_without_record()
+    for node in NODES:
+        first.on(node).write_text(text)
+    assert_outdated(old, said="left no record")
+    assert not first.session().access.behind
+
+
+def test_one_host_is_enough_if_our_ca_signed_its_later_certificate(first, old):
+    first.renew_without_record(only=["n2"])
+    assert_outdated(old, said="left no record")
+
+
+def test_a_record_carries_no_command_or_control_character_to_the_terminal(first):
+    for node in NODES:
+        first.falsify(node, lambda record: record["by"].update(who="\x1b[2J`destroy`"))
+    assert first.session().records.last.by.who == "[2J'destroy'"
+
+
+def test_a_host_that_cannot_keep_the_record_holds_up_nothing(first):
+    first.on("n1").with_suffix(".new").mkdir()
+    first.renew()
+    assert ([line[:3] for line in first.warnings], first.session().access.behind) == (["n1:"], {})
+
+
+@pytest.mark.parametrize("past", ["n3 missed the change and survives", "destroyed and deployed again"])
+def test_the_manifest_objects_in_place_of_lost_hosts(first, old, past):
+    store, lost = old.connected().certs.store(), ["n1", "n2"] if "n3" in past else NODES
+    store.remember(store.load().token, Formed(1, datetime.now(UTC)))
+    if "destroyed" in past:
+        first.connected().certs.save(first.connected().certs.held().with_new_token())
+    with first.changing(RENEW, lost) as session:
+        first.install(session, session.certs.prepare(Due(force=True)))
+    backup = BackupRecord("demo.db", first.session().records.last.encode(), proven=True)
+    for node in lost:
+        shutil.rmtree(first.on(node, "/"))
+    restore = rebuilding("restore", outdated=False, backup=backup)
+    assert not first.session(restore).access.behind
+    with pytest.raises(Refused, match="--outdated"):
+        old.session(restore)
+
+
+def test_upkeep_from_an_old_copy_does_not_choose_the_first_recorded_state(first, old):
+    for node in NODES:
+        first.on(node).unlink()
+    (first.path / "certs/demo/passwords.key").write_text("{}")
+    with old.changing(upkeep("defrag")) as session:
+        session.guards.record_change()
+    assert not first.session().access.behind
+
+
+def test_only_commands_for_this_folder_are_printed_as_commands(first, old):
+    first.renew()
+    with pytest.raises(Refused) as refused:
+        old.session()
+    assert refused.value.hint.split("`")[1::2] == ["certs.restore --from FILE", "certs.restore --from-hosts"]
