@@ -132,10 +132,16 @@ rm -rf /etc/etcd /data /var/log/etcd.log; [ ! -e /etc/etcdctl-remote/pki/current
 
 def etcdctl(node, installer, *words, program=""):
     """Run the installation's own etcdctl with its own certificates."""
+    return execute(
+        node, '"$@"', program or f"{installer.bin}/etcdctl", *etcdctl_flags(node, installer), *words
+    )
+
+
+def etcdctl_flags(node, installer):
     stem = _stem(installer, "server")
     tls = (f"--cacert={installer.ca}", f"--cert={stem}.pem", f"--key={stem}-key.pem") if installer.ca else ()
     endpoint = f"--endpoints={installer.scheme}://{_spelled(installer.advertised, node)}:2379"
-    return execute(node, '"$@"', program or f"{installer.bin}/etcdctl", endpoint, *tls, *words)
+    return endpoint, *tls
 
 
 def _serves(node, installer):

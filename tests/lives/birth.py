@@ -1,13 +1,16 @@
-"""How a cluster begins: deployed by this version or by a released one, or installed by another tool and adopted."""
+"""How a cluster begins: deployed by this version or by a released one, or by another tool and adopted or attached."""
 
 from __future__ import annotations
 
+import shlex
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
+from etcdctl_remote.lab.hosts import write
 from etcdctl_remote.lab.image import UUTILS
 from tests import released
 from tests.cluster import adopting, compatibility, folders, installers
+from tests.cluster.attached import owners_files
 from tests.lab.fixture_types import MIXED
 
 from . import access
@@ -18,6 +21,9 @@ ORIGINS = (
     dict.fromkeys(released.COMMITS, (compatibility.ETCD,)),
 )
 """Three kinds, which are equally likely. Each origin has its versions of etcd."""
+ATTACHED = {"attached-kubespray": ("3.4.23", "3.5.37", "3.6.18"), "attached-percona": ("3.5.37", "3.6.18")}
+"""The origins of every third seed."""
+ATTACHED_OPTIONS = ("encrypted", "alone")
 OPTIONS = ("auth", "clients", "schedule", "encrypted", "shared")
 _ADOPTED = {"kubespray": ("adopted", "root"), "percona": ("adopted", "http")}
 
@@ -33,14 +39,17 @@ class Birth:
     @classmethod
     def parse(cls, text):
         origin, version, *options = text.split(",")
-        assert any(origin in kind for kind in ORIGINS), f"unknown origin: {origin}"
-        assert set(options) <= {*OPTIONS, *UUTILS}, f"the options are: {', '.join((*OPTIONS, *UUTILS))}"
+        assert any(origin in kind for kind in (*ORIGINS, ATTACHED)), f"unknown origin: {origin}"
+        known = (*(ATTACHED_OPTIONS if origin in ATTACHED else OPTIONS), *UUTILS)
+        assert set(options) <= set(known), f"the options are: {', '.join(known)}"
         return cls(origin, version, tuple(options))
 
     @classmethod
-    def chosen(cls, random):
-        origin, versions = random.choice(list(random.choice(ORIGINS).items()))
-        return cls(origin, random.choice(versions), tuple(name for name in OPTIONS if random.random() < 0.5))
+    def chosen(cls, random, *, attached):
+        kind = ATTACHED if attached else random.choice(ORIGINS)
+        origin, versions = random.choice(list(kind.items()))
+        options = ATTACHED_OPTIONS if attached else OPTIONS
+        return cls(origin, random.choice(versions), tuple(name for name in options if random.random() < 0.5))
 
     def __str__(self):
         return ",".join((self.origin, self.version, *self.options))
@@ -50,7 +59,16 @@ class Birth:
         return next((name for name in self.options if name in UUTILS), MIXED)
 
     @property
+    def hosts(self):
+        """A cluster of ours has a spare host."""
+        if self.origin not in ATTACHED:
+            return 4
+        return 1 if "alone" in self.options else 3
+
+    @property
     def facts(self):
+        if self.origin in ATTACHED:
+            return frozenset({"attached", "backup", "small-quota", *self.options})
         return frozenset(
             {self.version.rpartition(".")[0], "backup", *self.options, *_ADOPTED.get(self.origin, ())}
         )
@@ -58,8 +76,35 @@ class Birth:
 
 @contextmanager
 def born(life, birth, program):
-    """Make a cluster of three with one backup, and a second folder. `program` does all that it knows how to do."""
+    """Make a cluster with one backup, and a second folder."""
     life.recipient = folders.new_identity(life.place)
+    with _attached(life, birth) if birth.origin in ATTACHED else _managed(life, birth, program):
+        life.folders = {"a": life.here, "b": folders.copy(life.here, life.place / "b")}
+        life.model.facts = birth.facts
+        yield
+
+
+@contextmanager
+def _attached(life, birth):
+    """The steps write with `etcdctl.sh`, so the owner has such a script too."""
+    installer = installers.INSTALLERS[birth.origin.removeprefix("attached-")]
+    settings = installer.settings | {"quota-backend-bytes": 16 << 20}
+    installer = replace(installer, version=birth.version, settings=settings)
+    with installers.installed(life.here, installer, life.place / "old"):
+        for node in life.here.nodes:
+            command = shlex.join((f"{installer.bin}/etcdctl", *installers.etcdctl_flags(node, installer)))
+            write(node, "/usr/local/bin/etcdctl.sh", f'#!/bin/sh\nexec {command} "$@"\n'.encode(), 0o755)
+        adopting.attach(life.here)
+        life.edit(backup=_backup(life, birth))
+        life.write_keys(0)
+        life.run("backup")
+        life.model.owners_files = owners_files(life.here)
+        yield
+
+
+@contextmanager
+def _managed(life, birth, program):
+    """Make a cluster of three. `program` does all that it knows how to do."""
     present, life.program = life.program, program
     with (_adopted if birth.origin in _ADOPTED else _declared)(life, birth):
         if birth.origin not in ("0.1.0", "0.2.0"):
@@ -80,8 +125,6 @@ def born(life, birth, program):
             life.run(
                 "backup"
             )  # as docs/backups.md says: sharing made a key, so the unsigned one no longer counts
-        life.folders = {"a": life.here, "b": folders.copy(life.here, life.place / "b")}
-        life.model.facts = birth.facts
         yield
 
 

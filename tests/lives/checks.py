@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
-from tests.cluster import drive
+from etcdctl_remote.operations.session.duties import ON_ATTACHED
+from tests.cluster import attached, drive
 
 from . import access
 from .life import PREFIX
@@ -64,6 +65,14 @@ def revoked(life):
         )
 
 
+def owners_files(life):
+    assert attached.owners_files(life.here) == life.model.owners_files
+
+
+def runs_on_attached(task):
+    return task.removesuffix(".save").removesuffix(".list") in ON_ATTACHED
+
+
 def plan(life):
     done = life.attempt("plan")
     assert done.code == 0, done
@@ -78,6 +87,8 @@ def reading_tasks(life):
     lines = READING[life.steps_left % TURNS :: TURNS] if life.steps_left else READING
     if life.program != drive.PROGRAM:  # no released version has this task
         lines = [line for line in lines if line != "compare"]
+    if life.attached:
+        lines = [line for line in lines if runs_on_attached(line.split()[0])]
     ends = {line: life.attempt(line.format(node=life.member(0).name, place=life.place)) for line in lines}
     failed = [f"{line}: {done}" for line, done in ends.items() if done.code]
     assert not failed, "\n".join(failed)
@@ -110,3 +121,4 @@ def backups(life):
 
 
 CHECKS = (keys, clients, revoked, status, plan, reading_tasks, schedule, backups)
+ATTACHED_CHECKS = (keys, status, owners_files, reading_tasks, backups)

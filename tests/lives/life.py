@@ -32,6 +32,8 @@ class Model:
     """The keys in each backup, by its name."""
     revoked: list = field(default_factory=list)
     """Folders with credentials that must never work again."""
+    owners_files: set = field(default_factory=set)
+    """The programs and settings on the hosts of an attached cluster."""
 
 
 @dataclass
@@ -55,6 +57,10 @@ class Life:
     @property
     def members(self):
         return [self.here.node(name) for name in sorted(self.inventory["nodes"])]
+
+    @property
+    def attached(self):
+        return "attached" in self.model.facts
 
     @property
     def confirm(self):

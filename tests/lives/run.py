@@ -12,7 +12,7 @@ from tests.cluster import compatibility, drive
 from tests.lab.fixture_types import NEWEST
 
 from .birth import born
-from .checks import CHECKS
+from .checks import ATTACHED_CHECKS, CHECKS
 from .life import Life
 from .steps import STEPS, second_address
 
@@ -52,7 +52,7 @@ def faults(request, script, release=""):
                 break
             life.model.facts = STEPS[event.step].after(life.model.facts)
             life.steps_left = len(script.events) - count
-            for check in CHECKS:
+            for check in ATTACHED_CHECKS if life.attached else CHECKS:
                 with recorded(check.__name__, count):
                     check(life)
     return found
@@ -66,7 +66,7 @@ def _new_life(request, birth, release):
         folder = fixture("tmp_path_factory").getbasetemp() / "released"
         return compatibility.program(released.install(version, folder)) if version else drive.PROGRAM
 
-    lab = fixture("lab_factory")(4, version=birth.version, os=birth.os)
+    lab = fixture("lab_factory")(birth.hosts, version=birth.version, os=birth.os)
     life = Life(lab, fixture("tmp_path"), fixture("programs")(NEWEST) / "etcdctl", program(release))
     try:
         with born(life, birth, program(birth.origin if birth.origin in released.COMMITS else release)):

@@ -55,18 +55,24 @@ class Script:
         return " ".join(map(str, (self.birth, *self.events)))
 
 
+def is_attached(seed):
+    return seed % 3 == 2
+
+
 def chosen(seed, length):
     """Return the script of a seed."""
     met = set()
     for earlier in range(seed - seed % SERIES, seed):
-        _choose(earlier, length, met)
+        if is_attached(earlier) == is_attached(seed):
+            _choose(earlier, length, met)
     return _choose(seed, length, met)
 
 
 def _choose(seed, length, met):
     """Take the step that makes the most new pairs, and of those the rarest so far. Add to `met`."""
     random = Random(seed)  # noqa: S311 - no secret
-    birth, names = Birth.chosen(random), []
+    birth = Birth.chosen(random, attached=is_attached(seed))
+    names = []
     facts, seen = birth.facts, {later for _, later in met}
 
     def pairs(name):

@@ -51,6 +51,8 @@ class Step:
     gives: list
 
     def fits(self, facts):
+        if "attached" in facts and not all(map(checks.runs_on_attached, self.tasks)):
+            return False
         return all((fact.lstrip("!") in facts) != fact.startswith("!") for fact in self.needs)
 
     def after(self, facts):
@@ -86,7 +88,7 @@ def command(name, *lines, needs="", gives=""):
 command("restart", "restart")
 command("reboot", "reboot --node {node}", needs="!readdressed")  # a lab node forgets an added address
 command("stop-start", "stop {confirm}", "start")
-command("move-leader", "move-leader")
+command("move-leader", "move-leader", needs="!alone")
 command("backup", "backup.save", gives="backup")
 command("prune", "backup.verify", "backup.prune", needs="backup")
 command("schedule", "backup.schedule --every 1d", needs="!schedule", gives="schedule")
@@ -174,7 +176,7 @@ def add_node(life, number):
     life.run(f"add-node --name {_add_spare(life)}")
 
 
-@step("replace-node", needs="!four")
+@step("replace-node", needs="!four !attached")
 def replace_host(life, number):
     old = life.member(number).name
     life.run(f"replace-node --name {old} --with {_add_spare(life)}")
@@ -261,20 +263,32 @@ def encrypt_ca(life, number):
 # -- mishaps -------------------------------------------------------------------------------
 
 
-@step("replace-node")
+@step("start", needs="attached")
+def stopped_member(life, number):
+    execute(life.member(number), "systemctl stop etcd")
+    life.repair()
+
+
+@step("restore", needs="alone", gives="!undo")
+def started_empty(life, number):
+    execute(life.member(number), f"{_WIPE}; systemctl start etcd")
+    life.repair()
+
+
+@step("replace-node", needs="!alone")
 def lost_disk(life, number):
     execute(life.member(number), _WIPE)
     life.repair()
 
 
-@step("recover", gives="!undo")
+@step("recover", needs="!alone", gives="!undo")
 def lost_majority(life, number):
     checks.keys(life)  # the survivor has received the last write
     each([node for node in life.members if node != life.member(number)], lambda node: execute(node, _WIPE))
     life.repair()
 
 
-@step("restore", needs="backup", gives="!undo !schedule !adopted")
+@step("restore", needs="backup !attached", gives="!undo !schedule !adopted")
 def lost_hosts(life, number):
     life.run("plan")  # blank hosts cannot tell a folder that it is outdated
     each(life.members, lambda node: execute(node, _REINSTALL))
@@ -318,7 +332,17 @@ def killed_restore(life, number):
         life.run(line)
 
 
-@step("replace-node")
+@step("restore", needs="undo attached", gives="!undo")
+def killed_undo(life, number):
+    """It is killed before its last step, which ends the record."""
+    life.attempt(
+        f"restore --undo {life.confirm}",
+        (*killing.CUT, "any", str(number * len(life.members) * 2 // 3), "after"),
+    )
+    undo(life, number)
+
+
+@step("replace-node", needs="!alone")
 def killed_replacement(life, number):
     line = f"replace-node --name {life.member(number).name} {life.confirm}"
     if _kill(life, number, line):

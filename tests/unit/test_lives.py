@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.tasks import namespace
 from tests.lives import checks
-from tests.lives.script import Script, chosen
+from tests.lives.script import Script, chosen, is_attached
 from tests.lives.steps import EXCUSED, STEPS
 
 
@@ -28,7 +28,9 @@ def test_a_printed_script_is_replayed_as_it_was_chosen(scripts):
 
 def test_ten_seeds_have_every_step_and_repeat_no_pair(scripts):
     lives = [[event.step for event in script.events] for script in scripts]
-    pairs = [pair for steps in lives for pair in pairwise(steps)]
+    # An attached cluster has too few steps to avoid each earlier pair.
+    managed = [steps for seed, steps in enumerate(lives) if not is_attached(seed)]
+    pairs = [pair for steps in managed for pair in pairwise(steps)]
     assert set().union(*lives) == set(STEPS)
     assert len(set(pairs)) == len(pairs)
 
@@ -36,3 +38,9 @@ def test_ten_seeds_have_every_step_and_repeat_no_pair(scripts):
 def test_a_shortened_script_that_lacks_a_precondition_is_rejected():
     with pytest.raises(AssertionError, match="undo:a:0 needs: undo"):
         Script.parse("deployed,3.6.18 backup undo")
+
+
+def test_a_third_of_the_births_are_attached_and_some_of_those_have_one_member():
+    births = [chosen(seed, 0).birth for seed in range(30)]
+    hosts = [birth.hosts for birth in births if "attached" in birth.facts]
+    assert (len(hosts), set(hosts)) == (10, {1, 3})

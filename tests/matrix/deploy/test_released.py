@@ -11,6 +11,7 @@ from tests import released
 from tests.cluster import adopting, attached, compatibility, drive, folders, installers
 from tests.cluster import declared_clients as clients
 from tests.cluster.installers import INSTALLERS, installed
+from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
@@ -138,3 +139,31 @@ def test_store_shared_by_a_released_version_is_fetched_and_changed_from_a_new_la
     drive.put(lab.nodes[0], "before", "overwritten")
     folders.confirmed(laptop, "restore", "--from", "latest")
     assert drive.get(lab.nodes[0], "before") == "kept"
+
+
+@SINCE_0_4
+def test_attached_runs_that_a_released_version_left_unfinished_are_finished(lab_factory, former, tmp_path):
+    lab = lab_factory(1)
+    restore = f"restore --from latest --confirm {lab.name}"
+    undo = f"restore --undo --confirm {lab.name}"
+    with attached.changed_after_backup(lab, "kubespray", tmp_path) as etcdctl:
+        kill_at_start(lab, former, restore)
+        assert attached.says_unfinished(lab)
+        attached.run(lab, restore)
+        assert etcdctl("get", "precious") == "kept"
+        kill_at_start(lab, former, undo)
+        assert attached.says_unfinished(lab)
+        attached.run(lab, undo)
+        assert etcdctl("get", "precious") == "later"
+
+
+def kill_at_start(lab, former, command):
+    """Kill the released program while it waits for its member, which is held back meanwhile."""
+    (node,) = lab.nodes
+    drop_in = "/etc/systemd/system/etcd.service.d/held.conf"
+    execute(node, f"printf '[Service]\\nExecStartPre=/bin/sleep 600\\n' >{drop_in}; systemctl daemon-reload")
+    process = drive.start(lab, *command.split(), program=compatibility.program(former))
+    until(lambda: "start-pre" in execute(node, "systemctl show -P SubState etcd"), "the start of etcd")
+    process.kill()
+    drive.finish(process)
+    execute(node, f"systemctl stop etcd; rm {drop_in}; systemctl daemon-reload")
