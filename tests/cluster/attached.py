@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import re
 from contextlib import contextmanager
 from dataclasses import replace
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
+from tests.attached_commands import refused_commands
 from tests.waiting import until
 
 from . import adopting, drive, installers, killing
 from .installers import INSTALLERS, installed
-
-OUR_INSTALLATION = re.compile(r"`(deploy|restart|upgrade|rotate-certs|replace-node|add-node|check)\b")
 
 
 def run(lab, command, code=0):
@@ -21,7 +19,7 @@ def run(lab, command, code=0):
     done = drive.run(lab, *command.split())
     print(f"$ {command}\n{done}")  # shown if the test then fails
     assert done.code == code, done
-    assert not OUR_INSTALLATION.search(done.out + done.err), done
+    assert refused_commands(done.out + done.err) == [], done
     return done
 
 
