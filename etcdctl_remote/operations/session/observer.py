@@ -18,6 +18,7 @@ from ...observed.diagnosis.copied_data import without_copies
 from ...observed.diagnosis.examine import examine
 from ...observed.diagnosis.other_clusters import inventory_cluster_id
 from ...observed.diagnosis.split import several_serve_alone, without_answers
+from ...observed.host.addresses import AddressFault
 from ...observed.member.answers import SECONDS, TIMEOUT, MemberConnections
 from ...observed.member.links import LinkProbe, LinkTrial, PeerLink
 from ...observed.member.matching import case_matched
@@ -143,6 +144,12 @@ class Observer:
 
     def certificates_of(self, host: Host) -> NodeCertificates:
         return read(self.cluster, host)
+
+    def address_faults(
+        self, state: ClusterState, certificates: Mapping[str, NodeCertificates]
+    ) -> list[AddressFault]:
+        """Find a host's former address in its owner's settings. For our own, `diagnosis/new_address.py` does that."""
+        return []
 
     def placement(self, node: str) -> Placement:
         return Placement(OUR_UNIT, self.cluster.paths.log)

@@ -20,6 +20,7 @@ from ....observed.certificates.wire import LINK_SECONDS, active_peers
 from ....observed.data import quota
 from ....observed.diagnosis.examine import LINES, failure_in
 from ....observed.diagnosis.split import without_split
+from ....observed.host.addresses import AddressFault
 from ....observed.host.answer import parse
 from ....observed.host.file_state import Marker
 from ....observed.host.unit_state import UnitConfig
@@ -34,6 +35,7 @@ from ..discovery.locate import Located
 from .certificates import read_certificates, read_other_clients
 from .connections import AttachedConnections
 from .first_identity import KeepsFirstIdentity
+from .new_address import AddressCheck
 
 Opened = tuple[HostState, MemberApi | None]
 """A host, with a connection to its member if that has answered."""
@@ -86,6 +88,14 @@ class AttachedObserver(Observer):
         etcd = self.connections.members[host.name].etcd
         own = read_certificates(host, etcd)
         return NodeCertificates(host.name, owners=own, other_clients=read_other_clients(host, etcd.user, own))
+
+    def address_faults(
+        self, state: ClusterState, certificates: Mapping[str, NodeCertificates]
+    ) -> list[AddressFault]:
+        hosts = {name: self.fleet.hosts[name] for name in state.hosts}
+        check = AddressCheck(self.cluster, state, certificates, hosts, self.connections)
+        found, _ = answered(self.fleet.spread(hosts, check.faults), "compare addresses")
+        return [fault for faults in found.values() for fault in faults]
 
     def placement(self, node: str) -> Placement:
         member = self.connections.members[node]

@@ -15,8 +15,7 @@ from etcdctl_remote import scripts
 from etcdctl_remote.observed.data.directory import read_contents
 from etcdctl_remote.observed.state import Data
 from tests.shells import runs, sh
-
-from .bolt import PAGE, database, log
+from tests.unit.observed.bolt import PAGE, database, log
 
 pytestmark = runs()
 
