@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ...operations.adoption.installation import Installation
 from ...operations.adoption.look import FoundCluster
+from ...operations.adoption.running_etcd import RunningEtcd
 from ..terminal.tables import Cell, Table
 
 
@@ -42,7 +42,7 @@ def survey_table(found: FoundCluster, *, written: bool) -> Table:
     )
 
 
-def _settings_from(found: Installation) -> str:
+def _settings_from(found: RunningEtcd) -> str:
     return found.config_file or " ".join(found.environment_files()) or "the unit"
 
 

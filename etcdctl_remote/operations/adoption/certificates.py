@@ -26,7 +26,7 @@ from ..certificates.backup import signing_key_file, staged, swap_in
 from ..certificates.init import Imports, imported
 from ..installation.discovery.certificate_files import PORTS
 from ..session.session import Session
-from .installation import Installation, read_files
+from .running_etcd import RunningEtcd, read_files
 from .survey import Found, refusing
 
 TAKEN = ("the certificates of the adopted members",)
@@ -87,7 +87,7 @@ def _from_installations(
     return renewed(replace(taken, issued=TAKEN, seen=("-",)), cluster, clock)
 
 
-def _credentials(host: Host, found: Installation) -> dict[Kind, Credential]:
+def _credentials(host: Host, found: RunningEtcd) -> dict[Kind, Credential]:
     """Read the keys of a member's own certificates."""
     files = found.certificates.leaves
     if files:

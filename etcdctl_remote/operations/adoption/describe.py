@@ -21,7 +21,7 @@ from ...desired.layout import Layout
 from ...observed.member.member_state import Member
 from ...pki.profiles import Kind
 from ...values import untrusted
-from .installation import Installation
+from .running_etcd import RunningEtcd
 
 Data = dict[str, Any]
 """Plain data, as in an inventory."""
@@ -30,7 +30,7 @@ LOCAL = ("localhost", "127.0.0.1", "::1")
 _EVERYWHERE = tuple(each.strip("[]") for each in words.EVERYWHERE)
 
 
-def describe(found: Installation) -> Data:
+def describe(found: RunningEtcd) -> Data:
     """Return the inventory of this member alone, without `cluster` and `ssh`."""
     flags, member = found.flags, own_entry(found)
     peer, client = urlsplit(member.peer_urls[0]), urlsplit(member.client_urls[0])
@@ -59,7 +59,7 @@ def describe(found: Installation) -> Data:
     return {key: value for key, value in sections.items() if value}
 
 
-def own_entry(found: Installation) -> Member:
+def own_entry(found: RunningEtcd) -> Member:
     """Return the member's entry in the member list, which counts: its `initial-*` settings may be stale."""
     mine = [each for each in found.member.members or () if each.id == found.member.member_id]
     if not mine or mine[0].name != found.flags["name"]:
@@ -69,7 +69,7 @@ def own_entry(found: Installation) -> Member:
     return mine[0]
 
 
-def _urls(found: Installation, kind: str) -> list[SplitResult]:
+def _urls(found: RunningEtcd, kind: str) -> list[SplitResult]:
     default = {"client": "http://localhost:2379", "peer": "http://localhost:2380"}.get(kind, "")
     texts = [
         text.strip().rstrip("/")
@@ -85,7 +85,7 @@ def _urls(found: Installation, kind: str) -> list[SplitResult]:
     return list(map(urlsplit, texts))
 
 
-def _address(found: Installation, advertised: str) -> str:
+def _address(found: RunningEtcd, advertised: str) -> str:
     """Return the address that it binds. If it listens everywhere, the advertised address or name will do."""
     bound = [url.hostname or "" for kind in ("peer", "client") for url in _urls(found, kind)]
     own = [host for host in bound if host not in (*LOCAL, *_EVERYWHERE)]
@@ -94,7 +94,7 @@ def _address(found: Installation, advertised: str) -> str:
     return advertised if advertised in own or not own else own[0]
 
 
-def _listen(found: Installation, address: str, client: SplitResult, peer: SplitResult) -> Data:
+def _listen(found: RunningEtcd, address: str, client: SplitResult, peer: SplitResult) -> Data:
     """Write the listeners that differ from our defaults, the node's own first."""
     local = "[::1]" if ":" in address else "127.0.0.1"
     defaults = {"client": {words.OWN_ADDRESS} | ({local} - {address}), "peer": {words.OWN_ADDRESS}}
@@ -127,7 +127,7 @@ def _entry(url: SplitResult, address: str, main: SplitResult | None) -> str:
     return scheme + (words.OWN_ADDRESS if own else f"[{host}]" if ":" in host else host) + port
 
 
-def _pki(found: Installation) -> Data:
+def _pki(found: RunningEtcd) -> Data:
     """Later certificates get the key type of the present ones: clients, or `cipher-suites`, may allow no other."""
     trusted, server = found.certificates.trusted, found.certificates.leaves.get(Kind.SERVER)
     shared = {"peer_ca": "same"} if trusted.get("client", b"") == trusted.get("peer") else {}
@@ -136,7 +136,7 @@ def _pki(found: Installation) -> Data:
     return shared | ({} if key == fitting == PkiSpec().key else {"key": key})
 
 
-def _service(found: Installation) -> Data:
+def _service(found: RunningEtcd) -> Data:
     options: Data = {}
     if found.open_files > int(service.DEFAULTS["LimitNOFILE"][0]):
         options["LimitNOFILE"] = found.open_files
@@ -149,7 +149,7 @@ def _service(found: Installation) -> Data:
     return options
 
 
-def _settings(found: Installation) -> Data:
+def _settings(found: RunningEtcd) -> Data:
     """Keep every setting, and switch off each of our defaults that it does not have: unset is a value too."""
     kept: Data = {name: value for name, value in sorted(found.flags.items()) if name not in OWNED}
     for port, prefix in (("client", ""), ("peer", "peer-")):
@@ -186,7 +186,7 @@ def differences(each: Mapping[str, Data]) -> Iterator[str]:
             yield f"the hosts differ in `{key}`: {seen}"
 
 
-def merged(members: Mapping[str, Installation]) -> Data:
+def merged(members: Mapping[str, RunningEtcd]) -> Data:
     """Return the inventory of members without `differences`, which are given by SSH host."""
     each = {host: describe(found) for host, found in members.items()}
     common = next(iter(each.values()))
@@ -215,7 +215,7 @@ def merged(members: Mapping[str, Installation]) -> Data:
     return {key: value for key, value in (whole | {"pki": pki, "settings": shared}).items() if value}
 
 
-def _names(members: Mapping[str, Installation], each: Mapping[str, Data]) -> dict[str, set[str]]:
+def _names(members: Mapping[str, RunningEtcd], each: Mapping[str, Data]) -> dict[str, set[str]]:
     """List the further names in each server certificate. Clients may use them, so later certificates get them too."""
     nodes = [(name.lower(), *node.values()) for data in each.values() for name, node in data["nodes"].items()]
     known = {*LOCAL, *(word for node in nodes for word in node)}

@@ -12,7 +12,7 @@ from ...pki.shared_secrets import USER
 from ...values.codes import Coded
 from ..patroni.patroni import PAUSE_FOR_3_4
 from ..rollout.desired_state import DesiredState
-from .installation import Installation
+from .running_etcd import RunningEtcd
 from .survey import Found
 
 HOOKS = ("ExecStartPre", "ExecStartPost", "ExecStop", "ExecStopPost")
@@ -58,7 +58,7 @@ def _by_hosts(said: Mapping[str, Iterable[str]]) -> Iterator[str]:
     return (f"{', '.join(names)}: {line}" for line, names in hosts.items())
 
 
-def _unit_changes(cluster: ClusterSpec, found: Installation) -> Iterator[str]:
+def _unit_changes(cluster: ClusterSpec, found: RunningEtcd) -> Iterator[str]:
     changes = []
     for option, (shown, default) in OPTIONS.items():
         old, new = "".join(found.shown(shown)) or default, "".join(cluster.service.get(option, ())) or default
@@ -70,7 +70,7 @@ def _unit_changes(cluster: ClusterSpec, found: Installation) -> Iterator[str]:
     yield f"our unit runs etcd in a sandbox{also}. `service` in the inventory can set other values"
 
 
-def _findings(found: Installation) -> Iterator[str]:
+def _findings(found: RunningEtcd) -> Iterator[str]:
     if found.ignored:
         yield f"etcd {found.version} ignores these settings here, so they are left out: {', '.join(found.ignored)}"
     if found.counts_processors:

@@ -28,8 +28,8 @@ from ..rollout.checks import host_setup
 from . import state
 from .describe import LOCAL, describe, differences, own_entry
 from .forced_start import forced_start
-from .installation import Installation
 from .inventory import inventory_text
+from .running_etcd import RunningEtcd
 from .survey import Found, HostSurvey
 
 _REMOVE = "remove that setting, and restart the member"
@@ -78,7 +78,7 @@ def refuse(
         raise refusal
 
 
-def _with_member_list(found: Installation, others: Found) -> Installation:
+def _with_member_list(found: RunningEtcd, others: Found) -> RunningEtcd:
     """If a member could not be asked, take its URLs from the list of another."""
     for other in others.values() if found.unasked else ():
         for entry in other.member.members or ():
@@ -119,7 +119,7 @@ def between_members(found: Found) -> Iterator[str]:
         yield f"the members trust different CAs: {REISSUE}"
 
 
-def of_member(cluster: ClusterSpec, found: Installation) -> Iterator[str]:
+def of_member(cluster: ClusterSpec, found: RunningEtcd) -> Iterator[str]:
     """Find what our unit could not keep of one member. Pure."""
     yield from found.unasked
     for name, remedy in UNSUPPORTED.items():
@@ -141,7 +141,7 @@ def of_member(cluster: ClusterSpec, found: Installation) -> Iterator[str]:
         yield from dict.fromkeys(lacking_addresses(alone, alone.nodes[0].name, found))
 
 
-def _of_urls(found: Installation) -> Iterator[str]:
+def _of_urls(found: RunningEtcd) -> Iterator[str]:
     """etcd stores the peer URLs at a member's first start, and ignores that setting from then on."""
     member = own_entry(found)
     peer, client = urlsplit(member.peer_urls[0]), urlsplit(member.client_urls[0])
@@ -161,7 +161,7 @@ def _of_urls(found: Installation) -> Iterator[str]:
         yield f"it advertises {client.hostname} to clients but {peer.hostname} to peers, and an inventory has one"
 
 
-def _of_certificates(found: Installation) -> Iterator[str]:
+def _of_certificates(found: RunningEtcd) -> Iterator[str]:
     for port, trusted in found.certificates.trusted.items():
         file = found.certificates.leaves[PORTS[port]]
         if not file.leaf.key_type.startswith(("rsa", "ecdsa")):
@@ -173,7 +173,7 @@ def _of_certificates(found: Installation) -> Iterator[str]:
             yield f"{file.path} was not signed by a CA that the member trusts: {REISSUE}"
 
 
-def lacking_addresses(cluster: ClusterSpec, name: str, found: Installation) -> Iterator[str]:
+def lacking_addresses(cluster: ClusterSpec, name: str, found: RunningEtcd) -> Iterator[str]:
     """Find certificates with which our tasks could not reach a member, if its address is known. Pure."""
     node = cluster.node(name)
     for kind, file in found.certificates.leaves.items() if node.address else ():
@@ -181,7 +181,7 @@ def lacking_addresses(cluster: ClusterSpec, name: str, found: Installation) -> I
             yield f"{file.path} is not valid for {', '.join(lacking)}: {REISSUE}"
 
 
-def _of_host(cluster: ClusterSpec, host: Host, found: Installation) -> Iterator[str]:
+def _of_host(cluster: ClusterSpec, host: Host, found: RunningEtcd) -> Iterator[str]:
     """Look at the directories that we would use, at the old unit's next start, and at sudo."""
     paths = Layout(data=found.flags["data-dir"], wal=found.wal)
     cluster = replace(cluster, paths=paths, user=found.user)
@@ -205,7 +205,7 @@ def _of_host(cluster: ClusterSpec, host: Host, found: Installation) -> Iterator[
         yield f"{bare(host.name, refusal)}: {refusal.hint}"
 
 
-def _of_releases(found: Installation, seen: HostState) -> Iterator[str]:
+def _of_releases(found: RunningEtcd, seen: HostState) -> Iterator[str]:
     """The plan gives the directory to root. It does not open a closed one, in which the old installation may keep keys."""
     place, top = Layout.RELEASES, seen.paths.get(Layout.RELEASES)
     if top is None:

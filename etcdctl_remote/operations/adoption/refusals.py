@@ -18,9 +18,9 @@ from ..rollout.checks.identity import look_command
 from ..rollout.desired_state import DesiredState
 from . import state
 from .describe import describe
-from .installation import Installation
 from .inventory import inventory_text, parsed
 from .obstacles import lacking_addresses
+from .running_etcd import RunningEtcd
 from .survey import Found, refusing
 
 
@@ -63,7 +63,7 @@ def refuse_shared_config(want: DesiredState, now: ClusterState) -> None:
         raise Refused(said, "follow the advice for each host", unfit)
 
 
-def _changes(cluster: ClusterSpec, name: str, found: Installation) -> Iterator[str]:
+def _changes(cluster: ClusterSpec, name: str, found: RunningEtcd) -> Iterator[str]:
     """Compare how the inventory would run a member with how it runs."""
     node = cluster.node(name)
     running = parsed(inventory_text(cluster.name, describe(found), SshFlags()), cluster.source)

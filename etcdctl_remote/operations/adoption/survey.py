@@ -14,9 +14,9 @@ from ...values.codes import Coded
 from ...values.secret import Login
 from ..installation.discovery.root_password import LOST_PASSWORD, root_login
 from ..rollout.stability import look_again
-from .installation import Installation, look
+from .running_etcd import RunningEtcd, look
 
-Found = Mapping[str, Installation]
+Found = Mapping[str, RunningEtcd]
 """By node; by SSH host while there is no inventory."""
 
 
@@ -44,7 +44,7 @@ def survey(fleet: Fleet, names: Collection[str], password: Passphrase) -> HostSu
 
 
 def _survey(fleet: Fleet, names: Collection[str], root: Login | None) -> HostSurvey:
-    def ask(host: Host) -> Installation:
+    def ask(host: Host) -> RunningEtcd:
         return look_again(lambda: look(host, root), lambda found: found.member.health.stalled)
 
     answers = fleet.spread({name: fleet.hosts[name] for name in names}, ask)
@@ -52,9 +52,7 @@ def _survey(fleet: Fleet, names: Collection[str], root: Login | None) -> HostSur
     unfit = {name: bare(name, each) for name, each in failures.items() if isinstance(each, Refused)}
     if failures.keys() - unfit.keys():
         raise unchanged(gather(failures, "adopt"))
-    return HostSurvey(
-        {name: each for name in names if isinstance(each := answers[name], Installation)}, unfit
-    )
+    return HostSurvey({name: each for name in names if isinstance(each := answers[name], RunningEtcd)}, unfit)
 
 
 @contextmanager

@@ -43,8 +43,8 @@ from ..session.consent import Consent
 from ..session.session import Session, resolved
 from . import certificates, login, notes, obstacles, refusals, state
 from .forced_start import refuse_forced_start
-from .installation import Installation
 from .restarts import give_back_stage, take_over_stage
+from .running_etcd import RunningEtcd
 from .survey import Found, survey
 
 BACKUP = "a backup with a test restore is taken before the first member restarts; it includes the canary's test keys"
@@ -195,7 +195,7 @@ def _preparation(want: DesiredState, now: ClusterState, found: Found) -> Iterato
         yield Stage("Write our files beside the old installation", steps)
 
 
-def _preparing(want: DesiredState, host: HostState, found: Installation | None) -> Iterator[Step]:
+def _preparing(want: DesiredState, host: HostState, found: RunningEtcd | None) -> Iterator[Step]:
     """The staged unit comes after all that it names, and before the marker, which other tasks take as proof."""
     cluster, name, spec = want.cluster, host.node, _spec(want, host)
     if found and not host.token:
@@ -218,7 +218,7 @@ def _preparing(want: DesiredState, host: HostState, found: Installation | None) 
     yield from writing(name, host, [identity], links=[marker])
 
 
-def _copying(want: DesiredState, host: HostState, found: Installation) -> Iterator[Step]:
+def _copying(want: DesiredState, host: HostState, found: RunningEtcd) -> Iterator[Step]:
     """Make a release of the programs that run. A missing etcdutl comes from the official one, unpacked for a moment."""
     name, version, release = host.node, str(found.version), Layout.release(found.version)
     if (top := host.paths.get(Layout.RELEASES)) and not top.holds_files_for(""):
@@ -239,7 +239,7 @@ def _copying(want: DesiredState, host: HostState, found: Installation) -> Iterat
             yield step
 
 
-def _obsolete(found: Installation, ours: tuple[str, ...]) -> tuple[str, ...]:
+def _obsolete(found: RunningEtcd, ours: tuple[str, ...]) -> tuple[str, ...]:
     """List the files that only the old unit needs. One without etcd in its path, such as /etc/environment, may be shared."""
     units = [path for path in found.shown("FragmentPath") if not path.startswith(f"{Layout.UNITS}/")]
     files = (found.program, found.config_file, *found.environment_files(), *units)

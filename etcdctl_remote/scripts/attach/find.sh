@@ -21,6 +21,9 @@ describe_process() {
   [ -n "$database" ] || return 0
   section "process $1"
   printf %s "$database" | say database
+  if [ ! "/proc/$1/root/" -ef / ] || grep -q kubepods "/proc/$1/cgroup"; then
+    echo yes | say contained
+  fi
   say words <"/proc/$1/cmdline"
   say status <"/proc/$1/status"
   say cgroup <"/proc/$1/cgroup"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import os
 import socket
 import subprocess
@@ -12,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.observed.clients import plain_clients
-from etcdctl_remote.observed.host.answer import sections
+from etcdctl_remote.observed.host.answer import said_values, sections
 from etcdctl_remote.releases.distribution import read_offer
 from tests.shells import runs
 
@@ -63,14 +62,17 @@ def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs
     assert tree(root) == before
 
 
-@runs("adoption/find")
-def test_a_process_without_a_database_is_not_found(host, tmp_path):
+@runs("adoption/describe")
+@pytest.mark.usefixtures("same_user")
+def test_a_process_is_described_with_the_timers_and_releases_of_its_host(host, tmp_path):
     host.add("systemctl", "echo backup-etcd.timer enabled")
-    host.add("find")
-    code, out, _ = host.run("adoption/find", tmp_path, tmp_path)
-    timers, _ = sections(out).pop("host")
-    assert (code, "@@process" in out) == (0, False)
-    assert base64.b64decode(timers.removeprefix("timers=")).startswith(b"backup-etcd.timer\n")
+    (tmp_path / "v3.5.0").mkdir()
+    code, out, _ = host.run("adoption/describe", os.getpid(), "etcd.service", tmp_path)
+    facts = said_values(out.splitlines())
+    assert code == 0
+    assert facts["program"] == os.path.realpath("/proc/self/exe")
+    assert facts["timers"].startswith("backup-etcd.timer\n")
+    assert facts["releases"] == f"{tmp_path}/v3.5.0\n"
 
 
 @runs("adoption/read", "adoption/ask")

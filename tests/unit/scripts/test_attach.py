@@ -7,9 +7,8 @@ import os
 import subprocess
 
 from etcdctl_remote import scripts
-from etcdctl_remote.observed.host.answer import parse
+from etcdctl_remote.observed.host.answer import parse, said_values
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.operations.adoption.installation import said_values
 from etcdctl_remote.operations.installation.discovery.candidates import candidates
 from tests.shells import runs, sh
 

@@ -96,12 +96,19 @@ class EtcdProcess:
         return found[1] if found else ""
 
     @property
+    def ours(self) -> bool:
+        return _OURS in self.facts.get("environment", "")
+
+    @property
     def flags(self) -> dict[str, str]:
+        return self.read_flags(strict=False)
+
+    def read_flags(self, *, strict: bool) -> dict[str, str]:
         """k3s has no flags of etcd. It writes a config file into the data directory."""
         program, *words = self.facts["words"].removesuffix("\0").split("\0")
         if posixpath.basename(program).startswith("k3s"):
             words = [f"--config-file={self.facts['database'].rpartition('/member/')[0]}/config"]
-        return config.from_process(words, self.facts["environment"].split("\0"), strict=False)
+        return config.from_process(words, self.facts["environment"].split("\0"), strict=strict)
 
     def running(self, declared: FoundEtcd) -> FoundEtcd:
         """A running member has the settings that it was started with, whatever its files say by now."""
@@ -109,16 +116,21 @@ class EtcdProcess:
         return replace(declared, flags=self.flags, user=self.status("Uid"), cwd=cwd, pid=self.pid)
 
 
+def etcd_processes(output: str) -> list[EtcdProcess]:
+    """List the processes, whatever runs them."""
+    return [
+        EtcdProcess(int(name.split()[1]), said_values(lines))
+        for name, lines in sections(output).items()
+        if re.fullmatch("process [0-9]{1,9}", name)
+    ]
+
+
 def candidates(output: str) -> Iterator[FoundEtcd]:
     """List static pods, then units, then containers."""
     printed = sections(output)
     network = read_network(printed.pop("network", []))
     said = {name: said_values(lines) for name, lines in printed.items()}
-    processes = [
-        EtcdProcess(int(name.split()[1]), facts)
-        for name, facts in said.items()
-        if re.fullmatch("process [0-9]{1,9}", name)
-    ]
+    processes = etcd_processes(output)
     readers = {"pod": _pod, "unit": _unit, "container": _container}
     for heading, facts in said.items():
         kind, _, name = heading.partition(" ")

@@ -37,12 +37,15 @@ class Located:
         return self.etcd.flags.get("wal-dir", f"{self.data}/member/wal")
 
 
+def search(host: Host) -> str:
+    """Have a host print all that may be an etcd, for `candidates` to read."""
+    command = Command(scripts.load("attach/find"), (Layout.UNITS, *MANIFESTS), "look for etcd", writes=False)
+    return host.run(command).text
+
+
 def locate(cluster: ClusterSpec, host: Host) -> Located:
     """Raises a `Problem` if the host has no such member, or several."""
-    output = host.run(
-        Command(scripts.load("attach/find"), (Layout.UNITS, *MANIFESTS), "look for etcd", writes=False)
-    ).text
-    found = [_with_settings(host, each) for each in candidates(output)]
+    found = [_with_settings(host, each) for each in candidates(search(host))]
     named = urlsplit(cluster.attach.endpoint or "")
     etcd = choose(host.name, found, named.port or cluster.ports.client)
     if etcd.ours:

@@ -10,30 +10,38 @@ from etcdctl_remote.desired.inventory.init import SshFlags
 from etcdctl_remote.observed.member.member_state import Member
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.adoption.describe import merged
-from etcdctl_remote.operations.adoption.installation import read_process
 from etcdctl_remote.operations.adoption.inventory import inventory_text, parsed
+from etcdctl_remote.operations.adoption.running_etcd import only_running, read_process
 
 SHOW = "MainPID=7\nFragmentPath=/etc/systemd/system/etcd.service\nExecStart={ path=/usr/bin/etcd }\n"
 
 
 def output(**changed):
-    """What `adoption/find.sh` prints for one plain member."""
+    """What `attach/find.sh` and `adoption/describe.sh` print for one plain member."""
     facts = {
         "program": "/usr/bin/etcd",
         "unit": "etcd.service",
         "cwd": "/",
         "user": "etcd\n",
         "parent": "1\n",
+        "environment": "",
         "files": "1024\n",
         "words": "/usr/bin/etcd\0",
         "version": "3.5.37\n",
         "tools": "/usr/bin/etcdctl etcdctl version: 3.5.37\n",
         "show": SHOW,
     } | changed
-    encoded = (
+    facts["status"] = f"PPid: {facts['parent']}"
+    facts["cgroup"] = facts["unit"]
+    facts["show"] = f"Id={facts['unit']}\n{facts['show']}"
+    encoded = [
         f"{key}={base64.b64encode(value.encode(errors='replace')).decode()}" for key, value in facts.items()
-    )
-    return "\n".join(("@@process 7", *encoded, "@@host", ""))
+    ]
+    return "\n".join(("@@process 7", *encoded, f"@@unit {facts['unit']}", *encoded, ""))
+
+
+def read(text):
+    return read_process(only_running(text), text)
 
 
 def installation(number=1, version="3.5.37", advertised="", **flags):
@@ -47,7 +55,7 @@ def installation(number=1, version="3.5.37", advertised="", **flags):
         "listen-client-urls": f"http://127.0.0.1:2379,http://{address}:2379",
     } | {key.replace("_", "-"): value for key, value in flags.items()}
     tools = "".join(f"/usr/bin/{tool} {tool} version: {version}\n" for tool in ("etcdctl", "etcdutl"))
-    found = read_process(output(version=version, tools=tools))
+    found = read(output(version=version, tools=tools))
     return replace(found, flags=given, member=HostState(name, members=(member,), listed_by=(9, number)))
 
 

@@ -22,17 +22,21 @@ from ...observed.host.answer import BUILD, said_values, sections, with_answers
 from ...observed.host.unit_state import UnitState
 from ...observed.state import HostState
 from ...remote.host import Command, Host
+from ...remote.runners import Unit
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.secret import Login
 from ..installation.discovery import config
+from ..installation.discovery.candidates import FoundEtcd, candidates, etcd_processes
 from ..installation.discovery.certificate_files import IMPORT, CertificateFiles, certificate_files, key_names
+from ..installation.discovery.locate import search
 
 OLDEST = Version(3, 4, 0)
+_NO_UNIT = "etcd was not started by a systemd service of its own, so it could not be given back"
 
 
 @dataclass(frozen=True)
-class Installation:
+class RunningEtcd:
     """One running member, and how it was installed."""
 
     pid: int
@@ -116,14 +120,15 @@ class Installation:
         return list(filter(None, (*units, *self.environment_files(), self.config_file)))
 
 
-def look(host: Host, root: Login | None = None) -> Installation:
+def look(host: Host, root: Login | None = None) -> RunningEtcd:
     """Find the one etcd of a host, and ask its member; as `root`, if that is given."""
-    about = "look for a running etcd"
-    output = host.run(
-        Command(scripts.load("adoption/find"), (Layout.OWN, Layout.RELEASES), about=about, writes=False)
-    ).text
     try:
-        found = read_process(output)
+        etcd = only_running(search(host))
+        values = (str(etcd.pid), str(etcd.runner), Layout.RELEASES)
+        describe = Command(
+            scripts.load("adoption/describe"), values, "look at the running etcd", writes=False
+        )
+        found = read_process(etcd, host.run(describe).text)
         if path := found.config_file:
             (text,) = read_files(host, found.pid, [path])
             found = replace(found, flags=config.from_file(text.decode("utf-8", "replace")))
@@ -137,13 +142,13 @@ def look(host: Host, root: Login | None = None) -> Installation:
     return found if found.unasked else _asked(host, found, root)
 
 
-def _agents(host: Host, found: Installation) -> tuple[str, ...]:
+def _agents(host: Host, found: RunningEtcd) -> tuple[str, ...]:
     about = "look for Puppet and the like"
     command = Command(scripts.load("adoption/agents"), tuple(found.files()), about=about, writes=False)
     return tuple(map(untrusted.clean, host.run(command).text.splitlines()))
 
 
-def _with_access(host: Host, found: Installation) -> Installation:
+def _with_access(host: Host, found: RunningEtcd) -> RunningEtcd:
     """Add the certificates with which the member can be asked, or the reasons why it cannot."""
     reasons = []
     if "etcdctl" not in found.tools:
@@ -169,39 +174,50 @@ def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
     return contents[: len(paths)]
 
 
-def read_process(output: str) -> Installation:
-    """Read the output of `adoption/find.sh`; ValueError says why this host cannot be adopted."""
-    said = {name: said_values(lines) for name, lines in sections(output).items()}
-    running = {name[8:]: facts for name, facts in said.items() if re.fullmatch("process [0-9]{1,9}", name)}
+def only_running(output: str) -> FoundEtcd:
+    """Choose from what `search` has printed; ValueError says why this host cannot be adopted."""
+    drills = f"{Layout.OWN}/"
+    running = [
+        each for each in etcd_processes(output) if not each.facts.get("database", "").startswith(drills)
+    ]
     if not running:
         raise ValueError("no etcd is running here: start the member, or name another host")
     if len(running) > 1:
         raise ValueError(f"{len(running)} etcd processes run here, and only hosts with one can be adopted")
-    ((pid, facts),) = running.items()
-    if "ours" in facts:
+    (process,) = running
+    if process.ours:
         raise ValueError("etcdctl-remote manages this etcd already: use the inventory that you have")
-    if "contained" in facts:
+    etcd = next((each for each in candidates(output) if each.pid == process.pid), None)
+    if "contained" in process.facts or (etcd and not isinstance(etcd.runner, Unit)):
         raise ValueError(f"etcd runs in a container or a static pod, which cannot be adopted: {IMPORT}")
-    version, environment = _version(facts.get("version", "")), facts.get("environment", "").split("\0")
-    unit, systemd = _unit(pid, facts)
-    flags = config.from_process(facts.get("words", "").removesuffix("\0").split("\0")[1:], environment)
-    cwd = untrusted.clean(facts.get("cwd", "/"))
-    return Installation(
-        pid=int(pid),
+    if etcd is None:
+        raise ValueError(_NO_UNIT)
+    return replace(etcd, flags=process.read_flags(strict=True))
+
+
+def read_process(etcd: FoundEtcd, output: str) -> RunningEtcd:
+    """Add the output of `adoption/describe.sh`; ValueError says why this host cannot be adopted."""
+    facts = said_values(output.splitlines())
+    version = _version(facts.get("version", ""))
+    environment = facts.get("runtime", "").split("\0")
+    return RunningEtcd(
+        pid=etcd.pid,
         user=words.user(facts.get("user", "").strip()),
         program=untrusted.clean(facts.get("program", "")).removesuffix(" (deleted)"),
         version=version,
-        unit=unit,
-        systemd=systemd,
-        flags=flags,
-        config_file=posixpath.join(cwd, flags["config-file"]) if "config-file" in flags else "",
-        cwd=cwd,
+        unit=str(etcd.runner),
+        systemd=_unit_properties(facts.get("show", "")),
+        flags=etcd.flags,
+        config_file=posixpath.join(etcd.cwd, etcd.flags["config-file"])
+        if "config-file" in etcd.flags
+        else "",
+        cwd=etcd.cwd,
         runtime=tuple(entry for entry in environment if re.fullmatch(r"GO[A-Z]+=[\w.,=-]+", entry, re.ASCII)),
         open_files=int(untrusted.matching(re.compile("[0-9]{1,10}"), facts.get("files", "").strip()) or 0),
         tools=_tools(version, facts.get("tools", "")),
         build=untrusted.matching(BUILD, facts.get("build")),
-        timers=tuple(map(untrusted.clean, said.get("host", {}).get("timers", "").split())),
-        releases=tuple(map(untrusted.clean, said.get("host", {}).get("releases", "").splitlines())),
+        timers=tuple(map(untrusted.clean, facts.get("timers", "").split())),
+        releases=tuple(map(untrusted.clean, facts.get("releases", "").splitlines())),
     )
 
 
@@ -216,22 +232,15 @@ def _version(text: str) -> Version:
     return version
 
 
-def _unit(pid: str, facts: Mapping[str, str]) -> tuple[str, dict[str, list[str]]]:
-    """Return the unit that exists to run this etcd. One that merely contains the process must never be stopped."""
-    unit, shown = untrusted.matching(untrusted.SERVICE, facts.get("unit")), dict[str, list[str]]()
-    for name, _, value in (line.partition("=") for line in facts.get("show", "").split("\n")):
+def _unit_properties(text: str) -> dict[str, list[str]]:
+    """Raise ValueError unless the unit exists to run etcd. A supervisor's unit must never be stopped."""
+    shown: dict[str, list[str]] = {}
+    for name, _, value in (line.partition("=") for line in text.split("\n")):
         shown.setdefault(name, []).append(untrusted.clean(value))
-    main, start, file = ("".join(shown.get(name, ())) for name in ("MainPID", "ExecStart", "FragmentPath"))
-    if (
-        not unit
-        or main not in (pid, facts.get("parent", "").strip())
-        or "etcd" not in start
-        or file.startswith("/run/")
-    ):
-        raise ValueError(
-            "etcd was not started by a systemd service of its own, so it could not be given back"
-        )
-    return unit, shown
+    transient = "".join(shown.get("FragmentPath", ())).startswith("/run/")
+    if transient or "etcd" not in "".join(shown.get("ExecStart", ())):
+        raise ValueError(_NO_UNIT)
+    return shown
 
 
 def _tools(version: Version, lines: str) -> dict[str, str]:
@@ -246,7 +255,7 @@ def _tools(version: Version, lines: str) -> dict[str, str]:
     return found
 
 
-def _asked(host: Host, found: Installation, root: Login | None) -> Installation:
+def _asked(host: Host, found: RunningEtcd, root: Login | None) -> RunningEtcd:
     """Ask the member, if it really runs with the data and the log that its settings name."""
     data, keys = found.flags["data-dir"], key_names(found.certificates.ca_paths.values())
     log = found.wal or Layout(data=data).log

@@ -6,21 +6,21 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdctl_remote.operations.adoption.installation import read_process
 from etcdctl_remote.values import untrusted
 from tests.unit import untrusted_input
 
-from .installations import SHOW, output
+from .installations import SHOW, output, read
 
 
 def test_etcd_behind_a_shell_with_a_replaced_program_is_found():
-    found = read_process(
+    found = read(
         output(
             program="/usr/bin/etcd (deleted)",
             parent="6\n",
             show=SHOW.replace("=7", "=6") + "EnvironmentFiles=/etc/etcd.env (ignore_errors=no)\n",
             cwd="/srv",
-            environment="ETCD_CONFIG_FILE=etcd.yaml\0GOMAXPROCS=2\0GOGC=$(id)\0",
+            environment="ETCD_CONFIG_FILE=etcd.yaml",
+            runtime="GOMAXPROCS=2\0GOGC=$(id)\0",
         )
     )
     assert (found.program, found.config_file, found.runtime) == (
@@ -36,7 +36,7 @@ def test_etcd_behind_a_shell_with_a_replaced_program_is_found():
     [
         ("@@host\n", "no etcd is running"),
         (output() + output().replace("process 7", "process 8"), "2 etcd processes"),
-        (output(ours="yes"), "manages this etcd already"),
+        (output(environment="ETCDCTL_REMOTE_DIGEST=1"), "manages this etcd already"),
         (output(contained="yes"), "restore --from FILE --foreign"),
         (output(version="3.3.25"), "older than 3.4"),
         (output(unit="session-4.scope"), "service of its own"),
@@ -51,7 +51,7 @@ def test_etcd_behind_a_shell_with_a_replaced_program_is_found():
 )
 def test_a_host_that_cannot_be_adopted_is_refused_with_its_reason(text, said):
     with pytest.raises(ValueError, match=said):
-        read_process(text)
+        read(text)
 
 
 KEYS = (
@@ -63,6 +63,7 @@ KEYS = (
     "files",
     "words",
     "environment",
+    "runtime",
     "version",
     "tools",
     "show",
@@ -74,7 +75,7 @@ KEYS = (
 @given(st.dictionaries(st.sampled_from(KEYS), untrusted_input.TEXT, max_size=2))
 def test_any_answer_gives_printable_facts_or_a_refusal(changed):
     try:
-        found = read_process(output(**changed))
+        found = read(output(**changed))
         said = [
             found.program,
             found.unit,
