@@ -2,7 +2,7 @@
 
 import re
 
-from etcdctl_remote.operations.session.duties import ON_ATTACHED
+from etcdctl_remote.desired.inventory.abilities import ON_ATTACHED
 from etcdctl_remote.tasks import namespace
 
 UNCHECKED = {"help", "attach", "adopt", "audit", "backup.list"}

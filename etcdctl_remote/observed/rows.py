@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
-from ..remote.runners import OUR_UNIT
 from ..values.codes import Coded
 from .data.quota import quota_of
 from .diagnosis.first_identity import keeps_first_identity
+from .diagnosis.remedies import runner_on
 from .health import Role, StatusRow
 from .member.auth import denial
 from .member.matching import at, member_of, peer_url
@@ -49,7 +49,7 @@ def _why_no_status(node: str, now: ClusterState) -> Coded:
     if host.unit.frozen:
         return Coded("frozen", "etcd is frozen")
     if host.unit.enabled == "masked" and not host.unit.running:
-        return Coded("masked", f"{host.installed.runner if host.installed else OUR_UNIT} is masked")
+        return Coded("masked", f"{runner_on(host)} is masked")
     if not host.unit.running:
         result = host.unit.result if host.unit.result not in ("", "success") else host.unit.sub
         restarts = "restarting" if host.unit.result == "success" else "crashing"

@@ -194,15 +194,15 @@ class Store:
             self._sweep()
             return self._add(folder, dict(files))
 
-    def signer(self, *, managed: bool = True) -> backup_key.Signer:
+    def signer(self, *, needs_certificates: bool = True) -> backup_key.Signer:
         """Return the signer of backups; create its key if there is none yet.
 
-        Refused if the store of a `managed` cluster has no certificates: restoring them also restores the previous key.
+        Refused if the store `needs_certificates` and has none: restoring them also restores the previous key.
         """
         found = backup_key.read(self.root)
         if found.keys:
             return found
-        if managed and self.load() is None:
+        if needs_certificates and self.load() is None:
             raise Refused(
                 f"{self.root} contains no certificates and no signing key",
                 "restore the certificate store that the cluster was deployed with; if there is no copy, "

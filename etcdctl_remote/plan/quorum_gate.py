@@ -13,6 +13,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from enum import Enum, StrEnum
 
+from ..observed.diagnosis.remedies import Remedy, Wording
 from ..observed.health import LAG, MemberView
 from ..observed.member.member_state import CORRUPT
 from ..observed.state import ClusterState, quorum
@@ -150,7 +151,7 @@ def _without_quorum(act: Act, on: QuorumView) -> Verdict:
     """Without a quorum, a stop or restart interrupts no client. All other acts are impossible."""
     if act not in (Act.RESTART, Act.STOP):
         said = "the cluster has no quorum (no member answers a linearizable read)"
-        return Verdict((Coded("no-quorum", f"{said}: run `start`, or see `status`"),))
+        return Verdict((Coded("no-quorum", f"{said}: {on.wording.say(Remedy.START)}, or see `status`"),))
     if not on.uncertain:
         return Verdict()
     said = f"etcd is running on {', '.join(on.uncertain)} but does not report whether it has a quorum"
@@ -168,16 +169,17 @@ def _unfit(act: Act, name: str, on: QuorumView) -> Iterator[Coded]:
     if corrupt := [member.name for member in others if member.corrupt]:
         yield Coded("corrupt", f"{', '.join(corrupt)} raised the alarm {CORRUPT}: see `status` first")
     if target.corrupt and act not in (Act.REMOVE, Act.MOVE_LEADER):
-        way = f"run `replace-node --name {name}`, and do nothing else to it"
+        way = f"run {on.wording.say(Remedy.REPLACE, name)}, and do nothing else to it"
         yield Coded("corrupt", f"{name} raised the alarm {CORRUPT}: {way}")
     if act is Act.REMOVE and target.voter and len(on.voters) == 1:
-        yield Coded("only-voter", f"{name} is the only voter: to remove the whole cluster, use `destroy`")
+        way = on.wording.say(Remedy.DESTROY)
+        yield Coded("only-voter", f"{name} is the only voter: to remove the whole cluster, use {way}")
     if act is not Act.REMOVE and target.leaving:
         yield Coded("host-busy", f"{target.leaving}: wait until that has finished")
     if act in ABSENT:
         yield from _absent_voters(others)
     if act is Act.PROMOTE:
-        yield from _unpromotable(target)
+        yield from _unpromotable(target, on.wording)
     if act is Act.MOVE_LEADER and not any(other.voter and other.counts_for_quorum for other in others):
         yield Coded("no-other-leader", "no other voter is healthy enough to become the leader")
 
@@ -193,11 +195,11 @@ def _absent_voters(others: Collection[MemberView]) -> Iterator[Coded]:
             yield Coded("not-in-inventory", f"{said}: add it there, or {remove}")
 
 
-def _unpromotable(target: MemberView) -> Iterator[Coded]:
+def _unpromotable(target: MemberView, wording: Wording) -> Iterator[Coded]:
     if target.voter:
         yield Coded("already-voter", f"{target.name} is already a voter")
     elif not target.started or not target.live:
-        way = f"start it first with `add-node`, or see `logs --node {target.name}`"
+        way = f"{wording.say(Remedy.START_LEARNER)}, or see `logs --node {target.name}`"
         yield Coded("no-response", f"{target.name} does not respond: {way}")
     elif target.lag > LAG:
         said = f"{target.name} is {target.lag} entries behind the leader"

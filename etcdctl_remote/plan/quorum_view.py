@@ -7,6 +7,7 @@ from functools import cached_property
 from typing import Literal
 
 from ..observed.diagnosis.other_clusters import several_clusters
+from ..observed.diagnosis.remedies import OURS, Wording, wording_on
 from ..observed.health import MemberView
 from ..observed.member.auth import denials
 from ..observed.member.member_state import CORRUPT, NO_ID, Member
@@ -28,6 +29,7 @@ class QuorumView:
     """Why no verdict is possible: etcd's auth denies access, two clusters respond, or a CORRUPT alarm names no member."""
     uncertain: tuple[str, ...] = ()
     """Nodes whose etcd is running but does not report whether it has a quorum."""
+    wording: Wording = OURS
 
     @cached_property
     def voters(self) -> tuple[MemberView, ...]:
@@ -41,7 +43,8 @@ def quorum_view(now: ClusterState) -> QuorumView:
     """Reduce an observation to what the gate needs."""
     nodes = owners(now)
     members = tuple(_member_view(member, nodes.get(member.id), now) for member in now.members)
-    return QuorumView(members, tuple(now.hosts), _undecidable(now), now.uncertain)
+    wording = wording_on(*now.hosts.values())
+    return QuorumView(members, tuple(now.hosts), _undecidable(now), now.uncertain, wording)
 
 
 def owners(now: ClusterState) -> dict[int, str]:

@@ -99,8 +99,8 @@ def config(host: CheckedHost) -> Iterator[Finding]:
 def access(host: CheckedHost) -> Iterator[Finding]:
     """etcd's user must pass every directory above its own. We change only the directories that we manage."""
     cluster, facts = host.cluster, host.facts
-    managed = {facts.links.get(path, path) for path in sandbox_paths(cluster) if path != cluster.paths.bin}
-    closed = [path for path in facts.closed if path not in managed]
+    ours = {facts.links.get(path, path) for path in sandbox_paths(cluster) if path != cluster.paths.bin}
+    closed = [path for path in facts.closed if path not in ours]
     if not closed:
         yield host.says("access", Grade.PASS, f"the user {cluster.user} can reach its directories")
         return

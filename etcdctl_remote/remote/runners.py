@@ -169,6 +169,11 @@ class Container(Runner):
         return f"run `sudo {self.engine} start {self.name}` on {node}"
 
 
+def is_ranchers(runner: Runner, data: str) -> bool:
+    """Whether k3s or RKE2 runs the member with this data directory."""
+    return data.endswith("/server/db/etcd") or (isinstance(runner, StaticPod) and not runner.by_kubeadm)
+
+
 def _whole_lines(lines: Iterable[str]) -> Iterator[str]:
     """Turn kubelet's `TIME STREAM MARK TEXT` into `TIME TEXT`. The mark P stands before a part of a long line."""
     begun = ""

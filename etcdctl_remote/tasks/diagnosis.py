@@ -72,6 +72,7 @@ def usage(
 
     from ..console.views.usage import UsageView, document
     from ..desired.inventory.reader import load
+    from ..observed.diagnosis.remedies import OURS, wording_of
     from ..operations.diagnose.usage import usage as operation
     from ..values.untrusted import typed_key
 
@@ -85,8 +86,8 @@ def usage(
         else:
             title, path, wal = _snapshot(inventory_path(inventory), out, node, folder)
         found = replace(operation(path, typed_key(prefix), min(depth, DEEPEST)), wal=wal)
-    managed = bool(from_) or load(inventory_path(inventory)).managed
-    out.result(UsageView(title, found, not from_, managed), {"source": title, **document(found)})
+    wording = OURS if from_ else wording_of(load(inventory_path(inventory)))
+    out.result(UsageView(title, found, not from_, wording), {"source": title, **document(found)})
 
 
 def _snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path, WalSize | None]:

@@ -184,7 +184,7 @@ def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str
         "every moved member is healthy at its new address and connected to the others. "
         "Next: give the new endpoints to applications that are not under `clients`"
     )
-    with hint_on_lost_host("readdress"):
+    with hint_on_lost_host("readdress", inventory_path(asked.inventory)):
         change(Duties("readdress"), run, asked, done, noted=noted)
 
 

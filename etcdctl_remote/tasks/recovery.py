@@ -84,25 +84,16 @@ def restore(
         )
 
 
-def _is_managed(asked: ChangeFlags) -> bool:
-    from ..desired.inventory.reader import load
-
-    return load(inventory_path(asked.inventory)).managed
-
-
 def _restore(asked: ChangeFlags, source: str, *, foreign: bool, outdated: bool) -> None:
     from ..operations.recovery.hints import hint_on_lost_host
     from ..operations.recovery.restore import restore as operation
 
     with work_folder() as folder:
-        if managed := _is_managed(asked):
-            backup = _accepted(asked, source, folder, foreign=foreign)
-        else:
-            backup = fetched(asked.inventory, screen(asked.output), source, folder, foreign=foreign)
+        backup = _accepted(asked, source, folder, foreign=foreign)
         run = functools.partial(operation, backup=backup, folder=folder)
         duties = rebuilding("restore", outdated=outdated, backup=backup.record)
         done = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
-        with hint_on_lost_host("restore", managed=managed):
+        with hint_on_lost_host("restore", inventory_path(asked.inventory)):
             change(duties, run, asked, done, noted={"from": backup.name, "foreign": foreign})
 
 
@@ -146,12 +137,15 @@ def fetched(
 
 def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
     """Fetch the backup into `folder` and check it, before any host is locked."""
+    from ..desired.inventory.abilities import has_store
     from ..desired.inventory.reader import load
     from ..operations.recovery.restore import accept
     from ..pki.store import Store
     from .runner.open_session import catch_up
 
     cluster, out = load(inventory_path(asked.inventory)), screen(asked.output)
+    if not has_store(cluster):
+        return fetched(asked.inventory, out, source, folder, foreign=foreign)
     catch_up(cluster.source, user_interface(out))
     with_pki = Store.beside(cluster).load() is None
     backup = fetched(asked.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
@@ -172,7 +166,7 @@ def _undo(asked: ChangeFlags, *, outdated: bool) -> None:
     from ..operations.recovery.undo import undo as operation
 
     done = "the cluster runs with the data from before the restore. Next: `health`, `backup`"
-    with work_folder() as folder, hint_on_lost_host("restore --undo", managed=_is_managed(asked)):
+    with work_folder() as folder, hint_on_lost_host("restore --undo", inventory_path(asked.inventory)):
         run = functools.partial(operation, folder=folder)
         change(rebuilding("restore", outdated=outdated), run, asked, done, noted={"undo": True})
 
@@ -197,7 +191,7 @@ def recover(context: Context, asked: ChangeFlags, node: str = "", outdated: bool
 
     path = inventory_path(asked.inventory)
     arguments.known(path, node)
-    with work_folder() as folder, hint_on_lost_host("recover", managed=_is_managed(asked)):
+    with work_folder() as folder, hint_on_lost_host("recover", path):
         run = functools.partial(operation, folder=folder, node=node)
         duties = replace(rebuilding("recover", outdated=outdated), needs_all_hosts=not asked.dry_run)
         done = "every member is healthy. Next: `health`, `backup`"

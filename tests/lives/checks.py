@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from etcdctl_remote.desired.inventory.abilities import ON_ATTACHED
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
-from etcdctl_remote.operations.session.duties import ON_ATTACHED
 from tests.cluster import attached, drive
 
 from . import access

@@ -56,7 +56,7 @@ class CertificatesView:
         if not report.deployed:
             why = "is not deployed yet, so it has no certificates. Next: `deploy`"
             line = Cell(
-                f"{report.cluster} {why if report.managed else 'has no certificate that can be read'}"
+                f"{report.cluster} {why if report.from_store else 'has no certificate that can be read'}"
             )
             return Table((), (), before=(line,)).text(paint, width)
         authorities = tuple(row for row in report.rows if row.authority)
@@ -180,7 +180,7 @@ def _renewal(report: CertReport, row: Row, limit: timedelta) -> str:
     """Name the command that issues a certificate valid beyond the limit, or say that none can."""
     if row.renew_by:
         return f"`{row.renew_by}`"
-    if not report.managed:
+    if not report.from_store:
         return "renew it with the tool that issued it"
     key, days = ("ca_days", report.ca_days) if row.authority else ("leaf_days", report.leaf_days)
     if days and limit >= timedelta(days=days):

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from ...observed.data.wal_size import advise_shrinking
+from ...observed.diagnosis.remedies import OURS, Wording
 from ...operations.diagnose.usage import Share, Usage
 from ...operations.rollout.canary import PREFIX
 from ...values import untrusted
@@ -27,11 +28,11 @@ class UsageView:
     title: str
     usage: Usage
     live: bool = True
-    managed: bool = True
+    wording: Wording = OURS
 
     def text(self, paint: Paint, width: int | None = None) -> str:
         found = self.usage
-        advice = "\n".join(f"→ {line}" for line in _advice(found, managed=self.managed)) if self.live else ""
+        advice = "\n".join(f"→ {line}" for line in _advice(found, self.wording)) if self.live else ""
         tables = (
             Table(("PART", ">SIZE", ""), tuple(_parts(found)), (Cell(self._head, "bold"),)),
             Table(("PREFIX", ">KEYS", ">LIVE", ">HISTORY", ""), tuple(_branch(found.tree, found.tree, 0))),
@@ -72,7 +73,7 @@ def _canary(found: Usage) -> str:
     )
 
 
-def _advice(found: Usage, *, managed: bool) -> Iterator[str]:
+def _advice(found: Usage, wording: Wording) -> Iterator[str]:
     much = max(SHARE * found.size, 1 << 20)
     if found.live >= much:
         yield "live keys: delete those that you do not need; they then count as history"
@@ -81,7 +82,7 @@ def _advice(found: Usage, *, managed: bool) -> Iterator[str]:
     if found.free >= much:
         yield f"free pages: `defrag --size 1 --free {100 * SHARE:.0f}` returns them to the disk"
     if found.wal and found.wal.outgrows(found.size):
-        yield f"write-ahead log: {advise_shrinking(managed=managed)}"
+        yield f"write-ahead log: {advise_shrinking(wording)}"
 
 
 def _branch(share: Share, root: Share, level: int, above: bytes = b"") -> Iterator[tuple[Cell | str, ...]]:

@@ -144,7 +144,7 @@ class CertReport:
     """How long a new leaf would live; 0: not known here."""
     ca_days: int = 0
     """How long a new CA would live."""
-    managed: bool = True
+    from_store: bool = True
 
     @property
     def verdict(self) -> Validity:

@@ -58,11 +58,7 @@ def leaving_v2(cluster: ClusterSpec, now: ClusterState) -> list[str]:
     for name, host in now.hosts.items():
         flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
         low = "--enable-v2" in flags and flags.get("--snapshot-count") == str(SNAPSHOT_COUNT)
-        if (
-            low
-            and cluster.managed
-            and cluster.node(name).settings.get("snapshot-count") != str(SNAPSHOT_COUNT)
-        ):
+        if low and cluster.node(name).settings.get("snapshot-count") != str(SNAPSHOT_COUNT):
             found.append(name)
     return found
 

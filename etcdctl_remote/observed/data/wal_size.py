@@ -8,15 +8,15 @@ from dataclasses import dataclass
 from ... import scripts
 from ...errors import Failed
 from ...remote.host import Command, Host
-from ..diagnosis.attached import advise_settings
+from ..diagnosis.remedies import Wording, advise_settings
 
 FILE = 64_000_000
 """Bytes after which etcd begins a new file. By default it keeps five, and prepares a sixth."""
 
 
-def advise_shrinking(*, managed: bool) -> str:
+def advise_shrinking(wording: Wording) -> str:
     """Say what makes a large log smaller."""
-    setting = advise_settings({"snapshot-count": 1000, "max-wals": 2}, managed=managed)
+    setting = advise_settings(wording, {"snapshot-count": 1000, "max-wals": 2})
     return f"etcd deletes old log files only after each `snapshot-count` writes. Write large values less often, or {setting}"
 
 

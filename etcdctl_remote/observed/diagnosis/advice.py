@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ...desired.etcd.versions import newest
+from ...desired.inventory.abilities import allows, has_store
 from ...desired.inventory.model import ClusterSpec, Version
 from ...values.codes import Coded, coded
 from ...values.quantities import size
@@ -14,7 +15,7 @@ from ..health import StatusRow
 from ..member import auth
 from ..member.alarms import NOSPACE, standing
 from ..state import ClusterState, quorum
-from . import attached, data_loss
+from . import data_loss
 from .faults import Diagnosis, Fault, diagnose
 from .new_address import outdated_peer_urls
 from .obstacles import obstacles
@@ -46,16 +47,16 @@ def advise(
     """
     if split := describe_split(now):
         return (Coded("several-clusters", split),)
-    if not cluster.managed:
-        return tuple(_for_attached(cluster, now, rows))
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
     cut_off = {*explained, *(row.node for row in expired)} & {*now.stalled}
     answers = now.has_quorum or now.denied
     skipped = {*now.stalled} if cut_off and not answers else cut_off
     skipped -= {name for name, host in now.hosts.items() if obstacles(host)}
     found = [each for each in diagnose(cluster, now) if each.row.node not in pending]
+    renewable = rows if has_store(cluster) else ()  # the caller advises on the certificates of an owner
+    overdue = [row for row in renewable if row in expired and row.node not in explained]
     return (
-        *coded("certificate-expired", _certificates([row for row in expired if row.node not in explained])),
+        *coded("certificate-expired", _certificates(overdue)),
         *_advice_for(found, Fault.COPY),
         *_advice_for(found, Fault.DATA_GONE),
         *coded("several-clusters", _clusters(now)),
@@ -70,27 +71,8 @@ def advise(
         *(_upkeep(cluster, now, rows, found) if answers else ()),
         *_advice_for(found, Fault.RISK),
         *coded("even-voters", _even(cluster, now) if answers and not pending else ()),
-        *coded("certificate-expiring", _certificates([row for row in rows if row not in expired])),
+        *coded("certificate-expiring", _certificates([row for row in renewable if row not in expired])),
     )
-
-
-def _for_attached(cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Coded]:
-    """Versions, addresses and the number of voters are the owner's choice. The caller advises on certificates."""
-    expired = {row.node for row in rows if (row.cert_days or 0) < 0} & {*now.stalled}
-    found = [each for each in diagnose(cluster, now) if each.row.node not in expired]
-    yield from _advice_for(found, Fault.DOWN)
-    if now.denied:
-        yield Coded(
-            "auth-denied", f"etcd's auth denies access on {', '.join(now.denied)}: {auth.GIVE_PASSWORD}"
-        )
-    elif not (now.has_quorum or now.uncertain):
-        yield Coded("no-quorum", f"no member that was asked has a quorum: {attached.QUORUM}")
-    yield from coded("not-in-inventory", _unlisted(now, rows))
-    if now.has_quorum:
-        yield from coded("alarm", map(str, standing(now, rows)))
-        yield from _advice_for(found, Fault.MEMBERSHIP)
-        yield from _room_and_lag(cluster, now, rows)
-    yield from _advice_for(found, Fault.RISK)
 
 
 def _advice_for(found: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:
@@ -106,27 +88,30 @@ def _upkeep(
     if away := data_loss.moved(cluster, now):
         said = f"the inventory has new addresses for {', '.join(away)}"
         yield Coded("new-address", f"{said}: run `readdress` to move the members there")
-    else:
+    elif allows(cluster, "readdress"):
         yield from outdated_peer_urls(cluster, now)
     yield from _advice_for(found, Fault.MEMBERSHIP)
-    yield from coded("mixed-versions", _versions(cluster, now))
-    yield from coded("downgrade-unfinished", downgrade_notes(now))
-    if leaving := leaving_v2(cluster, now):
-        said = f"an upgrade has left the v2 API only in part, and its temporary settings are on {', '.join(leaving)}"
-        yield Coded("upgrade-unfinished", f"{said}: run `upgrade --to {newest('3.6')}`")
-    yield from _room_and_lag(cluster, now, rows)
-
-
-def _room_and_lag(cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Coded]:
+    if not allows(cluster, "promote"):
+        yield from _advice_for(found, Fault.LEARNER)
+    if allows(cluster, "upgrade"):
+        yield from _releases(cluster, now)
     if not any(NOSPACE in row.alarms for row in rows):  # the alarm has its own advice
         yield from coded("quota-nearly-full", _room(cluster, now))
     yield from coded("behind", _lag(rows))
 
 
+def _releases(cluster: ClusterSpec, now: ClusterState) -> Iterator[Coded]:
+    yield from coded("mixed-versions", _versions(cluster, now))
+    yield from coded("downgrade-unfinished", downgrade_notes(now))
+    if leaving := leaving_v2(cluster, now):
+        said = f"an upgrade has left the v2 API only in part, and its temporary settings are on {', '.join(leaving)}"
+        yield Coded("upgrade-unfinished", f"{said}: run `upgrade --to {newest('3.6')}`")
+
+
 def _even(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
     """Advise an odd number of voters, unless the inventory already has the next node."""
     voters = len(now.voters)
-    if voters and voters % 2 == 0 and len(cluster.nodes) <= voters:
+    if voters and voters % 2 == 0 and len(cluster.nodes) <= voters and allows(cluster, "add-node"):
         yield (
             f"{voters} voters tolerate no more failures than {voters - 1}: "
             "add another node to the inventory, then run `add-node`"
@@ -178,7 +163,9 @@ def _unlisted(now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
 
 
 def _denied(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
-    if now.denied:
+    if now.denied and not has_store(cluster):
+        yield f"etcd's auth denies access on {', '.join(now.denied)}: {auth.GIVE_PASSWORD}"
+    elif now.denied:
         yield (
             f"etcd's auth denies etcdctl-remote access on {', '.join(now.denied)}. Until that is fixed, versions, "
             "sizes and lag are unknown, and `deploy` restarts no member. To fix it: "

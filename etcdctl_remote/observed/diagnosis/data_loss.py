@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from urllib.parse import urlsplit
 
+from ...desired.inventory.abilities import allows, has_store
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...local.installed import page
 from ..health import StatusRow
 from ..host.disk import hidden_data
 from ..state import ClusterState, Data, HostState, quorum
-from . import attached
 from .log_patterns import Topic
 from .obstacles import current_obstacle, damaged_database, just_failed, obstacles
+from .remedies import Remedy, by_hand, wording_of, wording_on
 from .split import describe_split
 
 _PAGE = page("docs/troubleshooting.md")
@@ -23,9 +24,6 @@ BLANK = (
     "The cluster's data is lost or not mounted. Do not create a new cluster: "
     f'see {_PAGE}, "All hosts lost their data"'
 )
-
-CHECK = "run `check`"
-"""The advice when all members are running, so there is none to start."""
 
 HOLDS = {
     Data.ABSENT: "does not exist",
@@ -76,11 +74,11 @@ def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:
     return bool(host.unit.running and was_ready and host.installed and describe_missing(cluster, host))
 
 
-def runs_without_data_advice(name: str, what: str) -> str:
+def runs_without_data_advice(host: HostState, what: str) -> str:
     """Give the advice for a member that runs without its data. `what` comes from `describe_missing`."""
     return (
         f"is running, but {what}. Do not restart it: it will not come back. Run `backup`, then replace it now, "
-        f"while the cluster still works: `replace-node --name {name}`"
+        f"while the cluster still works: {wording_on(host).say(Remedy.REPLACE, host.node)}"
     )
 
 
@@ -91,7 +89,8 @@ def describe_loss(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> st
         return ""
     marked = host.marker is not None and (row.role != "unstarted" or row.id == host.marker.member_id)
     listed = any(member.id == row.id and member.started for member in now.members)
-    proven = runs_without_data(cluster, host) if host.unit.running else marked or listed
+    never_blank = not allows(cluster, "deploy") and row.role != "unstarted"
+    proven = runs_without_data(cluster, host) if host.unit.running else marked or listed or never_blank
     return describe_missing(cluster, host) if proven else ""
 
 
@@ -118,6 +117,8 @@ def _without_unit_or_marker(now: ClusterState) -> dict[str, HostState]:
 
 def unasked(cluster: ClusterSpec, now: ClusterState) -> bool:
     """Whether a quorum may exist among members that run, but lack the files with which we would ask them."""
+    if not has_store(cluster):  # the certificates that we borrow on a host may not get us in
+        return any(name not in now.endpoints for name in now.uncertain)
     lacking = sum(bool(now.hosts[name].missing) for name in now.uncertain)
     return lacking >= quorum(now.size(len(cluster.nodes)))
 
@@ -143,7 +144,7 @@ def with_data(now: ClusterState) -> tuple[str, ...]:
 def advise_replacement(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
     """Advise what to do about a member whose data is lost or damaged."""
     if now.has_quorum or now.denied:
-        return f"replace it with `replace-node --name {name}`"
+        return f"replace it with {wording_of(cluster, now).say(Remedy.REPLACE, name)}"
     return f"get the quorum back first: {advise_start(cluster, now)}"
 
 
@@ -188,15 +189,21 @@ def majority_readdressed(cluster: ClusterSpec, now: ClusterState) -> bool:
     return not now.has_quorum and len(alive) - len(away) < quorum(size) <= len(alive)
 
 
-def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
-    """Advise which task brings back the members that are down."""
+def advise_check(cluster: ClusterSpec) -> str:
+    """Give the advice when all members are running, so there is none to start."""
+    return f"run {wording_of(cluster).say(Remedy.CHECK)}"
+
+
+def advise_start(cluster: ClusterSpec, now: ClusterState, node: str = "") -> str:
+    """Advise which task brings back the members that are down. A command on a host is given only for `node`."""
+    say = wording_of(cluster, now).say
     if waiting := [fix for host in now.hosts.values() if (fix := hidden_data(host))]:
         return waiting[0]
     lacking = [path for host in now.hosts.values() if not host.health.serves_reads for path in host.missing]
     if lacking and not now.unreachable and (fix := _put_back(cluster, now, lacking)):
         return fix
-    if now.has_quorum:
-        return "run `start`" if now.unreachable or now.denied else "run `deploy` or `start`"
+    if now.has_quorum or any(by_hand(host) and not host.unit.running for host in now.hosts.values()):
+        return say(Remedy.START if now.unreachable or now.denied else Remedy.REPAIR_OR_START, node)
     if majority_readdressed(cluster, now):
         again = f"`readdress --confirm {cluster.name}`"
         if all(now.hosts[name].unit.active == "inactive" for name in moved(cluster, now)):
@@ -211,11 +218,12 @@ def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
         return (
             f"fix what keeps {', '.join(sorted(kept))} from running. For {min(kept)}: {kept[min(kept)].fix}"
         )
-    task = "run `start`" if now.formed or now.unreachable else "run `deploy`"
+    new = allows(cluster, "deploy") and not (now.formed or now.unreachable)
+    task = "run `deploy`" if new else say(Remedy.START, node)
     waiting = [name for name, host in now.hosts.items() if host.unit.running and not host.health.serves_reads]
     if alive >= quorum(size) and len(waiting) >= max(size, alive):
-        return CHECK
-    if alive >= quorum(size) or not (now.formed or now.unreachable):
+        return advise_check(cluster)
+    if alive >= quorum(size) or new:
         return task
     if now.unreachable:
         if alive + len(now.unreachable) < quorum(size):
@@ -242,15 +250,11 @@ def advise_start_or_replace(cluster: ClusterSpec, now: ClusterState) -> str:
     """Like `advise_start`, and add what to do if a required host never comes back."""
     if split := describe_split(now):
         return split
-    if not cluster.managed:
-        return attached.QUORUM
     fix = advise_start(cluster, now)
     if quorum_has_data(cluster, now) or not now.unreachable:
         return fix
-    return f"{fix}. If a host is permanently lost, {INSTEAD}, then {advise_recovery(cluster, now)}"
-
-
-INSTEAD = "put a blank host at its address or remove it from the inventory"
+    instead = wording_of(cluster).say(Remedy.GIVE_UP_HOST)
+    return f"{fix}. If a host is permanently lost, {instead}, then {advise_recovery(cluster, now)}"
 
 
 def advise_recovery(cluster: ClusterSpec, now: ClusterState) -> str:

@@ -19,6 +19,7 @@ from ..member import etcdctl
 from ..member.member_state import Member
 from ..state import ClusterState, HostState
 from .log_reader import Failure, find_failure
+from .remedies import Remedy, by_hand, kubelet_retries, wording_on
 from .split import describe_split
 
 LINES = 400
@@ -46,7 +47,13 @@ def read_failure(seen: HostState, host: Host) -> Failure | None:
 def failure_in(seen: HostState, journal: Iterable[str]) -> Failure | None:
     """Find why a member fails, in the end of its journal."""
     settled = seen.unit.running and (seen.unit.active == "active" or (seen.unit.age or 0) >= YOUNG)
-    return find_failure(seen.node, journal, seen.clock if settled else 0.0)
+    failure = find_failure(seen.node, journal, seen.clock if settled else 0.0)
+    if failure is None:
+        return None
+    fix = failure.fix and wording_on(seen).say(Remedy.FIX_LOGGED, seen.node, fix=failure.fix)
+    # Only systemd logs the exit of a process.
+    exited = not seen.unit.running and (kubelet_retries(seen) or by_hand(seen))
+    return replace(failure, fix=fix, ended=failure.ended or exited)
 
 
 def _own_members(cluster: ClusterSpec, held: Generation | None, host: Host) -> tuple[Member, ...]:

@@ -13,8 +13,8 @@ from ...desired.inventory.model import ClusterSpec
 from ...values.codes import Coded
 from ..host.disk import full
 from ..state import ClusterState, HostState, quorum
-from .attached import OWNER
 from .log_patterns import Topic
+from .remedies import Remedy, wording_of
 
 WAIT = 5
 """Seconds for a test write, as etcdctl gives it by default. etcd itself gives up a little later."""
@@ -119,6 +119,4 @@ def _advise_repair(cluster: ClusterSpec, state: ClusterState, node: str, skippin
         return f"run `backup`. If that succeeds, run `restore --from latest --confirm {cluster.name}`"
     if len(state.serving.keys() - set(skipping)) < quorum(len(state.voters)):
         return "start any stopped member, then run `compare`: the others may have writes that it lacks"
-    if cluster.managed:
-        return f"run `replace-node --name {node}`"
-    return f"run `remove-node --name {node}`, and add it again with {OWNER}"
+    return f"run {wording_of(cluster, state).say(Remedy.REPLACE, node)}"

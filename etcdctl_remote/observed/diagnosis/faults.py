@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from ...desired.host.identity import member_id
+from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
 from ...values.codes import Coded
 from ..health import StatusRow
@@ -15,12 +16,14 @@ from ..member import matching
 from ..member.member_state import Member
 from ..rows import rows
 from ..state import ClusterState, Data, HostState
-from . import attached, data_loss
+from . import data_loss
 from .copied_data import describe_copy
+from .log_patterns import Topic
 from .member import describe_cause, describe_unhealthy
 from .new_address import describe_lost_address
 from .obstacles import obstacles
 from .other_clusters import describe_clone, describe_other_data
+from .remedies import Remedy, runner_on, wording_of
 from .vacancies import vacancies
 
 
@@ -28,7 +31,7 @@ class Fault(enum.Enum):
     """The kinds of trouble that a member can have."""
 
     COPY = enum.auto()
-    """Its host is a clone of another member's, or runs a copy of its data."""
+    """Its host is a clone of another member's, runs a copy of its data, or is a cluster of its own."""
     DATA_GONE = enum.auto()
     MEMBERSHIP = enum.auto()
     """The member list and the inventory disagree about it, or it never started."""
@@ -66,12 +69,6 @@ def diagnose(cluster: ClusterSpec, now: ClusterState) -> tuple[Diagnosis, ...]:
         Fault.LEARNER: _learners,
         Fault.RISK: _risks,
     }
-    if not cluster.managed:
-        checks = {
-            Fault.MEMBERSHIP: attached.membership,
-            Fault.DOWN: attached.down,
-            Fault.RISK: attached.risks,
-        }
     return tuple(
         Diagnosis(row, fault, advice)
         for fault, check in checks.items()
@@ -99,7 +96,7 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
     ]
     for row, host, what in found:
         if host.unit.running:
-            fix = data_loss.runs_without_data_advice(host.node, what)
+            fix = data_loss.runs_without_data_advice(host, what)
             yield row, Coded("data-lost", f"{host.node} {fix}")
     for row, host, what in found:
         if fix := hidden_data(host):
@@ -111,20 +108,25 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
 
 def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     """A new node that can replace a lost member comes first: one replacement fixes both."""
+    say = wording_of(cluster, now).say
     paired = {name: str(place) for place in vacancies(cluster, now, seen) for name in (place.lost, place.new)}
     names = {row: row.node or matching.name_argument(cluster, now, row.id or 0) for row in seen}
     yield from ((row, Coded("replaceable", paired[name])) for row, name in names.items() if name in paired)
     for row, name in names.items():
         if name in paired:
             continue
-        if row.node is None:
+        if row.role == "unstarted" and not allows(cluster, "add-node"):
+            fix = say(Remedy.REPLACE, name) if row.node else f"`remove-node --name {name}`"
+            said = f"{name} was added but never started. If its join has failed, run {fix}"
+            yield row, Coded("never-started", said)
+        elif row.node is None:
             fix = f"Add it to the inventory, or run `remove-node --name {name}`"
             yield row, Coded("not-in-inventory", f"{row.name}: {row.error}. {fix}")
         elif row.role == "unstarted" and not data_loss.describe_loss(cluster, now, row):
             fix = _first_start(cluster, now, row)
             yield row, Coded("never-started", f"{name} is in the member list but never started: {fix}")
         elif row.role == "not a member":
-            fix = f"run `{data_loss.task_to_join(now.hosts.get(name))} --name {name}` to add it"
+            fix = say(Remedy.JOIN, name, task=data_loss.task_to_join(now.hosts.get(name)))
             if name in now.hosts and now.hosts[name].data is Data.MEMBER:
                 fix += ". Keep the data that this moves aside: an ejected member may have writes that the cluster lacks"
             yield row, Coded("not-a-member", f"{name} is in the inventory but not in the member list: {fix}")
@@ -149,7 +151,7 @@ def _first_start(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str
 
 def _identity(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
-        if row.node and (member := listed(now, row)):
+        if row.node and allows(cluster, "readdress") and (member := listed(now, row)):
             node, host = cluster.node(row.node), now.hosts.get(row.node)
             name = host.marker.name if host and host.marker else member.name
             if name not in ("", node.name):
@@ -164,32 +166,33 @@ def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) ->
     replaced = {place.lost for place in vacancies(cluster, now, seen)}
     for row in seen:
         if row.role == "unreachable":
-            fix = now.hints.get(row.node or "")
-            if not fix and now.has_quorum and row.node not in replaced and listed(now, row):
-                fix = (
-                    "if it never comes back, put a new host at its address, then run "
-                    f"`replace-node --name {row.node}`"
-                )
-            said = f"the state of {row.node} is unknown: {row.error}"
-            yield row, Coded("unreachable", f"{said}; {fix}" if fix else said)
-        elif row.node and (advice := _why_down(cluster, now, row, now.hosts[row.node])):
+            hint = now.hints.get(row.name)
+            parts = [f"the state of {row.node} is unknown: {row.error}", hint]
+            answers = hint and allows(cluster, "deploy")  # our own observer has hints only for such hosts
+            if not answers and now.has_quorum and row.node not in replaced and listed(now, row):
+                fix = wording_of(cluster).say(Remedy.GIVE_UP_MEMBER, row.name)
+                parts.append(f"if it never comes back, {fix}")
+            yield row, Coded("unreachable", "; ".join(filter(None, parts)))
+        elif (host := now.hosts.get(row.name)) and (advice := _why_down(cluster, now, row, host)):
             yield row, advice
 
 
 def _why_down(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostState) -> Coded | None:
     """Explain why a member on a reachable host is unhealthy or would not start again; None if it is fine."""
-    name, fix = host.node, data_loss.advise_start(cluster, now)
+    name = host.node
+    fix = data_loss.advise_start(cluster, now, name)
     disturbed = name in now.stalled and any(each.copy_of for each in now.hosts.values())
     if disturbed or data_loss.describe_loss(cluster, now, row):
         return None
     if found := describe_other_data(now, host):
         return Coded("wrong-data", f"{name} {found}")
-    if lost := describe_lost_address(cluster.node(name), host):
+    if allows(cluster, "readdress") and (lost := describe_lost_address(cluster.node(name), host)):
         return lost
     if found := describe_cause(cluster, now, name):
-        known = host.health.ok or host.denied or obstacles(host) or host.missing
-        return Coded("needs-repair" if known else "unhealthy", f"{name} {found}")
-    if name in now.stalled and (now.has_quorum or (row.unresponsive and fix == data_loss.CHECK)):
+        return _coded_cause(cluster, host, f"{name} {found}")
+    if name in now.stalled and (
+        now.has_quorum or (row.unresponsive and fix == data_loss.advise_check(cluster))
+    ):
         return Coded("unhealthy", f"{name} {describe_unhealthy(cluster, now, name)}")
     if not row.unresponsive or name in data_loss.unowned_data(now):
         return None
@@ -203,14 +206,27 @@ def _why_down(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: Hos
     return Coded("unhealthy", f"{name} {state}: {row.error}. See `logs --node {name}`, then {fix}")
 
 
+def _coded_cause(cluster: ClusterSpec, host: HostState, said: str) -> Coded:
+    """For attached clusters, two causes were released with codes of their own."""
+    if host.health.ok or host.denied or obstacles(host) or host.missing:
+        return Coded("needs-repair", said)
+    if not allows(cluster, "deploy"):
+        if host.unit.frozen == "signal":
+            return Coded("frozen", said)
+        if host.failure and host.failure.kind is Topic.DATA:
+            return Coded("data-lost", said)
+    return Coded("unhealthy", said)
+
+
 def _risks(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
         if (host := now.hosts.get(row.node or "")) and host.installed:
             if warning := few_inodes(host):
                 yield row, Coded("few-inodes", warning)
             if host.health.ok and host.unit.enabled == "disabled":
-                said = f"{host.node} would not start after a reboot, because etcd.service is disabled"
-                yield row, Coded("unit-disabled", f"{said}: run `deploy`")
+                said = f"{host.node} would not start after a reboot, because {runner_on(host)} is disabled"
+                fix = wording_of(cluster, now).say(Remedy.ENABLE, host.node)
+                yield row, Coded("unit-disabled", f"{said}: {fix}")
             if (member := listed(now, row)) and member.listed_as and len(now.serving) == len(now.voters):
                 said = f"{host.node} is listed with the name and client URL of its copy on {member.listed_as}"
                 yield row, Coded("wrong-name", f"{said}: run `restart --node {host.node}`")
@@ -218,7 +234,10 @@ def _risks(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -
 
 def _copies(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
-        if copy := describe_clone(now, row.node or ""):
+        if row.role == "outside":
+            said = f"{row.node} is outside the cluster: {row.error}"
+            yield row, Coded("first-identity", f"{said}. {now.hints[row.name]}")
+        elif copy := describe_clone(now, row.node or ""):
             yield row, Coded("cloned-host", f"{row.node} {copy}")
         elif (host := now.hosts.get(row.node or "")) and host.copy_of:
             yield row, Coded("wrong-data", f"{row.node} {describe_copy(now, host)}")
@@ -227,4 +246,4 @@ def _copies(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) 
 def _learners(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
         if row.node and row.role == "learner":
-            yield row, Coded("learner", f"`add-node --name {row.node}` promotes it once it has caught up")
+            yield row, Coded("learner", wording_of(cluster, now).say(Remedy.PROMOTE, row.node))

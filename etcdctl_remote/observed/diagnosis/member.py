@@ -6,6 +6,7 @@ examined (`Observer.examined`), which adds the journals.
 
 from __future__ import annotations
 
+from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
 from ..host.disk import full
 from ..host.unit_state import YOUNG
@@ -15,6 +16,7 @@ from . import data_loss
 from .log_patterns import Topic
 from .next_start import Obstacle
 from .obstacles import current_obstacle, missing_files, obstacles
+from .remedies import Remedy, wording_of
 
 EARLY_EXITS = 2
 """How often etcd may exit during startup and still come up, for example after a briefly full disk."""
@@ -36,12 +38,14 @@ def find_cause(cluster: ClusterSpec, now: ClusterState, name: str) -> Obstacle |
     if found := current_obstacle(host):
         return found
     old = rebinding(cluster, now).get(name)
-    if old not in (None, "127.0.0.1", "::1") and name not in data_loss.moved(cluster, now):
+    outdated = old not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
+    if outdated and name not in data_loss.moved(cluster, now):
         return Obstacle(
             f"it still binds {old}, not its new address {cluster.node(name).bind}", "run `readdress`"
         )
     if host.failure and host.failure.ended and not host.failure.means:
-        return Obstacle(host.failure.seen, f"`logs --node {name}` shows more. Once it is fixed, run `start`")
+        start = wording_of(cluster, now).say(Remedy.START, name)
+        return Obstacle(host.failure.seen, f"`logs --node {name}` shows more. Once it is fixed, {start}")
     return None
 
 
@@ -73,17 +77,18 @@ def describe_unhealthy(cluster: ClusterSpec, now: ClusterState, name: str) -> st
     why = host.endpoint_error or host.members_error or f"etcd does not respond ({unit.active})"
     spare = now.has_quorum and (now.tolerates or 0) >= 0
     fix = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
-    by_hand = f"If it stays unhealthy, run `sudo systemctl restart --no-block etcd` on {name} ({fix})"
+    say = wording_of(cluster, now).say
+    by_hand = f"If it stays unhealthy, {say(Remedy.RESTART, name)} ({fix})"
     if (logged := host.failure) and logged.fix and logged.kind is not Topic.PEERS:
         return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}. {by_hand}"
     if unit.active == "activating":
         return (
             f"was started but is not ready: {why}. etcd may be loading a large database, which takes minutes, or "
-            f"waiting for a quorum. Do not restart it. See `logs --node {name}` and `check`"
+            f"waiting for a quorum. Do not restart it. See `logs --node {name}` and {say(Remedy.CHECK)}"
         )
     return (
         f"is running but unhealthy: {why}. It may only be slow: run `diagnose`. See `logs --node {name}`, and fix what "
-        f"`check` finds. {by_hand}"
+        f"{say(Remedy.CHECK)} finds. {by_hand}"
     )
 
 

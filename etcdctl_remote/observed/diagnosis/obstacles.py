@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
+from functools import partial
 
 from ...desired.etcd import settings
 from ...desired.layout import Layout
@@ -18,6 +19,7 @@ from ..state import Data, HostState
 from .log_patterns import Topic
 from .log_reader import RECENT
 from .next_start import Limit, Obstacle
+from .remedies import Remedy, kubelet_retries, runner_on, wording_on
 
 LEAST = {"MemoryMax": (32 << 20, "memory"), "LimitNOFILE": (151, "open files"), "TasksMax": (5, "threads")}
 """Below these, etcd does not run. An empty one takes 30 to 60 MiB, and reserves 150 file descriptors."""
@@ -25,9 +27,8 @@ LEAST = {"MemoryMax": (32 << 20, "memory"), "LimitNOFILE": (151, "open files"), 
 RETRY = 5.0
 """Seconds after which a new process has got past the data that its predecessor could not read."""
 
-UNMASK = "find out why, then run `sudo systemctl unmask etcd` on that host, and `deploy`"
-MASKED = f"etcd.service is masked: {UNMASK}"
-_THAW = {"signal": ("the signal STOP", "kill -s CONT"), "freezer": ("the cgroup freezer", "thaw")}
+BACK_OFF = 300.0
+"""The most seconds that kubelet waits before it tries a pod again."""
 
 
 def obstacles(host: HostState) -> tuple[Obstacle, ...]:
@@ -45,9 +46,13 @@ def obstacles_to_stop(host: HostState) -> tuple[Obstacle, ...]:
 
 def current_obstacle(host: HostState) -> Obstacle | None:
     """Say what keeps an unhealthy member from running: by what is seen now, or else by its journal."""
+    say = partial(wording_on(host).say, node=host.node)
+    if host.unit.frozen == "signal":
+        fix = f"{say(Remedy.CONTINUE, pid=host.unit.pid)} on {host.node}"
+        return Obstacle("its process is frozen by the signal STOP", fix)
     if host.unit.frozen:
-        by, how = _THAW[host.unit.frozen]
-        return Obstacle(f"its process is frozen by {by}", f"run `sudo systemctl {how} etcd` on {host.node}")
+        fix = f"run `sudo systemctl thaw {_unit_name(host)}` on {host.node}"
+        return Obstacle("its process is frozen by the cgroup freezer", fix)
     if found := obstacles(host):
         return found[0]
     if host.missing:
@@ -57,7 +62,8 @@ def current_obstacle(host: HostState) -> Obstacle | None:
         return None
     if failure.kind is Topic.DATA and not just_failed(host):
         return Obstacle(
-            f"at an earlier start, {failure.seen}", "run `start`, which shows whether that still holds"
+            f"at an earlier start, {failure.seen}",
+            f"{say(Remedy.START)}, which shows whether that still holds",
         )
     if host.unit.needs_reload:
         return Obstacle(
@@ -66,21 +72,33 @@ def current_obstacle(host: HostState) -> Obstacle | None:
     if failure.kind is Topic.MEMORY and limit:
         return Obstacle(f"{limit.file} sets {limit.setting}, and {failure.seen}", _raise_limit(host, limit))
     if failure.kind is Topic.SETTINGS:
-        return Obstacle(
-            failure.seen, f"{failure.fix}, if it is wrong there. Then run `deploy`, which rewrites the unit"
-        )
+        return Obstacle(failure.seen, say(Remedy.FIX_SETTING, fix=failure.fix))
     return Obstacle(failure.seen, failure.fix)
 
 
 def just_failed(host: HostState) -> bool:
     """Whether the journal's failure is so recent that nobody has mended its cause, and no later start has got further."""
     further = host.unit.running and (host.unit.age or 0) > RETRY
-    return bool(host.failure and host.failure.ended and host.clock - host.failure.at < RECENT and not further)
+    recent = RECENT + BACK_OFF if kubelet_retries(host) else RECENT
+    return bool(host.failure and host.failure.ended and host.clock - host.failure.at < recent and not further)
+
+
+def describe_masked(host: HostState) -> str:
+    return f"{runner_on(host)} is masked: {_advise_unmask(host)}"
+
+
+def _advise_unmask(host: HostState) -> str:
+    unmask = f"find out why, then run `sudo systemctl unmask {_unit_name(host)}` on that host"
+    return f"{unmask}, and {wording_on(host).say(Remedy.LOAD_UNIT)}"
+
+
+def _unit_name(host: HostState) -> str:
+    return str(runner_on(host)).removesuffix(".service")
 
 
 def _unit(host: HostState) -> Iterator[Obstacle]:
     if host.unit.enabled == "masked":
-        yield Obstacle("etcd.service is masked", UNMASK)
+        yield Obstacle(f"{runner_on(host)} is masked", _advise_unmask(host))
     elif host.installed is None and host.marker and host.unit.digest:
         yield Obstacle(
             f"{Layout.UNIT} is missing or was replaced", "run `deploy` to put it back", by_deploy=True
@@ -111,7 +129,8 @@ def _flags(host: HostState) -> Iterator[Obstacle]:
 def _disk(host: HostState) -> Iterator[Obstacle]:
     if host.installed is None:
         return
-    kept, then = ("", "") if host.health.serves_reads else ("its data is not lost: ", ", then run `start`")
+    start = wording_on(host).say(Remedy.START)
+    kept, then = ("", "") if host.health.serves_reads else ("its data is not lost: ", f", then {start}")
     if mount := host.next_start.read_only:
         yield Obstacle(
             f"the disk {mount} is mounted read-only",

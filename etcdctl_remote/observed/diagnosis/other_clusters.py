@@ -7,6 +7,7 @@ from collections import Counter
 from ...desired.layout import Layout
 from ..state import ClusterState, Data, HostState, quorum
 from .copied_data import describe_copy
+from .remedies import Remedy, wording_on
 
 
 def inventory_cluster_id(now: ClusterState, nodes: int) -> int | None:
@@ -39,7 +40,7 @@ def advise_other_clusters(now: ClusterState) -> dict[str, str]:
     if now.own is None:
         return {
             name: f"is a member of cluster {id:x}, which may or may not be the inventory's cluster. Check which "
-            f"cluster has your keys: `{_keys(name)}`. Then run `sudo systemctl stop etcd` on "
+            f"cluster has your keys: {_keys(now, name)}. Then run `sudo systemctl stop etcd` on "
             "the nodes of the other cluster, and `status` to see how they can join"
             for id, names in now.cluster_ids.items()
             for name in names
@@ -107,7 +108,7 @@ def describe_other_data(now: ClusterState, host: HostState) -> str:
     seen = f"has data of cluster {id:x}, but cluster {' '.join(f'{each:x}' for each in serving if each)} is running"
     if len(serves) < quorum(len(now.hosts) + len(now.unreachable)):
         return (
-            f"{seen} on {' '.join(serves)} only. Check whether the running cluster has your keys: `{_keys(serves[0])}`. "
+            f"{seen} on {' '.join(serves)} only. Check whether the running cluster has your keys: {_keys(now, serves[0])}. "
             f"If it has them all, run `replace-node --name {host.node}` to add {host.node} to it. If not, leave the "
             f"data on {host.node} untouched and run `sudo systemctl stop etcd` on {' '.join(serves)}"
         )
@@ -122,6 +123,6 @@ def _owner(now: ClusterState, host: HostState, id: int) -> str:
     return next((o.node for o in others if id in (o.holds, o.marker and o.marker.member_id)), "")
 
 
-def _keys(node: str) -> str:
+def _keys(state: ClusterState, node: str) -> str:
     """Return the command that shows some keys of a member."""
-    return f"etcdctl --node {node} -c 'get / --prefix --keys-only --limit 9'"
+    return wording_on(state.hosts[node]).say(Remedy.READ_KEYS, node, keys="/ --prefix --keys-only --limit 9")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
 from ..health import StatusRow
 from ..member.matching import name_argument
@@ -42,7 +43,7 @@ class Vacancy:
 
 def vacancies(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow] = ()) -> tuple[Vacancy, ...]:
     """Find the pairs, in the inventory's order; none without a member list."""
-    if not now.members:
+    if not (now.members and allows(cluster, "add-node")):
         return ()
     found = seen or rows(cluster, now, {})
     listed = {member.id for member in now.members if member.started and not member.learner}

@@ -19,6 +19,7 @@ from ...backups.listing import backup_pattern, read_backwards
 from ...backups.manifest import Manifest
 from ...backups.provenance import read_provenance
 from ...backups.store import BackupStore
+from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Problem, UsageError
@@ -100,7 +101,7 @@ def baseline_of(cluster: ClusterSpec, backup: Manifest) -> Baseline | None:
         return None
     verdict = backup.agreement.verdict if backup.agreement else None
     # Without a quorum, our own members are saved with their whole log, whose end may never be committed.
-    if verdict is Confirmation.DISPUTED or (verdict is Confirmation.UNCONFIRMED and cluster.managed):
+    if verdict is Confirmation.DISPUTED or (verdict is Confirmation.UNCONFIRMED and has_programs(cluster)):
         return None
     return Baseline(
         backup.cluster_id or cluster.cluster_id or 0,  # a stopped member's ID is lost with its log

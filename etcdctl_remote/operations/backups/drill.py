@@ -13,6 +13,7 @@ from ...backups.drill import NoRoom, Restored
 from ...backups.manifest import Content, Drill
 from ...backups.programs import local
 from ...backups.store import Sent
+from ...desired.inventory.abilities import allows, has_programs
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...errors import Failed, Refused, Unreachable
@@ -56,7 +57,7 @@ class DrillSite:
         if problems:
             raise NoRoom("; ".join(problem.message for problem in problems), problems[0].hint)
         fix = "set `release.archive` to a release archive of that version, or `deploy` it"
-        if not self.session.cluster.managed:
+        if not allows(self.session.cluster, "deploy"):
             fix = "run `backup.verify` on a computer with Linux"
         raise Refused(
             f"the test restore of {snapshot.name} needs etcd {self.version}, which is not on this computer or on any "
@@ -68,7 +69,7 @@ class DrillSite:
     def _places(self) -> dict[str, Callable[[Path, Sent, int], Restored]]:
         cluster, tell = self.session.cluster, self.session.ui.tell
         # No deploy has fetched the release of an attached cluster, and its hosts have none of ours.
-        programs = local(cluster.release, self.version, cache_dir(), None if cluster.managed else tell)
+        programs = local(cluster.release, self.version, cache_dir(), None if has_programs(cluster) else tell)
         here = {LAPTOP: partial(self._here, programs)} if programs else {}
         return {**here, **{name: partial(self._on_node, name) for name in self._nodes()}}
 

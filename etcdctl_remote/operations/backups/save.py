@@ -30,6 +30,7 @@ from ...backups.losses import describe_fewer_keys
 from ...backups.manifest import APART, Drill, KeyCount, Manifest, name_of
 from ...backups.open import opened
 from ...desired.host.schedule import LOSS_DAYS
+from ...desired.inventory.abilities import has_programs, has_store
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Damaged, Failed, Problem, Refused, UsageError
 from ...etcd_files.revisions import Revisions
@@ -89,7 +90,7 @@ def backup(
     saved = publish(doing, stores, found, path, request.pki)
     if saved.stored and (baseline := baseline_of(cluster, saved.manifest)):
         session.announce(baseline)
-    if not cluster.managed:
+    if not has_store(cluster):
         _mention_kubernetes(session, now)
     return replace(
         saved,
@@ -217,7 +218,7 @@ def refuse_locked_out(cluster: ClusterSpec) -> None:
 
 def sealed_pki(cluster: ClusterSpec) -> bytes:
     """Encrypt the cluster's certificates and keys for the recipients of its backups."""
-    if not cluster.managed:
+    if not has_store(cluster):
         raise UsageError(
             f"the keys of {cluster.name} stay with the tool that manages it; nothing was saved",
             "leave out --with-pki",
@@ -250,7 +251,7 @@ def _take(doing: StageReporter, now: ClusterState, node: str, folder: Path) -> M
         taken = from_majority(doing, now, path, node)
     else:
         with doing.stage("save a member's data without a quorum"):
-            taken = from_best_member(session, now, path, node, with_log=session.cluster.managed)
+            taken = from_best_member(session, now, path, node, with_log=has_programs(session.cluster))
     return replace(_manifest(session, taken, taken_at), seconds=round(time.monotonic() - began, 3))
 
 

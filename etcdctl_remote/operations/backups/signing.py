@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from ...backups.manifest import Manifest
 from ...backups.provenance import signed
+from ...desired.inventory.abilities import has_store
 from ...errors import Problem
 from ...pki.backup_key import FILE
 from ...plan.events import BackedUp
@@ -21,8 +22,8 @@ def sign_and_record(session: Session, found: Manifest) -> Manifest:
         store = session.certs.store()
         key = store.root / FILE
         new = not key.exists()
-        found = signed(found, store.signer(managed=session.cluster.managed))
-        if new and not session.cluster.managed:
+        found = signed(found, store.signer(needs_certificates=has_store(session.cluster)))
+        if new and not has_store(session.cluster):
             session.ui.tell(
                 f"created {key}, which signs backups. Keep a copy, and give it to colleagues who take backups"
             )

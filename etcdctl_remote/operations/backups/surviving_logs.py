@@ -112,7 +112,7 @@ def choose(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]
 def snapshot_step(cluster: ClusterSpec, now: ClusterState, best: Survivor, into: Path) -> SnapshotFromData:
     """Return the step that copies all data of a member into a file on this computer."""
     host = now.hosts[best.node]
-    version = (cluster.managed and version_of(cluster.paths.etcd, host)) or cluster.version
+    version = (bool(host.releases) and version_of(cluster.paths.etcd, host)) or cluster.version
     if host.installed is None:
         raise Refused(f"the etcd settings of {best.node} are unknown; nothing was changed", "see `status`")
     places = host.installed.data, host.installed.wal

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 
+from ...desired.inventory.abilities import has_store
 from ...errors import Problem, answered, bare, gather
 from ...observed.certificates import attached
 from ...observed.certificates.judging import judge
@@ -24,7 +25,7 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
 
     `within`: what counts as expiring; None: the last third of a certificate's lifetime.
     """
-    if not session.cluster.managed:
+    if not has_store(session.cluster):
         return _of_attached(session, within)
     cluster, pki = session.cluster, session.cluster.pki
     held, damaged = _held(session)
@@ -54,7 +55,7 @@ def _of_attached(session: Session, within: timedelta | None) -> CertReport:
     survey = Survey(session.cluster, None, nodes, unreachable, datetime.now(UTC), within)
     rows = tuple(attached.rows(survey))
     notes = _former_addresses(session, nodes)
-    return CertReport(session.cluster.name, survey.now, rows, notes, unreachable, managed=False)
+    return CertReport(session.cluster.name, survey.now, rows, notes, unreachable, from_store=False)
 
 
 def _former_addresses(session: Session, nodes: Mapping[str, NodeCertificates]) -> tuple[str, ...]:

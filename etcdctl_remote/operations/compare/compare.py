@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from pathlib import Path
 
+from ...observed.diagnosis.remedies import wording_of
 from ...observed.state import ClusterState, Data, HostState
 from ..rollout.membership import gate_name, nodes_by_id
 from ..session.cache import work_folder
@@ -59,7 +60,7 @@ def compare_hashes(session: Session, now: ClusterState) -> Comparison:
         now.leader,
         skipped=skipped,
         serving=serving,
-        managed=cluster.managed,
+        wording=wording_of(cluster, now),
     )
     if len(serving) > 1:
         return by_hashes(session, now, found)

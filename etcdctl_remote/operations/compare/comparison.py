@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from ...backups.differences import Difference
-from ...observed.diagnosis.attached import OWNER
+from ...observed.diagnosis.remedies import OURS, Remedy, Wording
 from ...observed.state import quorum
 
 Group = tuple[str, ...]
@@ -35,7 +35,7 @@ class Comparison:
     serving: frozenset[str] = frozenset()
     keys: Mapping[str, tuple[Difference, ...]] = field(default_factory=dict)
     """Where each further group first differs from the first, by its first node. Empty unless databases were read."""
-    managed: bool = True
+    wording: Wording = OURS
 
     @property
     def compared(self) -> Group:
@@ -82,8 +82,6 @@ class Comparison:
 
 def advise(found: Comparison) -> str:
     """Say how all members get the same data again."""
-    if not found.managed:
-        return _advise_owner(found)
     if not found.majority:
         return _advise_decision(found)
     sound = [name for name in found.majority if name in found.serving]
@@ -95,39 +93,32 @@ def advise(found: Comparison) -> str:
         return (
             f"{tie}{', '.join(found.odd)} cannot be replaced, because the others have no quorum, and etcd may "
             "not start beside a member that differs. To give every member "
-            f"the data of {source}, with an outage, run `stop --confirm {found.cluster}`, then {_recover(found, source)}"
+            f"the data of {source}, with an outage, {found.wording.say(Remedy.STOP_ALL, confirm=found.cluster)}, "
+            f"then {_recover(found, source)}"
         )
     return advise_replacement(found, found.odd)
 
 
 def advise_replacement(found: Comparison, names: Group) -> str:
     """Say how these odd members get the data of a majority that serves."""
-    if not found.managed:
-        return _advise_owner(found)
-    commands = [f"`replace-node --name {name} --confirm {found.cluster}`" for name in names]
+    commands = [found.wording.say(Remedy.REPLACE, name, found.cluster) for name in names]
     if len(found.odd) > 1 and found.leader in found.odd:  # a new member copies the leader's data
         commands.insert(0, f"`move-leader --to {min(found.serving.intersection(found.majority))}`")
     return f"run {', then '.join(commands)} to copy the data from the other members"
-
-
-def _advise_owner(found: Comparison) -> str:
-    if len(found.serving.intersection(found.majority)) < quorum(found.voters):
-        return f"run `backup`, decide whose data is right, and rebuild the other members from it with {OWNER}"
-    name = found.odd[0]
-    return f"stop etcd on {name}, run `remove-node --name {name}`, and add it again with {OWNER}"
 
 
 def _advise_decision(found: Comparison) -> str:
     sides = [group[0] for group in found.groups]
     plain = (each for keys in found.keys.values() for each in keys if _PLAIN_KEY.fullmatch(each.key))
     key = next((each.key.decode() for each in plain), "KEY")
-    reads = [f"`etcdctl --node {name} -c 'get {key}'`" for name in sides if name in found.serving]
+    reads = [found.wording.say(Remedy.READ_KEYS, name, keys=key) for name in sides if name in found.serving]
     checks = ["look for disk errors with `sudo dmesg` on their hosts"]
     if reads:
         checks.insert(0, f"check {' and '.join(reads)} against what your application expects")
     return (
         f"decide which data is right: {', and '.join(checks)}. Then give that data to every member, with an outage: "
-        f"run `stop --confirm {found.cluster}`, then either {' or '.join(_recover(found, name) for name in sides)}"
+        f"{found.wording.say(Remedy.STOP_ALL, confirm=found.cluster)}, "
+        f"then either {' or '.join(_recover(found, name) for name in sides)}"
     )
 
 

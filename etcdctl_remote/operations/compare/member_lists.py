@@ -7,7 +7,7 @@ from collections.abc import Collection
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...observed.diagnosis.attached import OWNER
+from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
 
@@ -23,11 +23,11 @@ def refuse_list_mismatch(cluster: ClusterSpec, now: ClusterState) -> None:
     if len(counts) < 2:
         return
     ((common, count),) = counts.most_common(1)
-    if not cluster.managed:
-        fix = f"replace the members whose list is wrong, with {OWNER}"
-    elif 2 * count > len(lists):
+    if 2 * count > len(lists):
         odd = (name for name in lists if lists[name] != common)
-        commands = ", then ".join(f"`replace-node --name {name} --confirm {cluster.name}`" for name in odd)
+        commands = ", then ".join(
+            wording_of(cluster, now).say(Remedy.REPLACE, name, cluster.name) for name in odd
+        )
         fix = f"run {commands} to copy the data from the other members"
     else:
         fix = "check each list against the inventory before you replace a member, because no majority agrees"

@@ -4,13 +4,20 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...local.installed import page
 from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.member import describe_cause, find_cause, unhealthy_notes
-from ...observed.diagnosis.obstacles import MASKED, damaged_database, missing_files, obstacles_to_stop
+from ...observed.diagnosis.obstacles import (
+    damaged_database,
+    describe_masked,
+    missing_files,
+    obstacles_to_stop,
+)
 from ...observed.diagnosis.other_clusters import describe_clone, describe_other_data
+from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
@@ -120,9 +127,8 @@ def _refuse_too_few(cluster: ClusterSpec, now: ClusterState, count: int, left_ou
     if now.has_quorum or count >= quorum(size):
         return
     if unseen := " and ".join(now.unreachable):
-        hint = (
-            f"make {unseen} reachable. If a host is lost permanently, {data_loss.INSTEAD}, then run `recover`"
-        )
+        instead = wording_of(cluster).say(Remedy.GIVE_UP_HOST)
+        hint = f"make {unseen} reachable. If a host is lost permanently, {instead}, then run `recover`"
     elif not data_loss.quorum_has_data(cluster, now):
         hint = (
             f"if the missing data is not on a disk that you can mount, {data_loss.advise_recovery(cluster, now)}. See "
@@ -165,15 +171,16 @@ def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str
     if clone := describe_clone(now, host.node):
         return clone
     if host.unit.enabled == "masked":
-        return MASKED
+        return describe_masked(host)
     if host.overrides and not host.unit.running:
         return str(host.overrides[0])
     if fix := hidden_data(host):
         return fix
     if what := data_loss.describe_missing(cluster, host):
         if host.marker is None and listed:
-            return f"{what}, but it is in the member list: run `replace-node --name {host.node}`"
-        if host.marker is None:
+            fix = wording_of(cluster, now).say(Remedy.REPLACE, host.node)
+            return f"{what}, but it is in the member list: run {fix}"
+        if host.marker is None and allows(cluster, "deploy"):
             return f"etcd {'was never ready' if host.installed else 'is not installed'} there, and {what}: run `deploy`"
         return f"{what}: a member without its data must be replaced, never started ({data_loss.GUIDE})"
     if host.data is not Data.MEMBER:

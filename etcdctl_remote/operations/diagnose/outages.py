@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from ...desired.inventory.model import ClusterSpec
 from ...observed.diagnosis.faults import listed
+from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.diagnosis.stop_signals import ToldToStop
 from ...observed.health import StatusRow
 from ...observed.host.unit_state import YOUNG, UnitState
@@ -55,7 +56,8 @@ def _outages(cluster: ClusterSpec, now: ClusterState) -> Iterator[FoundCause]:
         joined = listed(now, row) or not now.members or (row.node in now.installed)
         if row.node and joined and (found := _outage(now, row)):
             cause, seen = found
-            advice = "; if it was only stopped, run `start`" if cause is STOPPED and cluster.managed else ""
+            start = wording_of(cluster, now).say(Remedy.START, row.node)
+            advice = f"; if it was only stopped, {start}" if cause is STOPPED else ""
             yield FoundCause(cause, row.node, Sign(seen, f"`status` says why, and what to do{advice}"))
     for alarm in standing(now, members):
         yield FoundCause(ALARM, alarm.who, Sign(f"{alarm.kind} is active", alarm.fix))

@@ -11,8 +11,9 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
+from ...desired.inventory.abilities import allows
 from ...observed.data import wal_size
-from ...observed.diagnosis.attached import OWNER, advise_settings
+from ...observed.diagnosis.remedies import Remedy, advise_settings, wording_of
 from ...observed.member.log_events import SLOW, EventKind, LogEvent
 from ...preflight import latency
 from ...values import untrusted
@@ -40,9 +41,7 @@ def cpu_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     if not (host["cpu.cfs_quota_us"] and host["cpu.cfs_period_us"]):
         return
     limit = f"its limit is {host['cpu.cfs_quota_us'] / host['cpu.cfs_period_us']:.0%} of a core"
-    help = "raise or remove `CPUQuota`; `systemctl cat etcd` on that host shows where it is set, or its slice"
-    if not evidence.cluster.managed:
-        help = f"raise or remove its CPU limit, with {OWNER}"
+    help = wording_of(evidence.cluster).say(Remedy.RAISE_CPU_LIMIT)
     if host.rise("nr_throttled") >= 5 and host.ratio("nr_throttled", "nr_periods") >= 0.25:
         periods = f"{host.rise('nr_throttled'):.0f} of {host.rise('nr_periods'):.0f} periods"
         yield Sign(f"etcd was throttled in {periods}; {limit}", help)
@@ -57,9 +56,7 @@ def memory_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     limits = (host[f"memory.{name}"] for name in ("max", "high", "limit_in_bytes"))
     limit = min((each for each in limits if 0 < each < 1 << 50), default=0)
     used, free = host["memory.current"] or host["memory.usage_in_bytes"], 1024 * host["MemAvailable:"]
-    help = "raise `MemoryMax` and `MemoryHigh` (see `systemctl cat etcd` there), add memory, or see `usage`"
-    if not evidence.cluster.managed:
-        help = f"raise its memory limit with {OWNER}, add memory, or see `usage`"
+    help = f"{wording_of(evidence.cluster).say(Remedy.RAISE_MEMORY_LIMIT)}, add memory, or see `usage`"
     if host.rate("faults") >= 10 or host.rate("pressure:memory.pressure") >= 100_000:
         waits = f"it read {host.rate('faults'):.0f} pages a second back from disk"
         if limit and used >= 0.8 * limit:
@@ -81,8 +78,7 @@ def busy_neighbour(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]
         yield Sign(said, "move the VM, or give it dedicated cores")
     elif waited >= 0.5 and host.ratio("waited", "ran") >= 4 and ticks >= 30:
         said = f"etcd's threads waited {seconds(waited)} a second for a CPU, while {name} used {ticks:.0f}% of a core"
-        weight = "set `service: {CPUWeight: 10000}` in the inventory and run `deploy`"
-        help = f"move {name} to another host, or {weight if evidence.cluster.managed else 'give etcd a larger CPU share'}"
+        help = f"move {name} to another host, or {wording_of(evidence.cluster).say(Remedy.MORE_CPU)}"
         yield Sign(said + _pressure(member, "cpu"), help)
 
 
@@ -105,7 +101,7 @@ def slow_disk(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     name, rate = host.fastest("wrote")
     beside = _pressure(member, "io") + (f"; {name} writes {size(rate)} a second" if rate >= 10 << 20 else "")
     help = "give etcd a local SSD of its own"
-    if evidence.cluster.managed:
+    if allows(evidence.cluster, "check"):
         help += "; `check` measures a disk"
     if metrics.ratio("sync_seconds", "syncs") >= 0.05:
         times = {each.node: each.metrics.ratio("sync_seconds", "syncs") * 1000 for each in evidence.members}
@@ -180,7 +176,7 @@ def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     if database and unusual and wal.outgrows(database):
         yield Sign(
             f"its log takes {size(wal.size)}, beside a database of {size(database)}",
-            wal_size.advise_shrinking(managed=evidence.cluster.managed),
+            wal_size.advise_shrinking(wording_of(evidence.cluster)),
         )
 
 
@@ -193,15 +189,14 @@ def short_timeouts(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]
             f"election-timeout {election}",
             "if that distance is normal, "
             + advise_settings(
-                {"heartbeat-interval": better, "election-timeout": 10 * better},
-                managed=evidence.cluster.managed,
+                wording_of(evidence.cluster), {"heartbeat-interval": better, "election-timeout": 10 * better}
             ),
         )
 
 
 def bad_link(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     help = "look at this host's interface (`ip -s link`), its traffic limits and its switch port"
-    if evidence.cluster.managed:
+    if allows(evidence.cluster, "check"):
         help += "; `check` tests the ports"
     for bad, describe in _LINK_FAULTS:
         if found := blamed(member, evidence, bad):

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 
 from ...desired.inventory import editing
 from ...errors import Refused, unchanged
-from ...observed.diagnosis.attached import OWNER
+from ...observed.diagnosis.remedies import OWNER
 from ...observed.state import ClusterState, Data
 from ...plan import conditions
 from ...plan.permit import planned

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from urllib.parse import urlsplit
 
+from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
@@ -15,7 +16,7 @@ def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     """Refuse a backup saved by a newer minor version: an older etcd may not understand its data."""
     if backup.manifest and backup.manifest.too_new_for(cluster.version):
         saved = Version.leading(backup.manifest.version)
-        if not cluster.managed:
+        if not allows(cluster, "upgrade"):
             raise UsageError(
                 f"{backup.name} was saved by etcd {saved}, but the members have {cluster.version}; nothing was changed",
                 "upgrade them first, or choose an older backup from `backup.list`",

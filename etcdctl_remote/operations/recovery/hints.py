@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.reader import load
 from ...errors import Problem, Unreachable
-from ...observed.diagnosis.data_loss import INSTEAD
+from ...observed.diagnosis.remedies import Remedy, wording_of
 
 
 def undo_hint(cluster: ClusterSpec) -> str:
@@ -29,14 +31,13 @@ def hint_on_failure(*undos: str) -> Iterator[None]:
 
 
 @contextmanager
-def hint_on_lost_host(task: str, *, managed: bool = True) -> Iterator[None]:
-    """Add to an unreachable host's error what to do if it never comes back. An attached cluster has its own advice."""
+def hint_on_lost_host(task: str, inventory: Path) -> Iterator[None]:
+    """Add to an unreachable host's error what to do if it never comes back."""
+    instead = wording_of(load(inventory)).say(Remedy.GIVE_UP_HOST)
     try:
         yield
     except Unreachable as problem:
-        if not managed:
-            raise
-        fix = f"if a host is lost for good, {INSTEAD}, then run `{task}` again"
+        fix = f"if a host is lost for good, {instead}, then run `{task}` again"
         if task not in ("recover", "readdress"):
             fix = f"{fix}; `start` starts the other members with the data they have now"
         if problem.hint:

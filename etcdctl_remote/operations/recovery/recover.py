@@ -26,6 +26,7 @@ from ...backups.spool import refuse_full
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused, unchanged
 from ...observed.diagnosis import data_loss
+from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
@@ -210,9 +211,8 @@ def _what_is_left(session: Session, now: ClusterState) -> Plan:
     """Show the logs in a dry run that cannot reach every host."""
     logs = read_logs(session, now)
     notes = list(log_notes(now, logs))
-    notes += [
-        f"{name} is unreachable; if it is lost for good, {data_loss.INSTEAD}" for name in now.unreachable
-    ]
+    instead = wording_of(session.cluster).say(Remedy.GIVE_UP_HOST)
+    notes += [f"{name} is unreachable; if it is lost for good, {instead}" for name in now.unreachable]
     title = f"recover {session.cluster.name}"
     return Plan(title, notes=tuple(notes), left_out=tuple(now.unreachable), incomplete=True)
 

@@ -26,6 +26,7 @@ from ...backups.spool import refuse_full
 from ...desired.etcd import versions
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
+from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, quorum
 from ...plan.step import Plan, Stage
 from ...plan.steps.data import ASIDE
@@ -220,10 +221,13 @@ def _read_old(session: Session, cluster: ClusterSpec, before: ClusterState, note
         )
     if old.cluster.minor > cluster.version.minor:
         line = f"3.{old.cluster.minor}"
+        fix = _FROM_BACKUP
+        if line in versions.lines():
+            fix = f"{wording_of(cluster).say(Remedy.UPGRADE, version=versions.newest(line))} first"
         raise Refused(
             f"the previous data was written by etcd {line}, so etcd {cluster.version} cannot start with it; "
             "nothing was changed",
-            f"run `upgrade --to {versions.newest(line)}` first" if line in versions.lines() else _FROM_BACKUP,
+            fix,
         )
     return old
 

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
+from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.step import Plan, Stage
@@ -155,14 +156,15 @@ def _refuse_worse(
     ]
     if len(had) >= quorum(len(now.hosts)) or not (now.has_quorum or (note.done and not had)):
         return
+    say = wording_of(cluster, now).say
     raise Refused(
         f"before that restore, {_who_had(had)} data of {cluster.name}: an undo would leave the cluster without a quorum; "
         "nothing was changed",
         "find another backup with `backup.list`, then run `restore --from BACKUP`"
         + (
-            "; to get the previous data back anyway, run `stop`, then `restore --undo`"
+            f"; to get the previous data back anyway, {say(Remedy.STOP_ALL)}, then `restore --undo`"
             if had
-            else ", or remove the cluster with `destroy`"
+            else f", or remove the cluster with {say(Remedy.DESTROY)}"
         ),
     )
 

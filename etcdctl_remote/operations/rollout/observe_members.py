@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ...desired.inventory.abilities import has_store
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ..session.ownership import refuse_other_store
@@ -18,7 +19,7 @@ def observe_members(session: Session, held: Generation | None = None) -> Cluster
     Raises Refused if the hosts do not belong to the `held` certificates (by default the store's), or have no quorum.
     """
     cluster, dials = session.cluster, tuple(session.fleet.hosts)
-    if cluster.managed:
+    if has_store(cluster):
         held = held or require_certificates(session)
     now = session.observer.examined(settled(session, installed(cluster), dials))
     if held:

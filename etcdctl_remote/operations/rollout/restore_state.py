@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from itertools import chain
 
 from ...desired.host.identity import Identity
+from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.words import NAME
 from ...errors import Refused, Unreachable
@@ -211,7 +212,7 @@ def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
     if note is None or note.done:
         return
     said = f"{note} has not finished; nothing was changed"
-    if not cluster.managed:  # released with a code of its own
+    if not allows(cluster, "deploy"):  # released with a code of its own
         raise Refused(Coded("restore-unfinished", said), advice(cluster, note))
     path = cluster.paths.restore_note
     raise Refused(

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Literal
 
+from ...desired.inventory.abilities import allows
 from ...errors import Refused
 from ...values.codes import Coded
 
@@ -20,14 +21,6 @@ if TYPE_CHECKING:
 Mode = Literal["read", "command", "change"]
 """`read`: the connections refuse every command that could change a host. `command`: they allow such commands, and the
 journal is written. `change`: in addition, the lock is taken, and the hosts get a record of the change."""
-
-ON_ATTACHED = frozenset({
-    "status", "overview", "health", "members", "logs", "diagnose", "usage", "compare", "versions", "certs", "may",
-    "alarms", "backup", "backup.verify", "backup.prune",
-    "defrag", "compact", "alarms.resolve", "move-leader", "restore keys", "remove-node", "restore", "recover",
-    "start", "restart", "replace-node",
-})  # fmt: skip
-"""The tasks that may run on a cluster that we do not manage."""
 
 
 class StoreUse(Enum):
@@ -138,6 +131,6 @@ def rebuilding(task: str, *, outdated: bool, backup: BackupRecord | None = None)
 
 def refuse_attached(cluster: ClusterSpec, task: str) -> None:
     """Refuse a task that needs our own installation."""
-    if not cluster.managed and task not in ON_ATTACHED:
+    if not allows(cluster, task):
         said = f"this task does not run on {cluster.name}, which another tool manages (`managed: false`)"
         raise Refused(Coded("not-managed", said), "`help attached` lists the tasks that work")

@@ -9,6 +9,7 @@ from dataclasses import replace
 from functools import partial
 
 from ... import scripts
+from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import NodeSpec
 from ...errors import Problem, Unreachable, answered, bare, in_full, none_reached
 from ...etcd_api.gateway import ERRORS
@@ -38,18 +39,19 @@ def health(session: Session) -> HealthReport:
     session.require_a_host()
     # Before the members are asked, so that a backup which ends meanwhile does not look like a fall.
     baselines = local_baselines(session.cluster)
-    ask = _ask if session.cluster.managed else _ask_directly
+    by_etcdctl = has_programs(session.cluster)
+    ask = _ask if by_etcdctl else _ask_directly
     asked, silent = answered(session.fleet.spread(session.fleet.hosts, partial(ask, session)), "health")
     lost = {**session.unreachable, **silent}
     if not asked:
         none = none_reached(lost)
         raise Unreachable("the health check could not run on any host", none.hint, none.hosts)
     said = {name: status for name, (_, status) in asked.items() if status}
-    proven = session.cluster.managed and all(_proves_writes(*answer) for answer in asked.values())
+    proven = by_etcdctl and all(_proves_writes(*answer) for answer in asked.values())
     reached = session.without(silent)
     state = ClusterState({}) if proven else reached.observe()
     different = _clusters(said)
-    if not session.cluster.managed:
+    if not by_etcdctl:
         different = different or describe_split(state)
         asked = _with_former_addresses(reached, state, asked)
     endpoints = tuple(

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...desired.inventory.abilities import has_store
 from ...desired.inventory.model import ClusterSpec, TlsSpec
 from ...desired.layout import Layout
 from ...errors import NotOurs
@@ -55,7 +56,7 @@ def status(session: Session) -> Status:
     cluster = session.cluster
     paths = {node.name: (cluster.paths.restore_note, Layout.PENDING_CHANGE) for node in cluster.nodes}
     held = session.certs.readable()
-    dials = tuple(session.fleet.hosts) if held or not cluster.managed else ()
+    dials = tuple(session.fleet.hosts) if held or session.access.ignored else ()
     slow, on_disk = started(_slow_members, session), started(session.observer.certificates)
     baselines = started(local_baselines, cluster)
     suspects = started(client_port.suspects, cluster, session.fleet)
@@ -82,7 +83,7 @@ def status(session: Session) -> Status:
     closed = coded(
         "client-port-closed", client_port.unreached(cluster, session.fleet, now, suspects.result())
     )
-    if cluster.managed:
+    if has_store(cluster):
         usual = (
             *network.advice,
             *dict.fromkeys(pending.values()),

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.etcd.advisories import Hit
+from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Refused, answered
 from ...observed.diagnosis.advice import advise_one_version, downgrade_notes
@@ -124,7 +125,7 @@ def _from_distribution(running: dict[str, Version], offers: dict[str, Offer]) ->
 
 def _advice(running: dict[str, Version], now: ClusterState, cluster: ClusterSpec) -> tuple[Coded, ...]:
     """Say what to do. Say nothing if no reachable node runs etcd but unreachable ones may."""
-    if not cluster.managed:
+    if not allows(cluster, "upgrade"):
         return tuple(_for_owner(running))
     if not running and len(now.hosts) < len(cluster.nodes):
         return ()

@@ -10,6 +10,7 @@ from __future__ import annotations
 from functools import partial
 
 from ...errors import Refused
+from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.member.member_state import CORRUPT, NO_ID
 from ...observed.rows import raised
 from ...observed.state import ClusterState
@@ -27,6 +28,7 @@ from ..session.session import Session
 
 def refuse_different(session: Session, consent: Consent, now: ClusterState) -> str:
     """Compare the members' data; raises Refused if it differs. Return a warning about members not compared."""
+    replacing = partial(wording_of(session.cluster, now).say, Remedy.REPLACE, confirm=session.cluster.name)
     silent = {
         membership.gate_name(now, member): member.id
         for member in now.members
@@ -34,10 +36,9 @@ def refuse_different(session: Session, consent: Consent, now: ClusterState) -> s
     }
     for name, id in silent.items():
         if CORRUPT in raised(now).get(id, ()):
-            copies = " to copy the data from the other members"
             raise Refused(
                 f"{name} raised the alarm {CORRUPT} and does not respond, so its data cannot be checked",
-                _again(f"run `{_replace(session, name)}`{copies if session.cluster.managed else ''}"),
+                _again(f"run {replacing(name)} to copy the data from the other members"),
             )
     found = compare_hashes(session, now) if consent.dry_run else compare_serving(session, now)
     if found.differs:
@@ -51,7 +52,7 @@ def refuse_different(session: Session, consent: Consent, now: ClusterState) -> s
         return ""
     return (
         f"{', '.join(silent)} did not respond and could not be compared, so the wrong data may be there. Replace it "
-        f"right after this task, before it runs again: `{_replace(session, next(iter(silent)))}`"
+        f"right after this task, before it runs again: {replacing(next(iter(silent)))}"
     )
 
 
@@ -81,8 +82,3 @@ def plan_named_alarm(session: Session, now: ClusterState, name: str) -> Plan:
 
 def _again(fix: str) -> str:
     return f"{fix}; then run `alarms.resolve` again"
-
-
-def _replace(session: Session, name: str) -> str:
-    task = "replace-node" if session.cluster.managed else "remove-node"
-    return f"{task} --name {name} --confirm {session.cluster.name}"

@@ -62,7 +62,7 @@ def defrag(
     at = defrag_steps.observe_databases(session, now, asked, DefragLimits.of(session, budget))
     todo = membership.with_risks(plan(session.cluster, at, worth, asked))
     if due := defrag_steps.steps(todo):
-        defrag_steps.refuse_risky_release(now, managed=session.cluster.managed)
+        defrag_steps.refuse_risky_release(now)
         defrag_steps.refuse_no_room(at, todo)
         defrag_steps.refuse_beyond_probe(due, now)
         defrag_steps.refuse_long(due, at.known)

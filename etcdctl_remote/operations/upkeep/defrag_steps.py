@@ -11,11 +11,12 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ...desired.etcd import advisories, advisory_table
+from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import Version
 from ...errors import Failed, Problem, Refused, gather
 from ...observed.data.database_copies import DatabaseCopies, look
-from ...observed.diagnosis.attached import OWNER
 from ...observed.diagnosis.data_loss import describe_missing, runs_without_data, runs_without_data_advice
+from ...observed.diagnosis.remedies import Remedy, wording_of, wording_on
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.events import Defragmented, Event, StepDone, broadcast
@@ -67,24 +68,22 @@ def observe_databases(
     Raises Refused if a member runs without its data: it has no directory for a copy, and must be replaced.
     """
     cluster = session.cluster
-    if not cluster.managed and any(runs_without_data(cluster, host) for host in now.hosts.values()):
-        raise Refused("a member runs without its data; no member was defragmented", "see `status`")
     if removed := {
-        name: runs_without_data_advice(name, describe_missing(cluster, host))
+        name: runs_without_data_advice(host, describe_missing(cluster, host))
         for name, host in sorted(now.hosts.items())
         if name in nodes and runs_without_data(cluster, host)
     }:
+        fix = wording_of(cluster, now).say(Remedy.REPLACE, min(removed))
         raise Refused(
             f"the data of {', '.join(removed)} was removed while etcd was running; no member was defragmented",
-            f"run `backup`, then `replace-node --name {next(iter(removed))}`. Replace one member at a time, while the "
-            "cluster still works",
+            f"run `backup`, then {fix}. Replace one member at a time, while the cluster still works",
             removed,
         )
     asked = tuple(name for name in now.installed if now.hosts[name].health.ok and name in nodes)
     found = session.fleet.each(
         lambda host: look(host, now.installed[host.name].data), asked, doing="checking free space"
     )
-    if not cluster.managed:  # a copy may be that of the owner's own job, at work
+    if not allows(cluster, "deploy"):  # a copy may be that of the owner's own job, at work
         found = {name: replace(each, left=0) for name, each in found.items()}
     return DefragState(now, found, known)
 
@@ -150,7 +149,7 @@ def refuse_no_room(at: DefragState, todo: Plan) -> None:
         raise gather(wrong, "checking free space for a copy of the database")
 
 
-def refuse_risky_release(now: ClusterState, *, managed: bool = True) -> None:
+def refuse_risky_release(now: ClusterState) -> None:
     """Refuse versions whose data can diverge if they are killed during a defragmentation."""
     versions = {name: end.version for name, end in now.endpoints.items()}
     running = {name: Version.leading(version) for name, version in versions.items() if version}
@@ -158,10 +157,7 @@ def refuse_risky_release(now: ClusterState, *, managed: bool = True) -> None:
         raise Refused(
             "in this etcd version, a member that is killed during a defragmentation may end up with wrong data "
             f"({advisory_table.KILLED}); nothing was changed",
-            "first run `upgrade --to 3.5.6`, or upgrade to a newer version"
-            if managed
-            else f"upgrade to 3.5.6 or newer with {OWNER}. If the database is full, first double --quota-backend-bytes "
-            "there, and run `alarms.resolve`",
+            wording_on(*now.hosts.values()).say(Remedy.UPGRADE_TO_DEFRAG),
             {name: f"etcd {versions[name]}" for name in bad},
         )
 

@@ -21,6 +21,7 @@ from functools import partial
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.data.quota import NEARLY, advise_raising, filled, full, quota_of
+from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member.alarms import NOSPACE
 from ...observed.member.member_state import CORRUPT
@@ -72,7 +73,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
     refuse_short(session.cluster, now, todo)
     todo = membership.with_risks(todo)
     if case.full:
-        defrag_steps.refuse_risky_release(now, managed=session.cluster.managed)
+        defrag_steps.refuse_risky_release(now)
 
     def run(session: Session) -> None:
         if first := Plan(todo.title, tuple(_first(at, case))):
@@ -168,11 +169,9 @@ def refuse_short(cluster: ClusterSpec, now: ClusterState, todo: Plan) -> None:
         return
     down = [name for name in away if name in now.hosts and now.hosts[name].data is Data.MEMBER]
     lost = [name for name in away if name not in down]
-    fixes = ["run `start`"] if down else []
-    if not cluster.managed:
-        fixes = [now.installed[name].runner.advise_start(name) for name in down]
+    fixes = [wording_of(cluster, now).say(Remedy.START)] if down else []
     if lost:
-        instead = {place.lost: place.command for place in vacancies(cluster, now) if cluster.managed}
+        instead = {place.lost: place.command for place in vacancies(cluster, now)}
         removing = ", ".join(instead.get(name) or f"`remove-node --name {name}`" for name in lost)
         fixes.append(f"bring back {' and '.join(lost)} (if permanently lost, run {removing})")
     raise Refused(
@@ -190,7 +189,7 @@ def refuse_full(cluster: ClusterSpec, now: ClusterState, nodes: Collection[str])
         if node.name in nodes and (host := now.hosts.get(node.name)) and host.endpoint and full(node, host)
     }
     if over:
-        how = "`etcdctl -c 'del …'` still works" if cluster.managed else "see `usage`"
+        how = wording_of(cluster).say(Remedy.DELETE_KEYS)
         raising = dict.fromkeys(advise_raising(now.hosts[name]) for name in over)
         fix = f"delete keys ({how}), or {'; '.join(raising)}"
         raise Failed(

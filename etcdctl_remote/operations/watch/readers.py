@@ -9,6 +9,7 @@ from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import replace
 
+from ...desired.inventory.abilities import allows
 from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, bare, in_full
 from ...etcd_api.gateway import ERRORS, Gateway
 from ...etcd_api.responses import DIAL_SECONDS
@@ -54,7 +55,7 @@ class NodeReader:
         alone = replace(
             cluster, nodes=(replace(node, ssh=replace(node.ssh, timeout=min(node.ssh.timeout, 5))),)
         )
-        known = node.address and (cluster.managed or problem is None)  # where its member listens
+        known = node.address and (allows(cluster, "deploy") or problem is None)  # where its member listens
         while True:
             if problem:
                 again = "" if known else "; start the view again when it is back"

@@ -27,7 +27,7 @@ from ....observed.host.unit_state import UnitConfig
 from ....observed.member import answers
 from ....observed.member.matching import case_matched
 from ....observed.member.member_state import Served, Wire
-from ....observed.state import ClusterState, HostState, clock
+from ....observed.state import ClusterState, Data, HostState, clock
 from ....remote.host import Command, Host
 from ....remote.runners import Unit
 from ...session.observer import Observer, Placement
@@ -201,6 +201,10 @@ def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
     seen = replace(
         seen, unit=replace(seen.unit, flags=flags), asked_at=(before + time.time()) / 2, read_at=clock()
     )
+    if member.data.startswith("/proc/") and seen.data is not Data.MEMBER:
+        seen = replace(seen, data=Data.UNKNOWN)  # a stopped container's files are seen only in a volume
+    if etcd.flags.get("wal-dir"):
+        seen = replace(seen, wal=seen.data)  # the script judges both directories together
     if seen.written_by is None:
         return seen
     _refuse_other_cluster(cluster, host, seen.written_by[0])

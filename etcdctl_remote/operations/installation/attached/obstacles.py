@@ -7,17 +7,16 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 
 from .... import scripts
-from ....errors import NotOurs, Problem, Refused, gather, unchanged
+from ....errors import NotOurs, Problem, Refused, Unreachable, gather, unchanged
 from ....observed.host.answer import said_values
 from ....observed.state import Data, HostState
 from ....remote.host import Command, Host
-from ....remote.runners import API_SERVER, KUBEADM_ETCD, StaticPod, Stoppable, Unit
+from ....remote.runners import API_SERVER, KUBEADM_ETCD, StaticPod, Stoppable, Unit, is_ranchers
 from ....values import untrusted
 from ..discovery.locate import Located
 from ..interface import MemberSettings
 from .observer import AttachedObserver
 
-_RANCHER = "/server/db/etcd"
 _FOR_CONTAINERS = (
     "on each host, run `etcdutl snapshot restore FILE --data-dir NEW --bump-revision 1000000000 --mark-compacted` with that "
     "member's --name and --initial-advertise-peer-urls, and all members in --initial-cluster. Stop all containers. Move "
@@ -33,6 +32,8 @@ def refuse_left_out(problems: Mapping[str, Problem]) -> None:
     if not problems:
         return
     problem = gather(problems, "look for etcd")
+    if isinstance(problem, Unreachable):  # the task adds what to do about a lost host
+        raise problem
     fix = "if a host is lost for good, delete it from `nodes`: the new cluster is built without it"
     if any(isinstance(each, NotOurs) for each in problems.values()):
         fix = (
@@ -76,7 +77,7 @@ def refuse_ambiguous(members: Sequence[MemberSettings]) -> None:
 def stoppable(node: str, member: Located) -> Stoppable:
     """Return the runner of a unit or of kubeadm's pod. Refuse any other, with its own way."""
     runner = member.etcd.runner
-    if member.data.endswith(_RANCHER) or (isinstance(runner, StaticPod) and not runner.by_kubeadm):
+    if is_ranchers(runner, member.data):
         name = "k3s" if isinstance(runner, Unit) else "rke2"
         way = _FOR_RANCHER.format(name=name, folder=member.data.removesuffix("/etcd"))
     elif isinstance(runner, Stoppable):

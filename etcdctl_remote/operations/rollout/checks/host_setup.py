@@ -13,7 +13,7 @@ from ....desired.inventory.model import ClusterSpec
 from ....desired.inventory.words import SYSTEM
 from ....desired.layout import Layout
 from ....observed.data.location import is_link
-from ....observed.diagnosis.obstacles import MASKED, missing_account
+from ....observed.diagnosis.obstacles import describe_masked, missing_account
 from ....observed.host.unit_state import ClearedKey
 from ....observed.state import ClusterState, Data, HostState
 from ....values.codes import reports
@@ -127,7 +127,7 @@ def overridden(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 def masked(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """etcd was masked on purpose, and writing the unit would silently undo that."""
-    return {name: MASKED for name, host in now.hosts.items() if host.unit.enabled == "masked"}
+    return {name: describe_masked(host) for name, host in now.hosts.items() if host.unit.enabled == "masked"}
 
 
 def user_missing(want: DesiredState, now: ClusterState) -> dict[str, str]:

@@ -150,7 +150,7 @@ def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
         id = host.marker.member_id if host.marker else member.id if member and member.started else None
         if lost and data_loss.runs_without_data(want.cluster, host):
             seen[name] = data_loss.runs_without_data_advice(
-                name, data_loss.describe_missing(want.cluster, host)
+                host, data_loss.describe_missing(want.cluster, host)
             )
         elif lost and (fix := hidden_data(host)):
             seen[name] = f"was a member, but {fix}"

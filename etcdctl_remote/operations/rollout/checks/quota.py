@@ -5,6 +5,7 @@ from __future__ import annotations
 from ....desired.inventory.model import ClusterSpec
 from ....errors import Refused
 from ....observed.data.quota import FLAG, LARGEST, quota, quota_of
+from ....observed.diagnosis.remedies import Remedy, wording_of
 from ....observed.state import ClusterState
 from ....values.quantities import size
 from ..desired_state import DesiredState
@@ -30,7 +31,7 @@ def refuse_beyond_quota(cluster: ClusterSpec, what: str, database: int) -> None:
     """Refuse to create members from a database that fills their quota: they would start, but reject writes."""
     quotas = {node.name: quota(node.settings.get(FLAG, "0")) for node in cluster.nodes}
     if small := {name: limit for name, limit in quotas.items() if limit and database + LARGEST >= limit}:
-        where = "the inventory's `settings`" if cluster.managed else "each member's settings, and restart it"
+        where = wording_of(cluster).say(Remedy.SET_QUOTA)
         raise Refused(
             f"the database of {what} is {size(database)}, so members with a `{FLAG}` of {size(min(small.values()))} "
             "would reject all writes; nothing was changed",

@@ -40,7 +40,7 @@ def connection_faults(
 ) -> ConnectionFaults:
     """Test the connections that look broken. A wrong or `expired` certificate explains every failed handshake."""
     held = session.certs.readable()
-    if not session.cluster.managed and fault_tolerance.broken_links(now):
+    if held is None and fault_tolerance.broken_links(now):
         return ConnectionFaults(
             (Coded("no-peer-link", f"{fault_tolerance.describe(now)}: see `logs --level warn`"),)
         )

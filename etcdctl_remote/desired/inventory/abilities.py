@@ -1,0 +1,29 @@
+"""What an installation offers, as far as the inventory tells. Code below `operations/installation` asks here."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from .model import ClusterSpec
+
+ON_ATTACHED = frozenset({
+    "status", "overview", "health", "members", "logs", "diagnose", "usage", "compare", "versions", "certs", "may",
+    "alarms", "backup", "backup.verify", "backup.prune", "defrag", "compact", "alarms.resolve", "move-leader",
+    "restore keys", "remove-node", "restore", "recover", "start", "restart", "replace-node",
+})  # fmt: skip
+"""The tasks that may run on a cluster that we do not manage."""
+
+
+def allows(cluster: ClusterSpec, task: str) -> bool:
+    return cluster.managed or task in ON_ATTACHED
+
+
+def has_store(cluster: ClusterSpec) -> bool:
+    """Whether its certificates come from our certificate store."""
+    return cluster.managed
+
+
+def has_programs(cluster: ClusterSpec) -> bool:
+    """Whether its hosts keep a release of ours, with etcdctl and etcdutl."""
+    return cluster.managed

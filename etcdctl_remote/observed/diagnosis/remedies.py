@@ -1,0 +1,142 @@
+"""What helps, as values, and how each installation words it. A wording names only tasks that run there. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum, unique
+
+from ...desired.inventory.model import ClusterSpec
+from ...remote.runners import OUR_UNIT, Runner, StaticPod, Stoppable, is_ranchers
+from ..state import ClusterState, Data, HostState
+
+OWNER = "the tool that installed the cluster"
+
+
+@unique
+class Remedy(Enum):
+    """Each has its words for our installation, and for an attached one."""
+
+    START = "run `start`", "{start}"
+    REPAIR_OR_START = "run `deploy` or `start`", "{start}"
+    RESTART = "run `sudo systemctl restart --no-block etcd` on {node}", "{stop}, then start it again"
+    STOP_ALL = "run `stop{confirm}`", "{stop}"
+    CONTINUE = "run `sudo systemctl kill -s CONT etcd`", "run `sudo kill -CONT {pid}`"
+    ENABLE = "run `deploy`", "run `sudo systemctl enable {runner}` on {node}"
+    LOAD_UNIT = "`deploy`", "{start}"
+    FIX_LOGGED = "{fix}", "see `logs --node {node}` and {runner}. If etcd is down once that is fixed, {start}"
+    FIX_SETTING = "{fix}, if it is wrong there. Then run `deploy`, which rewrites the unit", "{fix}"
+    CHECK = "`check`", "`diagnose`"
+    REPLACE = "`replace-node --name {node}{confirm}`", "{replace}"
+    JOIN = (
+        "run `{task} --name {node}` to add it",
+        "if it was removed on purpose, run `remove-node --name {node}`; otherwise run {replace}",
+    )
+    START_LEARNER = "start it first with `add-node`", "start it first"
+    PROMOTE = (
+        "`add-node --name {node}` promotes it once it has caught up",
+        "{node} is a learner, and does not vote: finish its join with {owner}, or run {replace}",
+    )
+    GIVE_UP_MEMBER = (
+        "put a new host at its address, then run `replace-node --name {node}`",
+        "run `remove-node --name {node}`",
+    )
+    GIVE_UP_HOST = "put a blank host at its address or remove it from the inventory", "delete it from `nodes`"
+    DESTROY = "`destroy`", "{owner}"
+    UPGRADE = "run `upgrade --to {version}`", "upgrade to {version} with {owner}"
+    UPGRADE_TO_DEFRAG = (
+        "first run `upgrade --to 3.5.6`, or upgrade to a newer version",
+        "upgrade to 3.5.6 or newer with {owner}. If the database is full, first double --quota-backend-bytes there, "
+        "and run `alarms.resolve`",
+    )
+    SET = (
+        "set `settings: {{{settings}}}` in the inventory and run `deploy`",
+        "give etcd {flags}, with {owner}",
+    )
+    SET_QUOTA = "the inventory's `settings`", "each member's settings, and restart it"
+    MORE_CPU = "set `service: {{CPUWeight: 10000}}` in the inventory and run `deploy`", "give etcd more CPU"
+    RAISE_CPU_LIMIT = (
+        "raise or remove `CPUQuota`; `systemctl cat etcd` on that host shows where it is set, or its slice",
+        "raise or remove its CPU limit, with {owner}",
+    )
+    RAISE_MEMORY_LIMIT = (
+        "raise `MemoryMax` and `MemoryHigh` (see `systemctl cat etcd` there)",
+        "raise its memory limit with {owner}",
+    )
+    READ_KEYS = "`etcdctl --node {node} -c 'get {keys}'`", "etcdctl's `get {keys}` on {node}"
+    DELETE_KEYS = "`etcdctl -c 'del …'` still works", "see `usage`"
+
+    def __init__(self, ours: str, attached: str) -> None:
+        self.ours = ours
+        self.attached = attached
+
+
+@dataclass(frozen=True)
+class Wording:
+    """The words of our own installation."""
+
+    def say(self, remedy: Remedy, node: str = "", confirm: str = "", **values: object) -> str:
+        """Without a `node`, the remedy is for all members. `confirm` is the cluster's name, for that flag."""
+        return self._fill(remedy, node, confirm and f" --confirm {confirm}", values)
+
+    def _fill(self, remedy: Remedy, node: str, confirm: str, values: dict[str, object]) -> str:
+        return remedy.ours.format(node=node, confirm=confirm, **values)
+
+
+@dataclass(frozen=True)
+class AttachedWording(Wording):
+    """The words of another tool's installation. They depend on what runs each member."""
+
+    hosts: tuple[HostState, ...] = ()
+
+    def _fill(self, remedy: Remedy, node: str, confirm: str, values: dict[str, object]) -> str:
+        hosts = [host for host in self.hosts if node in ("", host.node)]
+        down = [host for host in hosts if not host.unit.running and host.data in (Data.MEMBER, Data.UNKNOWN)]
+        tasks = {"start": "run `start`", "replace": Wording()._fill(Remedy.REPLACE, node, confirm, {})}
+        if any(map(by_hand, self.hosts)):
+            tasks["start"] = f"start etcd with {OWNER}"
+            tasks["replace"] = f"`remove-node --name {node}` once it is stopped, and add it with {OWNER}"
+        if down and all(by_hand(host) or kubelet_retries(host) for host in down):
+            tasks["start"] = "; ".join(runner_on(host).advise_start(host.node) for host in down)
+        tasks["stop"] = " and ".join(map(_advise_stop, hosts)) or "stop etcd"
+        runner = runner_on(hosts[0]) if hosts else "its settings"
+        return remedy.attached.format(node=node, owner=OWNER, runner=runner, **tasks, **values)
+
+
+OURS = Wording()
+
+
+def wording_of(cluster: ClusterSpec, state: ClusterState | None = None) -> Wording:
+    hosts = tuple(state.hosts.values()) if state else ()
+    return OURS if cluster.managed else AttachedWording(hosts)
+
+
+def wording_on(*hosts: HostState) -> Wording:
+    """Choose by the observation alone, for code that has no inventory."""
+    attached = any(host.installed and host.installed.connect for host in hosts)
+    return AttachedWording(hosts) if attached else OURS
+
+
+def advise_settings(wording: Wording, settings: dict[str, int]) -> str:
+    listed = ", ".join(f"{name}: {value}" for name, value in settings.items())
+    flags = " and ".join(f"--{name}={value}" for name, value in settings.items())
+    return wording.say(Remedy.SET, settings=listed, flags=flags)
+
+
+def runner_on(host: HostState) -> Runner:
+    return host.installed.runner if host.installed else OUR_UNIT
+
+
+def by_hand(host: HostState) -> bool:
+    """Whether no task stops or starts this member."""
+    data = host.installed.data if host.installed else ""
+    return not isinstance(runner_on(host), Stoppable) or is_ranchers(runner_on(host), data)
+
+
+def kubelet_retries(host: HostState) -> bool:
+    runner = runner_on(host)
+    return isinstance(runner, StaticPod) and not runner.stopped
+
+
+def _advise_stop(host: HostState) -> str:
+    runner = runner_on(host)
+    return runner.advise_stop(host.node) if isinstance(runner, Stoppable) else f"stop {runner} on {host.node}"

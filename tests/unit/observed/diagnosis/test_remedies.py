@@ -1,0 +1,189 @@
+"""Every command that is advised for an attached cluster is allowed there."""
+
+import json
+import re
+from dataclasses import replace
+from itertools import product
+
+import pytest
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.diagnosis.examine import failure_in
+from etcdctl_remote.observed.diagnosis.faults import diagnose
+from etcdctl_remote.observed.diagnosis.remedies import OURS, Remedy, wording_of
+from etcdctl_remote.observed.host.file_state import Disk
+from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
+from etcdctl_remote.observed.report import status
+from etcdctl_remote.observed.state import ClusterState, Data
+from etcdctl_remote.operations.compare import comparison
+from etcdctl_remote.operations.deploy.start_stop import plan_start
+from etcdctl_remote.plan import quorum_gate
+from etcdctl_remote.remote.runners import KUBEADM_ETCD, Container, Unit
+from tests.attached_commands import refused_commands
+from tests.simulation.builders import deployed_world, desired_cluster
+
+RUNNERS = {
+    "unit": (Unit("theirs.service"), "/data"),
+    "kubeadm": (KUBEADM_ETCD, "/data"),
+    "container": (Container("podman", "store"), "/data"),
+    "k3s": (Unit("k3s.service"), "/var/lib/rancher/k3s/server/db/etcd"),
+}
+VALUES = dict.fromkeys(("pid", "fix", "task", "version", "settings", "flags", "keys"), "x")
+
+
+def silent(host, **unit):
+    return replace(host, endpoint=None, members=None, unit=replace(host.unit, **unit))
+
+
+def stopped(host, **unit):
+    return replace(silent(host), unit=UnitState(**unit))
+
+
+def crashed(host, line):
+    lines = [line, "Failed with result"] if isinstance(host.installed.runner, Unit) else [line]
+    journal = [json.dumps({"MESSAGE": each}) for each in lines]
+    return replace(stopped(host), failure=failure_in(stopped(host), journal))
+
+
+FAULTS = {
+    "none": lambda host: host,
+    "unreachable": lambda host: None,
+    "stopped": stopped,
+    "silent": silent,
+    "starting": lambda host: silent(host, active="activating"),
+    "frozen": lambda host: silent(host, frozen="signal"),
+    "masked": lambda host: stopped(host, enabled="masked"),
+    "disabled": lambda host: replace(host, unit=replace(host.unit, enabled="disabled")),
+    "full": lambda host: replace(stopped(host), disk=Disk("/", 1 << 30, 0)),
+    "emptied": lambda host: replace(stopped(host), data=Data.EMPTY, marker=None, written_by=None),
+    "runs emptied": lambda host: replace(host, data=Data.EMPTY, marker=None, written_by=None),
+    "damaged": lambda host: crashed(host, "panic: walpb: crc mismatch"),
+    "wrong flag": lambda host: crashed(host, "flag provided but not defined: -nope"),
+    "older": lambda host: replace(host, endpoint=replace(host.endpoint, version="3.5.1")),
+}
+LISTS = {
+    "learner": lambda last: [replace(last, learner=True)],
+    "unstarted": lambda last: [replace(last, name="", client_urls=())],
+    "removed": lambda last: [],
+    "unknown member": lambda last: [last, replace(last, id=9, name="x", peer_urls=("https://x:2380",))],
+}
+
+
+@pytest.fixture(scope="module")
+def healthy(tmp_path_factory):
+    desired = desired_cluster(tmp_path_factory.mktemp("cluster"))
+    return replace(desired.cluster, managed=False), deployed_world(desired).observe()
+
+
+def faulty(state, kind, *faults):
+    """Give each host its fault, as the observer of attached clusters would see it."""
+    runner, data = RUNNERS[kind]
+    config = UnitConfig(data, "", "", "", "", runner=runner, connect=print)
+    seen = {
+        name: FAULTS[fault](replace(host, installed=config))
+        for (name, host), fault in zip(state.hosts.items(), faults, strict=True)
+    }
+    hosts = {name: host for name, host in seen.items() if host}
+    if sum(bool(host.endpoint) for host in hosts.values()) < 2:
+        hosts = {name: without_leader(host) for name, host in hosts.items()}
+    return ClusterState(hosts, dict.fromkeys(seen.keys() - hosts.keys(), "no answer"))
+
+
+def without_leader(host):
+    return replace(host, members=None, endpoint=host.endpoint and replace(host.endpoint, leader=0))
+
+
+def with_members(state, members):
+    hosts = {name: replace(host, members=host.members and members) for name, host in state.hosts.items()}
+    return replace(state, hosts=hosts)
+
+
+def advice(cluster, state):
+    """Yield what `status`, `members` and `may` say."""
+    yield from status(cluster, state, {"n1": 3}).advice
+    yield from (each.advice for each in diagnose(cluster, state))
+    for act in quorum_gate.Act:
+        yield from quorum_gate.may([quorum_gate.Intent(act, "n3")], state).refusals
+
+
+def assert_allowed(kind, lines):
+    for line in lines:
+        assert refused_commands(line) == [], line
+        assert not re.search("blank host|etcd.service|`settings", line), line
+        if kind in ("container", "k3s"):
+            assert not re.search("`(start|restart|replace-node)", line), line
+
+
+def test_our_own_words_would_be_refused():
+    for remedy in (Remedy.ENABLE, Remedy.STOP_ALL, Remedy.READ_KEYS, Remedy.UPGRADE):
+        assert refused_commands(OURS.say(remedy, "n1", **VALUES))
+
+
+@pytest.mark.parametrize("kind", RUNNERS)
+def test_every_remedy(healthy, kind):
+    cluster, state = healthy
+    wording = wording_of(cluster, faulty(state, kind, "none", "none", "stopped"))
+    assert_allowed(kind, (wording.say(*each, **VALUES) for each in product(Remedy, ("", "n1", "n3"))))
+
+
+@pytest.mark.parametrize("kind", RUNNERS)
+def test_faults_of_hosts(healthy, kind):
+    cluster, state = healthy
+    for faults in product(("none", "stopped", "emptied"), FAULTS, FAULTS):
+        assert_allowed(kind, advice(cluster, faulty(state, kind, *faults)))
+
+
+@pytest.mark.parametrize("kind", RUNNERS)
+def test_faults_of_the_member_list(healthy, kind):
+    cluster, state = healthy
+    *others, last = state.members
+    for fault, change in product(FAULTS, LISTS.values()):
+        seen = faulty(state, kind, "none", "none", fault)
+        assert_allowed(kind, advice(cluster, with_members(seen, (*others, *change(last)))))
+    assert_allowed(kind, advice(cluster, with_members(faulty(state, kind, *["none"] * 3), (last,))))
+
+
+def test_the_notes_and_refusals_of_start(healthy):
+    cluster, state = healthy
+    for faults in product(("none", "emptied"), FAULTS, FAULTS):
+        try:
+            lines = plan_start(cluster, faulty(state, "unit", *faults)).notes
+        except Refused as refusal:
+            lines = (refusal.hint, *refusal.hosts.values())
+        assert_allowed("unit", lines)
+
+
+@pytest.mark.parametrize("kind", RUNNERS)
+def test_members_with_different_data(healthy, kind):
+    cluster, state = healthy
+    wording = wording_of(cluster, faulty(state, kind, "none", "none", "none"))
+    for first, serving in product((("n1",), ("n1", "n2")), ({"n1", "n3"}, {"n1", "n2", "n3"})):
+        found = comparison.Comparison("demo", 3, groups=(first, ("n3",)), serving=serving, wording=wording)
+        assert_allowed(kind, [comparison.advise(found)])
+
+
+@pytest.mark.parametrize(
+    ("kind", "fault", "code", "command"),
+    [
+        ("unit", "stopped", "unhealthy", "`start`"),
+        ("unit", "emptied", "data-lost", "`replace-node --name n3`"),
+        ("unit", "frozen", "frozen", "`sudo kill -CONT"),
+        ("unit", "disabled", "unit-disabled", "`sudo systemctl enable theirs.service`"),
+        ("unit", "unreachable", "unreachable", "`remove-node --name n3`"),
+        ("kubeadm", "damaged", "data-lost", "`replace-node --name n3`"),
+        ("kubeadm", "wrong flag", "unhealthy", KUBEADM_ETCD.manifest),
+        ("container", "stopped", "unhealthy", "`sudo podman start store` on n3"),
+        ("k3s", "emptied", "data-lost", "`remove-node --name n3`"),
+    ],
+)
+def test_one_fault_gets_one_line_with_its_released_code(healthy, kind, fault, code, command):
+    cluster, state = healthy
+    (line,) = status(cluster, faulty(state, kind, "none", "none", fault), {}).advice
+    assert line.code == code
+    assert command in line
+
+
+def test_an_emptied_member_is_never_started_by_hand(healthy):
+    cluster, state = healthy
+    said = " ".join(advice(cluster, faulty(state, "container", "stopped", "stopped", "emptied")))
+    assert set(re.findall(r"podman start store` on (n\d)", said)) == {"n1", "n2"}

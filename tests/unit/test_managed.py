@@ -1,0 +1,27 @@
+"""Procedures ask the installation for the fact that they need, and never whether the cluster is `managed`."""
+
+import ast
+from pathlib import Path
+
+import etcdctl_remote
+from tests.unit.syntax import find_all, tree_of
+
+CHOOSERS = {
+    "observed/diagnosis/remedies.py",
+    "operations/connect/perform.py",
+    "operations/installation/choice.py",
+    "operations/members/remove.py",
+    "operations/status/gate.py",
+    "tasks/adoption.py",
+    "tasks/runner/checked_session.py",
+}
+
+
+def test_only_the_inventory_and_the_choice_of_an_implementation_read_it():
+    package = Path(etcdctl_remote.__file__).parent
+    readers = {
+        str(path.relative_to(package))
+        for path in package.rglob("*.py")
+        if any(node.attr == "managed" for node in find_all(tree_of(path.read_text("utf-8")), ast.Attribute))
+    }
+    assert {path for path in readers if not path.startswith("desired/inventory/")} - CHOOSERS == set()
