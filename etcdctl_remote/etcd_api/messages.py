@@ -78,6 +78,8 @@ METHODS: Mapping[str, Method] = {
     ),
     "/v3/maintenance/snapshot": Method("Maintenance/Snapshot", streams=True),
     "/v3/maintenance/transfer-leadership": Method("Maintenance/MoveLeader", {"targetID": (1, int)}),
+    "/v3/cluster/member/add": Method("Cluster/MemberAdd", {"peerURLs": (1, [str]), "isLearner": (2, bool)}),
+    "/v3/cluster/member/promote": Method("Cluster/MemberPromote", {"ID": (1, int)}),
     "/v3/cluster/member/remove": Method("Cluster/MemberRemove", {"ID": (1, int)}),
     "/v3/kv/compaction": Method("KV/Compact", {"revision": (1, int), "physical": (2, bool)}),
     "/v3/kv/range": Method(

@@ -14,6 +14,7 @@ from ...values.codes import Coded, code_of
 from ..state import ClusterState, HostState
 
 _CODE = "several-clusters"
+_ALONE = "serves-alone"
 
 
 def several_serve_alone(state: ClusterState) -> bool:
@@ -37,17 +38,13 @@ def _is_split(state: ClusterState) -> bool:
 def without_answers(state: ClusterState) -> ClusterState:
     """Replace each answer by a description of its side. We cannot know which is right, so no task may act on any."""
     hosts = {
-        name: replace(
-            host,
-            endpoint=None,
-            members=None,
-            listed_by=None,
-            own_members=(),
-            endpoint_error=Coded(_CODE, _describe_side(host)),
-        )
-        for name, host in state.hosts.items()
+        name: _without_answer(host, Coded(_CODE, _describe_side(host))) for name, host in state.hosts.items()
     }
     return replace(state, hosts=hosts)
+
+
+def _without_answer(host: HostState, why: Coded) -> HostState:
+    return replace(host, endpoint=None, members=None, listed_by=None, own_members=(), endpoint_error=why)
 
 
 def describe_split(state: ClusterState) -> str:
@@ -82,6 +79,27 @@ def _has_left(one: HostState, other: HostState) -> bool:
     return dropped and any(member.id == one.member_id for member in other.own_members)
 
 
+def lists_only_itself(host: HostState) -> bool:
+    """Whether its settings found a cluster of one when it has no data, and only then."""
+    flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
+    names = {entry.partition("=")[0] for entry in flags.get("--initial-cluster", "").split(",")}
+    return bool(flags) and len(names) == 1 and flags.get("--force-new-cluster") != "true"
+
+
+def serves_alone(host: HostState) -> bool:
+    """Whether `without_split` has dropped this host's answers, in favour of a majority's."""
+    return code_of(host.endpoint_error) == _ALONE
+
+
+def _unless_founded_again(host: HostState) -> HostState:
+    if not lists_only_itself(host) or [member.id for member in host.own_members] != [host.member_id]:
+        return host
+    return _without_answer(host, Coded(_ALONE, "it runs as a cluster of its own, apart from the majority"))
+
+
 def without_split(state: ClusterState) -> ClusterState:
-    """Drop the answers of another tool's members if they are split."""
+    """Drop the answers of another tool's members if they are split. A majority outweighs a member that began anew."""
+    rest = replace(state, hosts={name: _unless_founded_again(host) for name, host in state.hosts.items()})
+    if 2 * len(rest.serving) > len(state.hosts) + len(state.unreachable) and not _is_split(rest):
+        return rest
     return without_answers(state) if _is_split(state) else state

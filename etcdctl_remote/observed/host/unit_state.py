@@ -94,6 +94,8 @@ class UnitConfig:
     """Set for a member that we do not manage. Its host has no `config` or `etcdctl` of ours, and `wal` is its `wal-dir`."""
     quota_source: str = ""
     """For such a member: where its owner has to set the quota."""
+    peer_url: str = ""
+    """For such a member: the first that its settings advertise."""
 
     @property
     def client(self) -> Client:

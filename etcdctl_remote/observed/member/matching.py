@@ -20,6 +20,12 @@ def peer_url(cluster: ClusterSpec, node: NodeSpec) -> str:
     return cluster.peer_url(node) if node.address or node.advertise else ""
 
 
+def own_peer_url(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> str:
+    """The peer URL in the settings of a member that we do not manage; otherwise the inventory's."""
+    config = now.installed.get(node.name)
+    return (config.peer_url if config else "") or peer_url(cluster, node)
+
+
 def case_matched(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
     """Write observed peer URLs in the inventory's case, so that they compare equal: DNS names have no case.
 
@@ -62,7 +68,7 @@ def member_of(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member
     marker = host.marker if host and host.marker and host.marker.name == node.name else None
     if marker and marker.member_id in listed:
         return listed[marker.member_id]
-    if found := at(now.members, peer_url(cluster, node)):
+    if found := at(now.members, own_peer_url(cluster, now, node)):
         return found
     return None if marker else _by_name(cluster, now, node)
 

@@ -13,11 +13,12 @@ from ...desired.host.identity import Identity
 from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version
 from ...observed.health import LAG
-from ...observed.member.matching import at
+from ...observed.member.matching import at, own_peer_url
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Gate, Stage
+from ...plan.steps.first_start import CATCH_UP
 from ...plan.steps.membership import JoinAsLearner
 from ...plan.steps.node import StartEtcd, WriteFiles
 from ...values.quantities import size
@@ -28,9 +29,6 @@ from ..rollout.install import installing
 from ..rollout.trials.new_settings import installed
 from . import initial_cluster
 from .promote import promoting
-
-CATCH_UP = 3600.0
-"""Seconds for a learner to receive a whole database: 8 GB over a slow link."""
 
 NEAR = 0.9
 """Share of the leader's log that etcd wants a learner to have (`readyPercentThreshold`)."""
@@ -93,15 +91,15 @@ def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
         yield from _install_and_add(joiner, now)
     else:
         yield from _record_ids(joiner)
-    yield Stage(
-        f"Start {name}, and let it catch up",
-        (StartEtcd(name),),
-        gate=_listed(joiner),
-        until=CatchUp(name),
-        deadline=CATCH_UP,
-    )
+    yield catching_up(StartEtcd(name), _listed(joiner))
     if member is None or member.learner:
         yield from promoting(now, name, joiner.url)
+
+
+def catching_up(start: StartEtcd, gate: Gate) -> Stage:
+    """Start a new member, and wait until it has caught up."""
+    title = f"Start {start.host}, and let it catch up"
+    return Stage(title, (start,), gate=gate, until=CatchUp(start.host), deadline=CATCH_UP)
 
 
 def _record_ids(joiner: Joiner) -> Iterator[Stage]:
@@ -187,7 +185,7 @@ def unaddable(cluster: ClusterSpec, node: NodeSpec, now: ClusterState, advice: s
         return "the cluster has no quorum (no member answers a linearizable read)"
     if len(now.cluster_ids) > 1:
         return f"{len(now.cluster_ids)} different clusters respond"
-    peer = cluster.peer_url(node)
+    peer = own_peer_url(cluster, now, node)
     if blocking := [m for m in now.members if (m.learner or m.odd) and peer not in m.peer_urls]:
         other = blocking[0].name or f"{blocking[0].id:x}"
         if blocking[0].learner:

@@ -38,7 +38,8 @@ class Leaver:
     """A member that leaves, or a node that has only the remains of one."""
 
     cluster: ClusterSpec
-    held: Generation
+    held: Generation | None
+    """None for a cluster that we do not manage."""
     target: Target
     at: datetime
 
@@ -51,6 +52,10 @@ class Leaver:
     def removal(self) -> Intent:
         """What the gate is asked."""
         return Intent(Act.REMOVE, self.target.name)
+
+    def owns(self, host: HostState) -> bool:
+        """Whether a host has our own installation of this cluster, which may be removed."""
+        return self.held is not None and may_change(self.cluster, host, self.held.token)
 
     def others(self, members: Sequence[Member]) -> tuple[Member, ...]:
         """Return a member list without it."""
@@ -66,11 +71,12 @@ def from_list(leaver: Leaver, now: ClusterState, gate: Permit) -> Iterator[Stage
         return
     if node in now.hosts and not member.learner:
         yield from led_by_another(node, now, "is removed")
-    voter, etcdctl = membership.voter_to_ask(now, but=[node])
+    voter, _ = membership.voter_to_ask(now, but=[node])
+    also = filter(None, (gate.also, None if member.learner else conditions.up_long_enough))
     yield Stage(
         f"Remove {target.name} from the member list",
-        (RemoveMember(voter, target.name, member.id, etcdctl),),
-        gate=replace(gate, also=None if member.learner else conditions.up_long_enough),
+        (RemoveMember(voter, target.name, member.id, now.installed[voter].client),),
+        gate=replace(gate, also=conditions.every(*also)),
         until=membership.absent(member, node),
         deadline=membership.CONFIRMED,
     )
@@ -80,19 +86,23 @@ def from_host(leaver: Leaver, now: ClusterState) -> Iterator[Stage]:
     """Move the data aside and remove what deploy installed, if the host can be reached and is ours."""
     cluster, node = leaver.cluster, leaver.target.node
     host = now.hosts.get(node.name) if node else None
-    if host and may_change(cluster, host, leaver.held.token):
+    if host and leaver.owns(host):
         steps = uninstall_steps(cluster, host, leaver.stamp, delete_data=False)
         yield from once_stopped(leaver, host, f"Uninstall {cluster.name} from {host.node}", steps)
 
 
 def once_stopped(leaver: Leaver, host: HostState, title: str, steps: Sequence[Step]) -> Iterator[Stage]:
     """Stop the host's etcd, then run these steps there. Both happen only while it is not in the member list."""
-    unlisted = _unlisted(leaver.target.member, host.node)
     if not host.unit.idle:
-        stop = permit(Intent(Act.STOP, host.node), also=unlisted)
-        yield Stage(f"Stop {host.node}", (StopEtcd(host.node),), gate=stop, kind=StageKind.STOP_REMOVED)
-    stopped = conditions.every(conditions.none_runs([host.node]), unlisted)
+        yield stopping(leaver, StopEtcd(host.node))
+    stopped = conditions.every(conditions.none_runs([host.node]), _unlisted(leaver.target.member, host.node))
     yield Stage(title, tuple(steps), gate=stopped, kind=StageKind.UNINSTALL_REMOVED)
+
+
+def stopping(leaver: Leaver, stop: StopEtcd) -> Stage:
+    """Stop an etcd, but only while it is not in the member list."""
+    gate = permit(Intent(Act.STOP, stop.host), also=_unlisted(leaver.target.member, stop.host))
+    return Stage(f"Stop {stop.host}", (stop,), gate=gate, kind=StageKind.STOP_REMOVED)
 
 
 def _unlisted(member: Member | None, node: str) -> Gate:
@@ -175,7 +185,8 @@ def node_notes(leaver: Leaver) -> Iterator[str]:
     if node is None:
         return
     yield f"afterwards, {node.name} is removed from {leaver.cluster.source.name}"
-    if leaves := [leaf for (owner, _), leaf in leaver.held.leaves.items() if owner == node.name]:
+    issued = leaver.held.leaves if leaver.held else {}
+    if leaves := [leaf for (owner, _), leaf in issued.items() if owner == node.name]:
         last = max(leaf.not_after for leaf in leaves)
         serials = ", ".join(leaf.serial for leaf in leaves)
         yield (

@@ -87,10 +87,10 @@ def _refuse_unstarted(now: ClusterState, name: str, member: Member) -> None:
 
 def promoting(now: ClusterState, name: str, url: str) -> Iterator[Stage]:
     """Ask a voter to promote it. Done once a majority lists it as a voter, and it is healthy."""
-    via, etcdctl = membership.voter_to_ask(now, but=[name])
+    via, _ = membership.voter_to_ask(now, but=[name])
     yield Stage(
         f"Promote {name} to a voter",
-        (PromoteMember(via, name, url, etcdctl),),
+        (PromoteMember(via, name, url, now.installed[via].client),),
         gate=planned(Intent(Act.PROMOTE, name), now=now),
         until=conditions.every(
             membership.voter_at(url, name),

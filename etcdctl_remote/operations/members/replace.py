@@ -19,73 +19,59 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
 from ...errors import Failed, Refused
 from ...observed.data.location import other_data_dir
 from ...observed.diagnosis.data_loss import advise_start
-from ...observed.diagnosis.faults import has_data_only
 from ...observed.health import MemberView
 from ...observed.state import ClusterState, Data
 from ...plan.permit import Permit, permit, planned, without_recent_boots
 from ...plan.quorum_gate import Act, judge
 from ...plan.quorum_view import quorum_view
-from ...plan.step import Plan, Stage, Step
+from ...plan.step import Plan, Stage
 from ...plan.steps.install import InstallRelease, UnpackPackage
-from ...plan.steps.node import ForgetUnit, Remove
-from ...preflight.packages import with_package_warnings
 from ...values.codes import coded
-from ..auth import node_users
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
-from ..rollout import apply, membership, pending_change
-from ..rollout.desired_state import DesiredState
-from ..rollout.lost_certificates import require_certificates
+from ..rollout import membership, pending_change
 from ..rollout.pending_change import PendingChange, Task
-from ..rollout.plan_notes import with_unsigned
 from ..rollout.restart_member import once_handed_over
-from ..rollout.uninstall import move_aside
+from ..rollout.stability import settled
 from ..session.consent import Consent
 from ..session.session import Session
-from . import initial_cluster, leave, new_hosts, replaced_member
-from .join import Joiner, join, unaddable
+from . import leave, new_hosts, replaced_member
+from .hosts.choice import observe_hosts
+from .hosts.interface import MemberHosts
+from .join import unaddable
 from .leave import Leaver
 from .replaced_member import Replacement
 
 
 def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan:
     """Replace the member `old` by a new one on the node `new`, which may be the same."""
-    new_hosts.refuse_unreachable(session, [new])
-    held = require_certificates(session)
-    if old != new:
-        editing.refuse_uneditable(editing.drop_node, session.cluster.source, old)
-    want = new_hosts.desired(session, [new])
-    now = apply.observe(session, want, links=True, leaving="" if old == new else old)
-
-    membership.refuse_no_quorum(want.cluster, now)
-    leaver = Leaver(want.cluster, held, replaced_member.find_old(session, now, old, new), datetime.now(UTC))
-    change = replaced_member.identify(want, now, leaver, want.cluster.node(new))
+    hosts, now = observe_hosts(session, old, new)
+    membership.refuse_no_quorum(hosts.cluster, now)
+    leaver = Leaver(
+        hosts.cluster, hosts.held, replaced_member.find_old(session, now, old, new), datetime.now(UTC)
+    )
+    change = replaced_member.identify(hosts, now, leaver, hosts.cluster.node(new))
     leaving = change.name if change.going else ""
     compared = refuse_different(session, now, leaving, dry_run=consent.dry_run)
     unreadable = leaving in compared.serving and leaving in compared.skipped and not consent.dry_run
     change = replace(change, odd=unreadable or leaving in compared.odd)
-    refuse(want, now, change)
+    refuse(hosts, now, change)
 
-    want = apply.with_archives(session, want, new_hosts.only(now, [new]), dry_run=consent.dry_run)
-    todo = membership.with_risks(with_unsigned(plan(want, now, change), want))
-    todo = with_package_warnings(todo, want.cluster, session.fleet, [new])
-    if todo:
-        todo = node_users.first(session, now, want.generation, [new], todo)
+    hosts = hosts.with_release(session, new_hosts.only(now, [new]), dry_run=consent.dry_run)
+    todo = hosts.completed(session, now, change, membership.with_risks(plan(hosts, now, change)))
 
     def run(session: Session) -> None:
-        nonlocal want
-        want = new_hosts.issue_certificates(session, want)
-        session.execute(node_users.first(session, now, want.generation, [new], plan(want, now, change)))
+        hosts.execute(session, now, change, lambda ready: plan(ready, now, change))
 
     if todo and not consent.dry_run:
-        new_hosts.preflight(session, want, now, todo, new_hosts.Turnover([new], [old]))
+        hosts.preflight(session, now, todo, new_hosts.Turnover([new], [old]))
     if todo and carry_out(session, consent, todo, now, run):
-        now = apply.observe(session, want)
+        now = settled(session, dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,)))
     if consent.dry_run:
         return todo
 
@@ -106,13 +92,12 @@ def _joins_first(change: Replacement, now: ClusterState) -> bool:
 # -- refusals ----------------------------------------------------------------------------------
 
 
-def refuse(want: DesiredState, now: ClusterState, change: Replacement) -> None:
+def refuse(hosts: MemberHosts, now: ClusterState, change: Replacement) -> None:
     """Refuse a replacement that is not needed, or would end with one voter fewer."""
-    _refuse_intact(change, now)
-    new_hosts.refuse_unfit_nodes(want, replaced_member.once_cleared(change, now), [change.new.name])
+    hosts.refuse_unfit(now, change)
     if change.going is None:
         return
-    cluster, old, new = want.cluster, change.old.target.name, change.new.name
+    cluster, old, new = hosts.cluster, change.old.target.name, change.new.name
     if not change.old.others(now.voters):
         raise Refused(
             f"{old} is the only voter of {cluster.name}; nothing was changed",
@@ -131,17 +116,6 @@ def refuse(want: DesiredState, now: ClusterState, change: Replacement) -> None:
         )
 
 
-def _refuse_intact(change: Replacement, now: ClusterState) -> None:
-    """Refuse a reinstalled host that has kept its member's data: it only needs etcd."""
-    host = now.hosts.get(change.new.name)
-    marker = host.marker if change.same_host and host and has_data_only(host) else None
-    if marker and any(member.id == marker.member_id for member in now.members):
-        raise Refused(
-            f"{change.name} still has its member's data, and only etcd is missing; nothing was changed",
-            "run `deploy` to install etcd and start the member with its data",
-        )
-
-
 def _bring_back(cluster: ClusterSpec, now: ClusterState) -> str:
     """Say what brings back the voters without which etcd adds no member."""
     down = membership.silent_voters(now)
@@ -156,28 +130,33 @@ def _bring_back(cluster: ClusterSpec, now: ClusterState) -> str:
 # -- the plan ----------------------------------------------------------------------------------
 
 
-def plan(want: DesiredState, now: ClusterState, change: Replacement) -> Plan:
-    """Remove and join, in the order that keeps the most voters; then write the new list into all units."""
-    cluster, old, new = want.cluster, change.old, change.new
-    host = replaced_member.once_cleared(change, now).hosts[new.name]
-    clear = _clear_host(change, now) if change.same_host else leave.from_host(old, now)
+def plan(hosts: MemberHosts, now: ClusterState, change: Replacement) -> Plan:
+    """Remove and join, in the order that keeps the most voters."""
+    cluster = hosts.cluster
+    old = change.old
+    new = change.new
+    clearing = hosts.clearing(now, change)
     if _joins_first(change, now):
-        joiner = Joiner(want, new, host, now.members)
-        stages = [*join(joiner, now), *leave.from_list(old, now, _permit_after_join(change, now)), *clear]
+        members = now.members
+        removal = leave.from_list(old, now, _permit_after_join(change, now))
+        stages = [*hosts.joining(now, change, members), *removal, *clearing]
     else:
-        joiner = Joiner(want, new, host, old.others(now.members))
-        joining = join(joiner, once_handed_over(old.target.name, now))
-        stages = [*leave.from_list(old, now, planned(old.removal, now=now)), *clear, *joining]
-    members = old.others(joiner.members_after)
-    stages.append(initial_cluster.updating(cluster, now, members, {new.name: joiner.host_after}))
+        members = old.others(now.members)
+        removal = leave.from_list(old, now, planned(old.removal, now=now))
+        stages = [
+            *removal,
+            *clearing,
+            *hosts.joining(once_handed_over(old.target.name, now), change, members),
+        ]
+    stages += hosts.afterwards(now, change, members)
     stages = [stage for stage in stages if stage.steps]
     if stages and not change.resumed:
         note = PendingChange(new.name, Task.REPLACE, change.name, change.going.id if change.going else 0)
         stages.insert(0, pending_change.recording(note, now))
     if not _joins_first(change, now):
-        stages = _release_first(stages)
+        stages = [*hosts.trials(now, change), *_release_first(stages)]
     by = "" if change.same_host else f" by {new.name}"
-    dangers = tuple(coded("healthy-voter", _dangers(change, now)))
+    dangers = (*coded("healthy-voter", _dangers(change, now)), *hosts.dangers(now, change))
     notes = (*cluster.warnings, *_notes(change, now), *dangers)
     return Plan(f"replace {change.name}{by} in {cluster.name}", tuple(stages), notes, dangers=dangers)
 
@@ -199,25 +178,6 @@ def _permit_after_join(change: Replacement, now: ClusterState) -> Permit:
     others = (each for each in before.members if each.name != change.new.name)
     after = replace(before, members=(*others, MemberView(change.new.name)))
     return permit(change.old.removal, accepted=judge(Act.REMOVE, [change.old.target.name], after).risks)
-
-
-def _clear_host(change: Replacement, now: ClusterState) -> Iterator[Stage]:
-    """Stop the old member on the host that stays, and move its data aside; the binaries stay."""
-    if not replaced_member.has_remains(change, now):
-        return
-    host, cluster = now.hosts[change.new.name], change.old.cluster
-    marks = (cluster.paths.marker, cluster.paths.identity, cluster.paths.restore_note)
-    # The marker goes last: after an interruption the next run must still know that the host is ours.
-    steps: list[Step] = [
-        *(
-            move_aside(cluster, host, path, change.old.stamp)
-            for path in replaced_member.data_to_move(cluster, host)
-        ),
-        ForgetUnit(host.node),
-        Remove(host.node, f"remove {', '.join(marks)}", marks),
-    ]
-    title = f"Move the old member's data on {host.node} aside"
-    yield from leave.once_stopped(change.old, host, title, steps)
 
 
 def _notes(change: Replacement, now: ClusterState) -> Iterator[str]:

@@ -3,26 +3,23 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...desired.layout import Layout
 from ...errors import UsageError
-from ...observed.data.location import has_other_files
-from ...observed.diagnosis.data_loss import data_paths
-from ...observed.host.unit_state import UnitState
 from ...observed.member.matching import member_of
 from ...observed.member.member_state import Member
-from ...observed.state import ClusterState, Data, HostState
+from ...observed.state import ClusterState, Data
 from ...pki.reading import was_node
 from ...plan.quorum_view import quorum_view
-from ..rollout import membership, pending_change
-from ..rollout.desired_state import DesiredState
+from ..rollout import pending_change
 from ..rollout.pending_change import PendingChange, Task
-from ..rollout.uninstall import OURS
-from ..session.ownership import may_change
 from ..session.session import Session
 from .leave import Leaver
 from .target import Target, find, is_unknown
+
+if TYPE_CHECKING:
+    from .hosts.interface import MemberHosts
 
 
 @dataclass(frozen=True)
@@ -84,23 +81,15 @@ def _note(now: ClusterState, old: str, new: str) -> PendingChange | None:
     return next((note for note in notes if old in (note.name, f"{note.member_id:x}")), None)
 
 
-def identify(want: DesiredState, now: ClusterState, old: Leaver, new: NodeSpec) -> Replacement:
+def identify(hosts: MemberHosts, now: ClusterState, old: Leaver, new: NodeSpec) -> Replacement:
     """Tell the old member from its successor: on the same host, the listed member can be either."""
     change, member = Replacement(old, new, resumed=False), old.target.member
     note = _note(now, change.name, new.name)
     if member is None or not change.same_host:
         return replace(change, resumed=note is not None and (member is None or member.id == note.member_id))
-    if _joining(want, now, new, member) or (note and member.id != note.member_id and _has_joined(now, new)):
+    if hosts.is_joining(now, new, member) or (note and member.id != note.member_id and _has_joined(now, new)):
         return Replacement(replace(old, target=replace(old.target, member=None)), new, note is not None)
     return change
-
-
-def _joining(want: DesiredState, now: ClusterState, node: NodeSpec, member: Member) -> bool:
-    """Whether the member is still joining and can continue: a learner, or added and never started."""
-    host = now.hosts.get(node.name)
-    if host and membership.lost_data(member, host):
-        return False
-    return member.learner or not (member.name or member.id == want.bootstrap_ids(node)[1])
 
 
 def _has_joined(now: ClusterState, node: NodeSpec) -> bool:
@@ -115,49 +104,8 @@ def votes(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> bool:
     return member is not None and member.started and not member.learner
 
 
-def data_to_move(cluster: ClusterSpec, host: HostState) -> tuple[str, ...]:
-    """Name the directories on a host that hold something of its member."""
-    return (*(path for path, data in data_paths(cluster, host) if data in OURS), *host.former)
-
-
-def has_remains(change: Replacement, now: ClusterState) -> bool:
-    """Whether the host stays, is ours, and has remains of the old member."""
-    host, cluster = now.hosts.get(change.new.name), change.old.cluster
-    if not change.same_host or host is None or not may_change(cluster, host, change.old.held.token):
-        return False
-    if change.going:
-        return True
-    marked = host.marker.member_id if host.marker else host.member_id
-    if successor := member_of(cluster, now, change.new):
-        return marked not in (None, successor.id)
-    return host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG) or marked is not None
-
-
 def once_removed(change: Replacement, now: ClusterState) -> ClusterState:
     """Predict the observation once the old member is removed from the cluster."""
     left = change.old.others(now.members)
     hosts = {name: replace(host, members=left) if host.members else host for name, host in now.hosts.items()}
     return replace(now, hosts=hosts)
-
-
-def once_cleared(change: Replacement, now: ClusterState) -> ClusterState:
-    """Predict the observation from which a host that stays will join: no old member, and no remains of it."""
-    after = once_removed(change, now) if change.same_host else now
-    if not has_remains(change, now):
-        return after
-    host, cluster = now.hosts[change.new.name], change.old.cluster
-    moved = (path for path in data_to_move(cluster, host) if not has_other_files(host, path))
-    gone = {Layout.UNIT, cluster.paths.marker, cluster.paths.identity, *moved}
-    blank = replace(
-        host,
-        unit=UnitState(),
-        installed=None,
-        paths={path: state for path, state in host.paths.items() if path not in gone},
-        data=Data.ABSENT if host.data in OURS else host.data,
-        wal=Data.ABSENT if host.wal in OURS else host.wal,
-        marker=None,
-        endpoint=None,
-        members=None,
-        listed_by=None,
-    )
-    return replace(after, hosts={**after.hosts, host.node: blank})

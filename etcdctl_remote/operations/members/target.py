@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused, UsageError
-from ...observed.member.matching import advise_name, member_of, peer_url
+from ...observed.member.matching import advise_name, member_of, own_peer_url
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
 from ..rollout.membership import claimed_ids, gate_name, nodes_by_id
@@ -91,5 +91,5 @@ def _conflicts(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: 
     twice = [name for name, host in now.hosts.items() if name != node.name and member.id in claimed_ids(host)]
     if twice:
         yield f"{', '.join(twice)} also claims to be member {member.id:x}: one host has a copy of the other's disk"
-    if member.name not in ("", node.name) and peer_url(cluster, node) not in member.peer_urls:
+    if member.name not in ("", node.name) and own_peer_url(cluster, now, node) not in member.peer_urls:
         yield f"member {member.id:x} is named {member.name} and is at {' '.join(member.peer_urls)}"

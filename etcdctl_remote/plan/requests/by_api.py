@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 
@@ -17,7 +18,7 @@ from ...observed.member.answers import READ
 from ...observed.member.member_state import Member
 from ...remote.host import Command, Host
 from ...values import untrusted
-from .interface import COMPACTED, HASH_WAIT, LEADERLESS, MAX_WAIT, RAISED
+from .interface import BEHIND, COMPACTED, HASH_WAIT, IN_SYNC, LEADERLESS, LINKED, MAX_WAIT, RAISED, UNHEALTHY
 
 WAIT = 30.0
 """Seconds for an answer. etcd gives up on a request by itself before that."""
@@ -107,6 +108,27 @@ class ByApi:
     def remove_member(self, member_id: int) -> None:
         with self._changing() as etcd:
             etcd.ask("/v3/cluster/member/remove", {"ID": member_id})
+
+    def add_learner(self, name: str, peer_urls: Sequence[str]) -> None:
+        self._patiently(
+            "/v3/cluster/member/add", {"peerURLs": peer_urls, "isLearner": True}, UNHEALTHY, LINKED
+        )
+
+    def promote_member(self, member_id: int) -> None:
+        self._patiently("/v3/cluster/member/promote", {"ID": member_id}, BEHIND, IN_SYNC)
+
+    def _patiently(self, path: str, request: Mapping[str, object], passing: str, seconds: int) -> None:
+        """Ask again each second while etcd answers with the error `passing`."""
+        for left in range(seconds, -1, -1):
+            try:
+                with self._changing() as etcd:
+                    etcd.ask(path, request)
+            except CommandFailed as error:
+                if not left or passing not in error.stderr:
+                    raise
+                time.sleep(1)
+            else:
+                return
 
     @contextmanager
     def _reading(self, wait: float = WAIT) -> Iterator[Grpc]:

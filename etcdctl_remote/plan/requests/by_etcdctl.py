@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -17,7 +17,7 @@ from ...remote import compression
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
 from ...values import untrusted
-from .interface import HASH_WAIT, MAX_WAIT
+from .interface import BEHIND, HASH_WAIT, IN_SYNC, LINKED, MAX_WAIT, UNHEALTHY
 
 _LONG_TIMEOUT = f"--command-timeout={MAX_WAIT}s"
 
@@ -100,6 +100,19 @@ class ByEtcdctl:
     def remove_member(self, member_id: int) -> None:
         words = (*self.argv, "member", "remove", f"{member_id:x}")
         self.host.run(Command(scripts.load("etcdctl/change"), words, self.about, timeout=30))
+
+    def add_learner(self, name: str, peer_urls: Sequence[str]) -> None:
+        words = ("member", "add", name, "--learner", f"--peer-urls={','.join(peer_urls)}")
+        self._patiently(words, UNHEALTHY, LINKED)
+
+    def promote_member(self, member_id: int) -> None:
+        self._patiently(("member", "promote", f"{member_id:x}"), BEHIND, IN_SYNC)
+
+    def _patiently(self, words: Sequence[str], passing: str, seconds: int) -> None:
+        values = (passing, str(seconds), *self.argv, *words)
+        self.host.run(
+            Command(scripts.load("etcdctl/patiently"), values, self.about, timeout=seconds * 3 + 30.0)
+        )
 
     def _member_list(self) -> str:
         with self._explaining("see `members` and `status`"):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from ...observed.member.member_state import Member
@@ -12,6 +12,19 @@ MAX_WAIT = 3600
 HASH_WAIT = 600
 """Seconds for a hash."""
 COMPACTED = "required revision has been compacted"
+
+UNHEALTHY = "etcdserver: unhealthy cluster"
+"""etcd's error while voters have not been connected for 5 s (`HealthInterval`). Before 3.5.30 and 3.6.11, one such
+voter causes it. Later versions need only as many connected voters as the quorum with one more member."""
+
+BEHIND = "in sync with leader"
+"""etcd's error while a learner has less than nine tenths of the leader's log."""
+
+LINKED = 20
+"""Seconds to wait until etcd counts new links."""
+
+IN_SYNC = 60
+"""Seconds to wait until etcd agrees that a learner has caught up."""
 
 RAISED = 65
 """Exit status if an alarm is active that must not be disarmed (EX_DATAERR)."""
@@ -58,6 +71,14 @@ class Requests(Protocol):
 
     def move_leader(self, member_id: int) -> None:
         """Do nothing if the member is not the leader. May fail with `LEADERLESS` or `STILL_LEADER`."""
+        ...
+
+    def add_learner(self, name: str, peer_urls: Sequence[str]) -> None:
+        """Try for `LINKED` seconds while etcd answers `UNHEALTHY`."""
+        ...
+
+    def promote_member(self, member_id: int) -> None:
+        """Try for `IN_SYNC` seconds while etcd answers `BEHIND`."""
         ...
 
     def remove_member(self, member_id: int) -> None: ...

@@ -16,20 +16,45 @@ from ...remote import files
 from ...remote.host import Command, Host
 from ..requests.by_etcdctl import ByEtcdctl
 from ..requests.choice import member_on
+from ..requests.interface import BEHIND, UNHEALTHY
 from ..step import Progress
 
-UNHEALTHY = "etcdserver: unhealthy cluster"
-"""etcd's error while voters have not been connected for 5 s (`HealthInterval`). Before 3.5.30 and 3.6.11, one such
-voter causes it. Later versions need only as many connected voters as the quorum with one more member."""
 
-BEHIND = "in sync with leader"
-"""etcd's error while a learner has less than nine tenths of the leader's log."""
+@dataclass(frozen=True)
+class AddLearner:
+    """Add a learner to the member list, unless a member has its first peer URL."""
 
-LINKED = 20
-"""Seconds to wait until etcd counts new links."""
+    host: str
+    target: str
+    peer_urls: tuple[str, ...]
+    client: Client
+    diff: str = ""
 
-IN_SYNC = 60
-"""Seconds to wait until etcd agrees that a learner has caught up."""
+    def __str__(self) -> str:
+        return f"add {self.target} ({' '.join(self.peer_urls)}) to the member list as a learner"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        self.added(host)
+
+    def added(self, host: Host) -> Member:
+        """Do the step, and return the member's entry."""
+        if entry := self._entry(host):
+            return entry
+        try:
+            member_on(host, self.client, str(self)).add_learner(self.target, self.peer_urls)
+        except CommandFailed as error:
+            if entry := self._entry(host):
+                return entry
+            raise _explained(error, _WHY_NOT_ADDED) from error
+        if entry := self._entry(host):
+            return entry
+        raise Failed(
+            f"{self.target}: etcd added it, but it is not in the member list",
+            "see `members`, then run the task again",
+        )
+
+    def _entry(self, host: Host) -> Member | None:
+        return _at(listed(host, self.client), self.peer_urls[0])
 
 
 @dataclass(frozen=True)
@@ -56,7 +81,7 @@ class JoinAsLearner:
         return f"add {self.host} ({self.peer_url}) to the member list as a learner"
 
     def run(self, host: Host, progress: Progress) -> None:
-        mine = _at(listed(host, self.etcdctl), self.peer_url) or self._added(host)
+        mine = AddLearner(self.host, self.host, (self.peer_url,), self.etcdctl).added(host)
         if mine.started:
             raise Refused(
                 f"{self.host}: {self.peer_url} already belongs to member {mine.id:x}, which has run before",
@@ -65,23 +90,6 @@ class JoinAsLearner:
         whose = ByEtcdctl(host, self.etcdctl, "read the member list").cluster_id()
         marker = Identity(self.cluster, f"{whose:x}", f"{mine.id:x}", self.host)
         files.write(host, files=(FileSpec(self.identity, marker.encode()),))
-
-    def _added(self, host: Host) -> Member:
-        words = ("member", "add", self.host, "--learner", f"--peer-urls={self.peer_url}")
-        try:
-            host.run(_retrying(self.etcdctl, words, UNHEALTHY, LINKED, str(self)))
-        except CommandFailed as error:
-            mine = _at(listed(host, self.etcdctl), self.peer_url)
-            if mine is None:
-                raise _explained(error, _WHY_NOT_ADDED) from error
-            return mine
-        mine = _at(listed(host, self.etcdctl), self.peer_url)
-        if mine is None:
-            raise Failed(
-                f"{self.host}: etcd added it, but it is not in the member list",
-                "see `members`, then run the task again",
-            )
-        return mine
 
 
 _WHY_NOT_ADDED = {
@@ -102,24 +110,22 @@ class PromoteMember:
     target: str
     """The node of the learner."""
     peer_url: str
-    etcdctl: tuple[str, ...]
-    """etcdctl against the voter on this host, up to the sub-command."""
+    client: Client
     diff: str = ""
 
     def __str__(self) -> str:
         return f"promote {self.target} to a voter"
 
     def run(self, host: Host, progress: Progress) -> None:
-        mine = _at(listed(host, self.etcdctl), self.peer_url)
+        mine = _at(listed(host, self.client), self.peer_url)
         if mine is None:
             raise Failed(f"{self.target}: {self.peer_url} is no longer in the member list", "see `members`")
         if not mine.learner:
             return
-        words = ("member", "promote", f"{mine.id:x}")
         try:
-            host.run(_retrying(self.etcdctl, words, BEHIND, IN_SYNC, str(self)))
+            member_on(host, self.client, str(self)).promote_member(mine.id)
         except CommandFailed as error:
-            again = _at(listed(host, self.etcdctl), self.peer_url)
+            again = _at(listed(host, self.client), self.peer_url)
             if again is None or again.learner:
                 raise _explained(error, _WHY_NOT_PROMOTED) from error
 
@@ -197,13 +203,6 @@ class MoveMember:
 def listed(host: Host, client: Client) -> tuple[Member, ...]:
     """Ask for the member list."""
     return member_on(host, client, "read the member list").members()
-
-
-def _retrying(
-    etcdctl: Sequence[str], words: Sequence[str], passing: str, seconds: int, about: str
-) -> Command:
-    args = (passing, str(seconds), *etcdctl, *words)
-    return Command(scripts.load("etcdctl/patiently"), args, about=about, timeout=seconds * 3 + 30.0)
 
 
 def _explained(error: CommandFailed, why: dict[str, str]) -> CommandFailed:

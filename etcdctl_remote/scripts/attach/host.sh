@@ -1,7 +1,7 @@
 #!/bin/sh
 # Print the sections of `observe/host.sh` that also describe a member which we do not manage.
 # Arguments: $1 its unit, or nothing in a container; $2 its data directory; $3 its `wal-dir`, or nothing; $4 the id of
-# its process as last seen, or 0.
+# its process as last seen, or 0; $5 the note of an unfinished member change.
 # Writes: nothing.
 
 . lib/disk.sh
@@ -29,6 +29,7 @@ data=$2
 wal=
 log_directory=$3
 known_pid=$4
+note=${5-}
 pid=0
 each_etcd_process take_if_member
 
@@ -50,6 +51,12 @@ data_holds
 disks
 section unmounted
 unmounted
+if [ -f "$note" ]; then
+  section stat
+  stat -c '%n|%F|%a|%U|%G' -- "$note"
+  section texts
+  printf '%s|%s\n' "$note" "$(base64 -w0 -- "$note")"
+fi
 section around
 host_activity 2>/dev/null
 exit 0

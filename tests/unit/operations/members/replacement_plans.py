@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.members.hosts.ours import OurHosts
 from etcdctl_remote.operations.members.replace import plan, refuse
 from etcdctl_remote.operations.members.replaced_member import identify
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
@@ -11,6 +12,7 @@ from tests.unit.operations.members.removal_plans import leaving_member
 
 
 def plan_replacement(want: DesiredState, now: ClusterState, name: str, by: str) -> Plan:
-    change = identify(want, now, leaving_member(want, now, name), want.cluster.node(by or name))
-    refuse(want, now, change)
-    return plan(want, now, change)
+    hosts = OurHosts(want)
+    change = identify(hosts, now, leaving_member(want, now, name), want.cluster.node(by or name))
+    refuse(hosts, now, change)
+    return plan(hosts, now, change)

@@ -11,6 +11,7 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.operations.members.hosts.ours import OurHosts
 from etcdctl_remote.operations.members.replace import refuse
 from etcdctl_remote.operations.members.replaced_member import identify
 from etcdctl_remote.operations.rollout.checks.safety import refuse_unfit_hosts, refuse_unsafe
@@ -142,10 +143,10 @@ def test_lost_member_can_be_replaced_during_an_unfinished_upgrade(
     assert "`replace-node --name n3`" in caught.value.hosts["n3"], "what an upgrade says"
     for version in ("3.5.33", named):
         wanted = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
-        change = identify(wanted, now, leaving_member(wanted, now, "n3"), want.cluster.node("n3"))
+        change = identify(OurHosts(wanted), now, leaving_member(wanted, now, "n3"), want.cluster.node("n3"))
         if version == named:
-            refuse(wanted, now, change)
+            refuse(OurHosts(wanted), now, change)
             continue
         with pytest.raises(Refused) as caught:
-            refuse(wanted, now, change)
+            refuse(OurHosts(wanted), now, change)
         assert f"Set version {named} in the inventory" in caught.value.hosts["n3"]

@@ -1,0 +1,1 @@
+"""What a replacement does on hosts, for each kind of installation. `replace.py` asks `interface.py`."""

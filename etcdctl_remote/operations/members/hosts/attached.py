@@ -1,0 +1,211 @@
+"""The host of another tool's member in a replacement. Its unit or manifest is never edited.
+
+etcd reads `initial-cluster` and `initial-cluster-state` only while it has no data. So a temporary etcd makes the learner's
+first start, beside the old data, and the owner's etcd then starts with the result.
+
+A boot may start the owner's etcd at any time. Until the swap, that is a member which the others have removed and reject,
+or at most the learner. A learner's lost data does no harm either: the next run replaces that learner.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from typing import Self
+
+from ....desired.inventory.model import ClusterSpec, NodeSpec
+from ....desired.layout import Layout
+from ....errors import Refused, gather, unchanged
+from ....observed.diagnosis.log_patterns import Topic
+from ....observed.diagnosis.split import lists_only_itself, serves_alone
+from ....observed.member.matching import member_of
+from ....observed.member.member_state import Member
+from ....observed.state import ClusterState, Data
+from ....plan import conditions
+from ....plan.step import Stage
+from ....plan.steps.api_server import SECONDS, StartApiServer, StopApiServer
+from ....plan.steps.data import ASIDE
+from ....plan.steps.first_start import ReceiveData, UseReceivedData
+from ....plan.steps.membership import AddLearner
+from ....plan.steps.node import Remove, StartEtcd, StopEtcd
+from ....plan.steps.restore import PREPARED, Places
+from ....remote.runners import API_SERVER, Stoppable
+from ....values.codes import Coded
+from ...installation.attached import obstacles
+from ...installation.attached.installation import AttachedInstallation
+from ...installation.discovery import config
+from ...installation.discovery.locate import Located
+from ...rollout import membership
+from ...rollout.observe_members import observe_members
+from ...session.session import Session
+from .. import leave
+from ..join import catching_up, unaddable
+from ..promote import promoting
+from ..replaced_member import Replacement
+from .interface import MemberHosts
+
+_FOR_PEERS = (
+    "name", "advertise-client-urls", "listen-peer-urls", "peer-", "experimental-peer-", "cipher-suites", "tls-",
+    "heartbeat-interval", "election-timeout",
+)  # fmt: skip
+"""The beginnings of the owner's flags that the temporary etcd gets."""
+
+
+def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[AttachedHost, ClusterState]:
+    session = installation.session
+    if old != new:
+        raise _unsupported("a member of an attached cluster is replaced only on its own host")
+    if new in session.unreachable:
+        raise unchanged(gather({new: session.unreachable[new]}, "look for etcd"))
+    member = installation.members[new]
+    try:
+        runner = obstacles.stoppable(new, member)
+    except Refused:
+        raise _unsupported(
+            f"{new}: etcd runs in {member.etcd.runner}, where this task cannot replace it"
+        ) from None
+    state = observe_members(session)
+    if new not in state.hosts:
+        raise unchanged(Refused(f"{new}: {state.why_unseen(new)}", "see `status`"))
+    surroundings = obstacles.read_surroundings(session.fleet.hosts[new], member)
+    cluster = replace(
+        session.cluster, version=installation.observer.version(state) or session.cluster.version
+    )
+    installation = replace(installation, session=replace(session, cluster=cluster))
+    return AttachedHost(installation, new, runner, surroundings), state
+
+
+def _unsupported(why: str) -> Refused:
+    return unchanged(Refused(Coded("not-managed", why), "use the tool that installed the cluster"))
+
+
+@dataclass(frozen=True)
+class AttachedHost(MemberHosts):
+    """The old and the new member have the same host."""
+
+    installation: AttachedInstallation
+    node: str
+    runner: Stoppable
+    surroundings: Mapping[str, str]
+
+    @property
+    def cluster(self) -> ClusterSpec:
+        return self.installation.cluster
+
+    @property
+    def located(self) -> Located:
+        return self.installation.members[self.node]
+
+    def is_joining(self, state: ClusterState, node: NodeSpec, member: Member) -> bool:
+        """Any other learner may have acknowledged entries that it no longer has."""
+        host = state.hosts[node.name]
+        damaged = host.failure is not None and host.failure.kind is Topic.DATA
+        return member.learner and host.holds == member.id and not damaged
+
+    def refuse_unfit(self, state: ClusterState, change: Replacement) -> None:
+        obstacles.refuse_bad_certificates(self.installation.observer)
+        if found := "; ".join(obstacles.obstacles(self.located, state.hosts[self.node], self.surroundings)):
+            raise unchanged(
+                Refused(f"{self.node} cannot join again", "follow the advice above", {self.node: found})
+            )
+
+    def with_release(self, session: Session, state: ClusterState, *, dry_run: bool) -> Self:
+        return replace(self, installation=self.installation.with_release(state, dry_run=dry_run))
+
+    def trials(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
+        """Only a member that serves can be worse off afterwards."""
+        return (
+            self.installation.trial_stages([self.node]) if change.going and self.node in state.serving else ()
+        )
+
+    def clearing(self, state: ClusterState, change: Replacement) -> Iterator[Stage]:
+        """Stop it even without a process: systemd or kubelet may be about to try again."""
+        if self._successor(state, change):
+            return
+        if self._stops_api_server(state, change):
+            yield Stage(f"Stop the API server on {self.node}", (StopApiServer(self.node),))
+        stop = leave.stopping(change.old, StopEtcd(self.node, replaced=True, runner=self.runner))
+        yield replace(stop, until=conditions.none_runs([self.node]), deadline=SECONDS)
+
+    def joining(
+        self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
+    ) -> Iterator[Stage]:
+        """The promotion comes last, because `status` reports an unfinished run only until then."""
+        node = self.node
+        successor = self._successor(state, change)
+        if successor and not successor.learner:
+            return
+        urls = (change.going or self.installation.member(state, node)).peer_urls
+        if successor is None:
+            yield from self._first_start(state, change, members, urls)
+        yield catching_up(StartEtcd(node, runner=self.runner), membership.listed_at(urls[0], node, state))
+        working_files = (*self.installation.temporary_tools, f"{self.located.data}/{PREPARED}")
+        yield Stage(f"Clean up on {node}", (Remove(node, "remove this task's working files", working_files),))
+        if (
+            self._stops_api_server(state, change)
+            or self.surroundings.get("api_server") == API_SERVER.stopped_manifest
+        ):
+            yield Stage(f"Start the API server on {node}", (StartApiServer(node),))
+        yield from promoting(state, node, urls[0])
+
+    def dangers(self, state: ClusterState, change: Replacement) -> Iterator[Coded]:
+        host = state.hosts[self.node]
+        if host.data is not Data.MEMBER or host.health.ok or self._successor(state, change):
+            return
+        if lists_only_itself(host):
+            served = "serves" if serves_alone(host) else "lists only itself, so it may have served"
+            aside = f"{self.located.data}/{ASIDE}.{change.old.stamp}"
+            yield Coded(
+                "serves-alone",
+                f"{self.node} {served} as a cluster of its own. What clients wrote to that one does not join the "
+                f"cluster: it stays in {aside} on {self.node}. Afterwards, restart the clients that have used it",
+            )
+
+    def _successor(self, state: ClusterState, change: Replacement) -> Member | None:
+        """The new member, if an earlier run has put its data in place."""
+        return None if change.going else member_of(self.cluster, state, change.new)
+
+    def _stops_api_server(self, state: ClusterState, change: Replacement) -> bool:
+        """Whether the host has an API server whose caches may be those of an empty cluster."""
+        if self._successor(state, change) or not self.surroundings.get("api_server"):
+            return False
+        return lists_only_itself(state.hosts[self.node])
+
+    def _first_start(
+        self, state: ClusterState, change: Replacement, members: tuple[Member, ...], urls: tuple[str, ...]
+    ) -> Iterator[Stage]:
+        node = self.node
+        data = self.located.data
+        stopped = conditions.none_runs([node])
+        voter, _ = membership.voter_to_ask(state, but=[node])
+        yield Stage(f"Install on {node}", tuple(self.installation.tool_steps(state, node)))
+        yield Stage(
+            f"Add {node} as a learner",
+            (AddLearner(voter, node, urls, state.installed[voter].client),),
+            gate=conditions.every(stopped, lambda later: unaddable(self.cluster, change.new, later)),
+            until=membership.listed_at(urls[0], node, state),
+            deadline=membership.CONFIRMED,
+        )
+        receive = ReceiveData(node, self.located.etcd.user, data, self._command(members, urls))
+        yield Stage(f"Copy the cluster's data to {node}", (receive,), gate=stopped)
+        places = Places(data, wal="", config="", kept=change.old.stamp, made=change.old.stamp)
+        yield Stage(f"Switch {node} to the new data", (UseReceivedData(node, places),), gate=stopped)
+
+    def _command(self, members: tuple[Member, ...], urls: tuple[str, ...]) -> tuple[str, ...]:
+        """etcd matches the other members by their URLs, so their IDs do as names."""
+        etcd = self.located.etcd
+        version = self.cluster.version
+        given = {name: value for name, value in etcd.flags.items() if name.startswith(_FOR_PEERS)}
+        ignored = set(config.ignored(given, version, in_file=bool(etcd.config_file)))
+        others = [f"{member.id:x}={url}" for member in members for url in member.peer_urls]
+        own = [f"{given['name']}={url}" for url in urls]
+        flags = {
+            "advertise-client-urls": "http://localhost:2379",
+            **{name: value for name, value in given.items() if name not in ignored},
+            "initial-advertise-peer-urls": ",".join(urls),
+            "initial-cluster": ",".join(others + own),
+        }
+        return (
+            f"{Layout.release(version, self.cluster.releases)}/etcd",
+            *(f"--{name}={value}" for name, value in flags.items()),
+        )

@@ -1,0 +1,18 @@
+"""Choose the implementation of `MemberHosts` that belongs to an installation."""
+
+from __future__ import annotations
+
+from ....observed.state import ClusterState
+from ...installation.attached.installation import AttachedInstallation
+from ...installation.choice import installation_of
+from ...session.session import Session
+from . import attached, ours
+from .interface import MemberHosts
+
+
+def observe_hosts(session: Session, old: str, new: str) -> tuple[MemberHosts, ClusterState]:
+    """Observe all that the replacement of the member `old` by one on the node `new` depends on."""
+    installation = installation_of(session)
+    if isinstance(installation, AttachedInstallation):
+        return attached.observe(installation, old, new)
+    return ours.observe(session, old, new)

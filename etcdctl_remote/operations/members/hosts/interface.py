@@ -1,0 +1,76 @@
+"""What `replace-node` may ask about the hosts of the old and the new member."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable
+from typing import Self
+
+from ....desired.inventory.model import ClusterSpec, NodeSpec
+from ....observed.member.member_state import Member
+from ....observed.state import ClusterState
+from ....pki.generation import Generation
+from ....plan.step import Plan, Stage
+from ....values.codes import Coded
+from ...session.session import Session
+from ..new_hosts import Turnover
+from ..replaced_member import Replacement
+
+
+class MemberHosts(ABC):
+    """In its methods, `members` is the member list at the time when the new member joins."""
+
+    held: Generation | None = None
+    """The certificates in our store, which prove a host to be ours."""
+
+    @property
+    @abstractmethod
+    def cluster(self) -> ClusterSpec: ...
+
+    @abstractmethod
+    def is_joining(self, state: ClusterState, node: NodeSpec, member: Member) -> bool:
+        """Whether the member has begun to join, and can continue."""
+
+    @abstractmethod
+    def refuse_unfit(self, state: ClusterState, change: Replacement) -> None:
+        """Refuse a host on which the new member would not start."""
+
+    @abstractmethod
+    def with_release(self, session: Session, state: ClusterState, *, dry_run: bool) -> Self:
+        """Get the archives that `joining` uploads to the observed hosts."""
+
+    def trials(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
+        """Plan what is tried before the old member is removed."""
+        return ()
+
+    @abstractmethod
+    def clearing(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
+        """Plan what follows the removal on the old member's host."""
+
+    @abstractmethod
+    def joining(
+        self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
+    ) -> Iterable[Stage]:
+        """Plan what is left to do until the new member votes."""
+
+    def afterwards(
+        self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
+    ) -> Iterable[Stage]:
+        return ()
+
+    def dangers(self, state: ClusterState, change: Replacement) -> Iterable[Coded]:
+        return ()
+
+    def completed(self, session: Session, state: ClusterState, change: Replacement, todo: Plan) -> Plan:
+        """Return the plan as the operator confirms it."""
+        return todo
+
+    def preflight(self, session: Session, state: ClusterState, todo: Plan, turnover: Turnover) -> None:
+        """Make the checks that a dry run cannot make."""
+        return
+
+    def execute(
+        self, session: Session, state: ClusterState, change: Replacement, plan: Callable[[MemberHosts], Plan]
+    ) -> None:
+        """Run the confirmed plan. It is made again, because certificates are signed only now."""
+        session.execute(plan(self))

@@ -1,0 +1,172 @@
+"""Our own hosts in a replacement: the old member's is cleared, and the new member's gets what the inventory says."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from typing import Self
+
+from ....desired.inventory import editing
+from ....desired.inventory.model import ClusterSpec, NodeSpec
+from ....desired.layout import Layout
+from ....errors import Refused
+from ....observed.data.location import has_other_files
+from ....observed.diagnosis.data_loss import data_paths
+from ....observed.diagnosis.faults import has_data_only
+from ....observed.host.unit_state import UnitState
+from ....observed.member.matching import member_of
+from ....observed.member.member_state import Member
+from ....observed.state import ClusterState, Data, HostState
+from ....pki.generation import Generation
+from ....plan.step import Plan, Stage, Step
+from ....plan.steps.node import ForgetUnit, Remove
+from ....preflight.packages import with_package_warnings
+from ...auth import node_users
+from ...rollout import apply, membership
+from ...rollout.desired_state import DesiredState
+from ...rollout.lost_certificates import require_certificates
+from ...rollout.plan_notes import with_unsigned
+from ...rollout.uninstall import OURS, move_aside
+from ...session.session import Session
+from .. import initial_cluster, leave, new_hosts
+from ..join import Joiner, join
+from ..new_hosts import Turnover
+from ..replaced_member import Replacement, once_removed
+from .interface import MemberHosts
+
+
+def observe(session: Session, old: str, new: str) -> tuple[OurHosts, ClusterState]:
+    new_hosts.refuse_unreachable(session, [new])
+    held = require_certificates(session)
+    if old != new:
+        editing.refuse_uneditable(editing.drop_node, session.cluster.source, old)
+    desired = new_hosts.desired(session, [new])
+    state = apply.observe(session, desired, links=True, leaving="" if old == new else old)
+    return OurHosts(desired, held), state
+
+
+@dataclass(frozen=True)
+class OurHosts(MemberHosts):
+    """The new member's host may be blank."""
+
+    desired: DesiredState
+    held: Generation | None = None
+
+    @property
+    def cluster(self) -> ClusterSpec:
+        return self.desired.cluster
+
+    def is_joining(self, state: ClusterState, node: NodeSpec, member: Member) -> bool:
+        """It is a learner, or was added and never started."""
+        host = state.hosts.get(node.name)
+        if host and membership.lost_data(member, host):
+            return False
+        return member.learner or not (member.name or member.id == self.desired.bootstrap_ids(node)[1])
+
+    def refuse_unfit(self, state: ClusterState, change: Replacement) -> None:
+        _refuse_intact(change, state)
+        new_hosts.refuse_unfit_nodes(self.desired, _once_cleared(change, state), [change.new.name])
+
+    def with_release(self, session: Session, state: ClusterState, *, dry_run: bool) -> Self:
+        return replace(self, desired=apply.with_archives(session, self.desired, state, dry_run=dry_run))
+
+    def clearing(self, state: ClusterState, change: Replacement) -> Iterator[Stage]:
+        return _clear_host(change, state) if change.same_host else leave.from_host(change.old, state)
+
+    def joining(
+        self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
+    ) -> Iterator[Stage]:
+        return join(self._joiner(state, change, members), state)
+
+    def afterwards(
+        self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
+    ) -> Iterator[Stage]:
+        joiner = self._joiner(state, change, members)
+        final = change.old.others(joiner.members_after)
+        yield initial_cluster.updating(self.cluster, state, final, {change.new.name: joiner.host_after})
+
+    def completed(self, session: Session, state: ClusterState, change: Replacement, todo: Plan) -> Plan:
+        nodes = [change.new.name]
+        todo = with_package_warnings(with_unsigned(todo, self.desired), self.cluster, session.fleet, nodes)
+        return node_users.first(session, state, self.desired.generation, nodes, todo) if todo else todo
+
+    def preflight(self, session: Session, state: ClusterState, todo: Plan, turnover: Turnover) -> None:
+        new_hosts.preflight(session, self.desired, state, todo, turnover)
+
+    def execute(
+        self, session: Session, state: ClusterState, change: Replacement, plan: Callable[[MemberHosts], Plan]
+    ) -> None:
+        signed = new_hosts.issue_certificates(session, self.desired)
+        todo = plan(replace(self, desired=signed))
+        session.execute(node_users.first(session, state, signed.generation, [change.new.name], todo))
+
+    def _joiner(self, state: ClusterState, change: Replacement, members: tuple[Member, ...]) -> Joiner:
+        return Joiner(self.desired, change.new, _once_cleared(change, state).hosts[change.new.name], members)
+
+
+def _refuse_intact(change: Replacement, now: ClusterState) -> None:
+    """Refuse a reinstalled host that has kept its member's data: it only needs etcd."""
+    host = now.hosts.get(change.new.name)
+    marker = host.marker if change.same_host and host and has_data_only(host) else None
+    if marker and any(member.id == marker.member_id for member in now.members):
+        raise Refused(
+            f"{change.name} still has its member's data, and only etcd is missing; nothing was changed",
+            "run `deploy` to install etcd and start the member with its data",
+        )
+
+
+def _clear_host(change: Replacement, now: ClusterState) -> Iterator[Stage]:
+    """Stop the old member on the host that stays, and move its data aside; the binaries stay."""
+    if not _has_remains(change, now):
+        return
+    host, cluster = now.hosts[change.new.name], change.old.cluster
+    marks = (cluster.paths.marker, cluster.paths.identity, cluster.paths.restore_note)
+    # The marker goes last: after an interruption the next run must still know that the host is ours.
+    steps: list[Step] = [
+        *(move_aside(cluster, host, path, change.old.stamp) for path in _data_to_move(cluster, host)),
+        ForgetUnit(host.node),
+        Remove(host.node, f"remove {', '.join(marks)}", marks),
+    ]
+    title = f"Move the old member's data on {host.node} aside"
+    yield from leave.once_stopped(change.old, host, title, steps)
+
+
+def _data_to_move(cluster: ClusterSpec, host: HostState) -> tuple[str, ...]:
+    """Name the directories on a host that hold something of its member."""
+    return (*(path for path, data in data_paths(cluster, host) if data in OURS), *host.former)
+
+
+def _has_remains(change: Replacement, now: ClusterState) -> bool:
+    """Whether the host stays, is ours, and has remains of the old member."""
+    host, cluster = now.hosts.get(change.new.name), change.old.cluster
+    if not change.same_host or host is None or not change.old.owns(host):
+        return False
+    if change.going:
+        return True
+    marked = host.marker.member_id if host.marker else host.member_id
+    if successor := member_of(cluster, now, change.new):
+        return marked not in (None, successor.id)
+    return host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG) or marked is not None
+
+
+def _once_cleared(change: Replacement, now: ClusterState) -> ClusterState:
+    """Predict the observation from which a host that stays will join: no old member, and no remains of it."""
+    after = once_removed(change, now) if change.same_host else now
+    if not _has_remains(change, now):
+        return after
+    host, cluster = now.hosts[change.new.name], change.old.cluster
+    moved = (path for path in _data_to_move(cluster, host) if not has_other_files(host, path))
+    gone = {Layout.UNIT, cluster.paths.marker, cluster.paths.identity, *moved}
+    blank = replace(
+        host,
+        unit=UnitState(),
+        installed=None,
+        paths={path: state for path, state in host.paths.items() if path not in gone},
+        data=Data.ABSENT if host.data in OURS else host.data,
+        wal=Data.ABSENT if host.wal in OURS else host.wal,
+        marker=None,
+        endpoint=None,
+        members=None,
+        listed_by=None,
+    )
+    return replace(after, hosts={**after.hosts, host.node: blank})

@@ -1,0 +1,48 @@
+"""Steps that give a new member its data without its owner's settings, which may found another cluster."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ... import scripts
+from ...errors import CommandFailed
+from ...remote.host import Command, Host
+from ..step import Progress
+from .data import ASIDE
+from .restore import PREPARED, SwapData
+
+CATCH_UP = 3600.0
+"""Seconds for a learner to receive a whole database: 8 GB over a slow link."""
+STALLED = 300
+"""Seconds in which its files may not grow: it loads the database after receiving it."""
+
+
+@dataclass(frozen=True)
+class ReceiveData:
+    """Run a learner that has never started in a temporary etcd, until it has the cluster's data."""
+
+    host: str
+    user: str
+    data: str
+    words: tuple[str, ...]
+    """etcd, and the flags that say who the member is and how it reaches its peers."""
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"run a temporary etcd as the learner, until it has the data in {self.data}/{PREPARED}"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        values = (self.data, self.user, str(STALLED), *self.words)
+        try:
+            host.run(Command(scripts.load("attach/join"), values, str(self), timeout=CATCH_UP))
+        except CommandFailed as error:
+            raise error.with_hint("its old data is unchanged. Fix that, then run the task again") from error
+
+
+@dataclass(frozen=True)
+class UseReceivedData(SwapData):
+    """Swap the result of `ReceiveData` in."""
+
+    def __str__(self) -> str:
+        data = self.places.data
+        return f"move {data}/member aside to {data}/{ASIDE}.{self.places.kept}, and put the new data in its place"

@@ -1,0 +1,76 @@
+"""A member of a hand-made cluster joins again, although its settings say `initial-cluster-state=new`."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached, installers
+from tests.cluster.installers import INSTALLERS, installed
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+REJOIN = "replace-node --name n3"
+DAMAGE = (
+    'systemctl stop "$1"; yes damaged | head -c 65536 >"$2/member/snap/db"; systemctl start --no-block "$1"'
+)
+EMPTY = 'systemctl stop "$1"; rm -r "$2"; systemctl start --no-block "$1"'
+
+
+@contextmanager
+def rejoining(lab, name, folder):
+    """Afterwards n3 is healthy and has the data, and the owner's files are as they were."""
+    installer = replace(INSTALLERS[name], nodes=3)
+    with installed(lab, installer, folder):
+        adopting.attach(lab)
+        before = attached.owners_files(lab)
+        yield installer
+        attached.await_healthy(lab)
+        assert installers.etcdctl(lab.nodes[2], installer, "get", "precious").split()[-1] == "kept"
+        assert attached.owners_files(lab) == before
+
+
+def await_advice(lab):
+    until(lambda: f"`{REJOIN}" in " ".join(attached.status(lab)["advice"]), "the advice", pause=1.0)
+
+
+def test_a_damaged_member_keeps_its_old_files(lab3, tmp_path):
+    node = lab3.nodes[2]
+    with rejoining(lab3, "how-to", tmp_path) as installer:
+        execute(node, DAMAGE, installer.unit, installer.data)
+        await_advice(lab3)
+        attached.run(lab3, f"{REJOIN} -y")
+        assert execute(node, 'head -c 7 "$1"/moved-aside.*/member/snap/db', installer.data) == "damaged"
+
+
+def test_an_emptied_member_of_debians_package(lab3, tmp_path):
+    with rejoining(lab3, "debian", tmp_path) as installer:
+        execute(lab3.nodes[2], EMPTY, installer.unit, installer.data)
+        await_advice(lab3)
+        attached.run(lab3, f"{REJOIN} -y")
+
+
+def test_a_member_that_was_removed_by_hand(lab3, tmp_path):
+    with rejoining(lab3, "kubespray", tmp_path) as installer:
+        member_id = attached.status(lab3)["members"][2]["id"]
+        execute(lab3.nodes[2], "systemctl stop etcd")
+        await_quorum = ("get", "precious", "--command-timeout=20s")
+        installers.etcdctl(lab3.nodes[0], installer, *await_quorum)
+        installers.etcdctl(lab3.nodes[0], installer, "member", "remove", member_id)
+        await_advice(lab3)
+        attached.run(lab3, f"{REJOIN} -y")
+
+
+def test_killed_runs_are_finished_although_the_unit_starts_in_between(lab3, tmp_path):
+    command = f"{REJOIN} --confirm {lab3.name}"
+    with rejoining(lab3, "percona", tmp_path):
+        assert "is a healthy voter" in attached.run(lab3, f"{REJOIN} -y", 2).err
+        for step in ("run a temporary etcd*", "move * aside*"):
+            attached.kill_after(lab3, step, command)
+            execute(lab3.nodes[2], "systemctl start --no-block etcd")
+            assert attached.says_unfinished(lab3)
+        attached.run(lab3, command)

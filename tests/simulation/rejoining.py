@@ -1,0 +1,115 @@
+"""An attached cluster whose member list changes. Each member's settings list only itself, as kubeadm's first does."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+
+from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.observed.diagnosis.split import without_split
+from etcdctl_remote.observed.host.file_state import Marker
+from etcdctl_remote.observed.host.unit_state import UnitConfig
+from etcdctl_remote.observed.member.member_state import Endpoint, Member
+from etcdctl_remote.plan.steps.api_server import StartApiServer, StopApiServer
+from etcdctl_remote.plan.steps.first_start import ReceiveData, UseReceivedData
+from etcdctl_remote.plan.steps.install import InstallRelease
+from etcdctl_remote.plan.steps.membership import AddLearner
+from etcdctl_remote.plan.steps.node import Remove
+from tests.simulation.attached import RUNNER
+from tests.simulation.machine import DATA
+from tests.simulation.membership import MembershipWorld
+
+
+@dataclass
+class RejoinWorld(MembershipWorld):
+    stopped_api_servers: set[str] = field(default_factory=set)
+    stale_api_servers: set[str] = field(default_factory=set)
+    alone: set[str] = field(default_factory=set)
+    """The hosts whose data is that of a cluster of one."""
+    received: dict[str, int] = field(default_factory=dict)
+    """The member whose data waits beside a host's own."""
+    tools: dict[str, str] = field(default_factory=dict)
+
+    def marker(self, name, token=""):
+        return Marker("demo", self.cluster, self.who[name], name)
+
+    def members(self):
+        return [machine for machine in super().members() if machine.name not in self.alone]
+
+    def start(self, name):
+        machine = self.machines[name]
+        if machine.log is None:
+            machine.log = ["written alone"]
+            self.alone.add(name)
+        if name in self.alone:
+            machine.running = True
+            self.stale_api_servers |= {name} - self.stopped_api_servers
+        else:
+            super().start(name)
+
+    def observe(self, asked=None, dials=()):
+        return without_split(super().observe(None, dials))
+
+    def _host(self, machine, dialled):
+        name = machine.name
+        seen = super()._host(machine, dialled)
+        seen = replace(
+            seen,
+            installed=UnitConfig(DATA, "", "", "", "", runner=RUNNER),
+            unit=replace(seen.unit, flags=(f"--initial-cluster={name}={machine.peer}",)),
+            paths={path: file for path, file in seen.paths.items() if path == Layout.PENDING_CHANGE},
+            marker=None if machine.log is None else self.marker(name),
+            written_by=None if machine.log is None else (self.cluster, self.who[name]),
+            own_members=seen.members or (),
+        )
+        if not (name in self.alone and machine.running):
+            return seen
+        own = Member(self.who[name], name, (machine.peer,), (machine.peer,))
+        endpoint = Endpoint(self.cluster, own.id, "3.6.14", own.id, 2, 4, 4, 1, 1, False, 1)
+        return replace(seen, endpoint=endpoint, members=(own,), own_members=(own,))
+
+    def _remove_member(self, id):
+        """A cluster of one does not hear of it."""
+        running = [name for name in self.alone if self.machines[name].running]
+        super()._remove_member(id)
+        for name in running:
+            self.machines[name].running = True
+
+    def _do(self, step):
+        machine = self.machines[step.host]
+        match step:
+            case StopApiServer():
+                self.stopped_api_servers.add(step.host)
+                self.stale_api_servers.discard(step.host)
+            case StartApiServer():
+                assert step.host not in self.alone
+                self.stopped_api_servers.discard(step.host)
+            case InstallRelease(releases=folder):
+                self.tools[step.host] = folder
+            case Remove(paths=paths) if self.tools.get(step.host) in paths:
+                del self.tools[step.host]
+            case AddLearner(peer_urls=(url,)):
+                if all(entry.peer != url for entry in self.roster.values()):
+                    self.enlist(url, learner=True)
+            case ReceiveData():
+                self._receive(machine, step.words)
+            case UseReceivedData():
+                self._take_data(machine, machine.aside)
+                machine.log = list(self.acknowledged)
+                self.who[step.host] = self.received.pop(step.host)
+                self.alone.discard(step.host)
+            case _:
+                super()._do(step)
+
+    def _receive(self, machine, words):
+        assert words[0].startswith(self.tools[machine.name])
+        assert not machine.running, "the peer port is in use"
+        flags = dict(word.split("=", 1) for word in words[1:])
+        urls = [pair.partition("=")[2] for pair in flags["--initial-cluster"].split(",")]
+        assert sorted(urls) == sorted(entry.peer for entry in self.roster.values()), "member count is unequal"
+        entry = next(entry for entry in self.roster.values() if entry.peer == machine.peer)
+        assert entry.learner
+        assert entry.id not in self.lived, "a member begins a second time"
+        self.lived.add(entry.id)
+        entry.started = True
+        entry.name = machine.name
+        self.received[machine.name] = entry.id

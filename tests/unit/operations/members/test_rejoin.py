@@ -1,0 +1,126 @@
+"""`replace-node` on a simulated cluster that another tool runs."""
+
+from __future__ import annotations
+
+from copy import deepcopy
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote import scripts
+from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.observed.diagnosis.split import describe_split
+from etcdctl_remote.operations.installation.attached.installation import AttachedInstallation
+from etcdctl_remote.operations.members.replace import replace_node
+from etcdctl_remote.operations.rollout import pending_change
+from etcdctl_remote.remote.fleet import Fleet
+from tests.simulation.attached import AttachedHost, attached_session
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import Crash
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import HashingHost
+from tests.simulation.membership import lose_data, membership_world
+from tests.simulation.rejoining import RejoinWorld
+
+
+class RejoinHost(AttachedHost):
+    def run(self, command):
+        if command.script == scripts.load("files/remove"):
+            return self.world.machines[self.name].paths.pop(Layout.PENDING_CHANGE)
+        if command.script == scripts.load("etcdctl/hash"):
+            return HashingHost(self.name, {}).run(command)
+        return super().run(command)
+
+
+@pytest.fixture
+def desired(tmp_path, monkeypatch):
+    desired = desired_cluster(tmp_path)
+    monkeypatch.setattr(
+        AttachedInstallation, "with_release", lambda self, *_, **__: replace(self, archives=desired.archives)
+    )
+    return desired
+
+
+@pytest.fixture
+def world(desired):
+    return RejoinWorld(**vars(membership_world(desired)))
+
+
+def rejoin(desired, world, by="n1", confirm="demo"):
+    fleet = Fleet({name: RejoinHost(name, world) for name in world.machines})
+    session = replace(attached_session(desired.cluster, world), fleet=fleet)
+    return replace_node(session, unattended_consent([], confirm=confirm), "n1", by)
+
+
+def damaged(world):
+    world.stop("n1")
+
+
+def emptied(world):
+    lose_data(world, "n1")
+
+
+def alone(world):
+    emptied(world)
+    world.start("n1")
+
+
+def removed(world):
+    world.stop("n1")
+    del world.roster[world.who["n1"]]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("boots", [False, True], ids=["killed", "killed and rebooted"])
+@pytest.mark.parametrize("fault", [damaged, emptied, alone, removed])
+def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world, fault, boots):
+    fault(world)
+    for steps in range(rejoin(desired, deepcopy(world)).changes):
+        killed = deepcopy(world)
+        killed.budget = steps
+        with pytest.raises(Crash):
+            rejoin(desired, killed)
+        killed.budget = None
+        if boots:
+            killed.stop("n1")
+            killed.start("n1")
+        killed.write("meanwhile")
+        if killed.roster != world.roster:
+            advice = pending_change.advice(desired.cluster, killed.observe())
+            assert "`replace-node --name n1` has not finished" in advice["n1"]
+        rejoin(desired, killed)
+        assert_rejoined(world, killed)
+
+
+def assert_rejoined(before, after):
+    old = before.machines["n1"]
+    new = after.machines["n1"]
+    assert after.well() == len(after.roster) == 3
+    assert before.who["n1"] not in after.roster
+    assert new.paths.keys() - {Layout.OWN} == old.paths.keys()
+    assert new.unit == old.unit
+    assert old.log is None or new.aside[0][: len(old.log)] == old.log
+    assert not after.outages
+    assert not after.tools
+    assert not after.stopped_api_servers | after.stale_api_servers
+
+
+def test_the_writes_of_a_member_that_serves_alone_need_the_clusters_name(desired, world):
+    alone(world)
+    with pytest.raises(UsageError):
+        rejoin(desired, world, confirm="")
+    assert "stays in /var/lib/etcd/moved-aside." in rejoin(desired, world).dangers[0]
+
+
+def test_without_a_majority_a_member_that_serves_alone_is_a_split(desired, world):
+    alone(world)
+    world.stop("n2")
+    assert describe_split(world.observe())
+    with pytest.raises(Refused):
+        rejoin(desired, world)
+
+
+def test_another_host_is_refused(desired, world):
+    with pytest.raises(Refused, match="only on its own host"):
+        rejoin(desired, world, by="n2")
