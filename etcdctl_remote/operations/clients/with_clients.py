@@ -11,7 +11,6 @@ from ...plan.steps.auth import ChangeAuth
 from ..auth import tokens
 from ..carry_out import Operation, Sequel, announced
 from ..patroni import patroni
-from ..patroni.resume import resume
 from ..session.consent import Consent
 from ..session.duties import Job
 from ..session.session import Session
@@ -34,7 +33,7 @@ def with_clients(operation: Operation, job: Job) -> Operation:
         planned, unlisted = sequel.part(own), STEPS if sequel.asked else ()
         if consent.dry_run or not (_concerned(session) if sequel.asked else planned):
             return sequel.after(own)
-        behind = _finish(announced(sequel.confirmed(session, own), *unlisted), job, own)
+        behind = _finish(announced(sequel.confirmed(session, own), *unlisted), job)
         planned = planned if planned.left_out else replace(planned, incomplete=False)
         return _with_result(own.then(planned), planned, behind, job)
 
@@ -77,13 +76,11 @@ def _forecast(session: Session, job: Job, own: Plan) -> Plan:
     return todo.with_notes(departed(session))
 
 
-def _finish(session: Session, job: Job, own: Plan) -> Mapping[Place, str]:
+def _finish(session: Session, job: Job) -> Mapping[Place, str]:
     """A failure here must not advise the task itself again: a second restore would cost the undo."""
     try:
         return deliver(session, job)
     except Problem as problem:
-        for note in resume(session, own).notes if job.rebuilds else ():
-            session.ui.tell(note)
         raise Failed(
             problem.what, "; then ".join(filter(None, (problem.hint, _again(job)))), problem.hosts, rerun=True
         ) from problem

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 
+from ...errors import Failed
 from ...plan.step import Plan
 from ..auth import node_users
 from ..backups.with_schedule import with_schedule
@@ -25,16 +27,24 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
     managed = session.cluster.managed
     note = note_at_login(session) if managed else read_restores(session).note(session.fleet.hosts)
     refuse_task(session.cluster, note, duties)
-    todo = _with_our_duties(session, consent, duties, operation) if managed else operation(session, consent)
+    if managed:
+        operation = partial(_with_our_duties, duties, operation)
     new_data_serves = duties.rebuilds or (note and not note.done)
     if consent.dry_run or not new_data_serves:
-        return todo
+        return operation(session, consent)
+    try:
+        todo = operation(session, consent)
+    except Failed:
+        # A majority may serve, and PostgreSQL must not wait for the repair of one member or client.
+        for warning in resume(session, Plan("")).notes:
+            session.ui.warn(warning)
+        raise
     if not managed:
         follow_cluster_id(session)
     return todo.then(resume(session, todo))
 
 
-def _with_our_duties(session: Session, consent: Consent, duties: Duties, operation: Operation) -> Plan:
+def _with_our_duties(duties: Duties, operation: Operation, session: Session, consent: Consent) -> Plan:
     """Add what follows from the inventory: the nodes' users, the clients' part, the backup schedule."""
     reverts = inventory_check.reverted(duties, inventory_check.unseen(session))
     warnings = inventory_check.warnings(session, duties, reverts)

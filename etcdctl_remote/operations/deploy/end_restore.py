@@ -9,7 +9,7 @@ from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ..installation.interface import Installation
 from ..rollout.restart_member import runner_of
-from ..rollout.restore_state import advise_rerun, marked_back, mixed
+from ..rollout.restore_state import advise_rerun, mixed
 
 
 def refuse_half_swapped(installation: Installation, state: ClusterState) -> None:
@@ -29,8 +29,9 @@ def refuse_half_swapped(installation: Installation, state: ClusterState) -> None
         raise unchanged(Refused(said, hint, seen))
     empty = {name for name, old in installation.moved_aside(note, state).items() if old.started_empty}
     if empty and state.serving.keys() <= empty:
+        hint = f"run `restore --undo --confirm {installation.cluster.name}` to put the old data back"
         raise unchanged(
-            Refused(said, rerun, dict.fromkeys(sorted(empty), "etcd has started there without data"))
+            Refused(said, hint, dict.fromkeys(sorted(empty), "etcd has started there without data"))
         )
 
 
@@ -41,8 +42,9 @@ def ended_by(installation: Installation, state: ClusterState, start: Plan) -> Pl
         return start
     began = replace(note, undone=0)
     swapped = installation.moved_aside(note, state)
-    in_use = {host.marker.cluster_id for host in state.serving.values() if host.marker}
-    if swapped and not (marked_back(note, state) or note.undone in in_use):
+    in_use = {host.marker.cluster_id for host in (state.serving or state.hosts).values() if host.marker}
+    with_old_data = {note.undone, *(old.cluster_id for old in swapped.values())}
+    if swapped and in_use.isdisjoint(with_old_data):
         end = installation.mark_done(began)
         origin = f"the data on {', '.join(swapped)} is from {began}"
     else:

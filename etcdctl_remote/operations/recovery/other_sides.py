@@ -16,6 +16,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Damaged, Failed, Problem
 from ...etcd_files.bbolt import Malformed
 from ...etcd_files.stored_cluster import stored_cluster
+from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
 from ...plan.steps.data import ASIDE
 from ...plan.steps.snapshot import fetch_file
@@ -45,14 +46,15 @@ class Side:
         if self.keys is None:
             return f"{self.node} may have keys that {chosen} lacks. This run saves its data as {backup}"
         if not self.keys:
-            return f"{self.node} had no key that {chosen} lacks when the plan was made. This run saves its data as {backup}"
+            return f"{self.node} had no key that {chosen} lacks, except with a lease. This run saves its data as {backup}"
         prefixes = (untrusted.key(prefix[:LONGEST_PREFIX]) for prefix in self.keys.prefixes)
         flags = " ".join(f"--prefix {shlex.quote(prefix)}" for prefix in prefixes)
         overwrite = "; with `--overwrite`, its values replace the others" if self.keys.different else ""
         return (
             f"{self.node} has {counted(len(self.keys.missing), 'key')} that {chosen} lacks, and "
             f"{len(self.keys.different)} with another value. This run saves its data as a backup. Afterwards, "
-            f"`restore --from {backup} {flags}` fetches the missing keys{overwrite}"
+            f"`restore --from {backup} {flags}` fetches the missing keys, also those that {chosen} has deleted "
+            f"since{overwrite}"
         )
 
 
@@ -106,7 +108,7 @@ def _hosts_apart(
             if apart_by_ids or _have_diverged(kept, given_up):
                 yield node, other_keys(read_digests(given_up.path), read_digests(kept.path))
         except (Failed, Damaged, Malformed):
-            if apart_by_ids:
+            if apart_by_ids or describe_split(downloads.state):
                 yield node, None
 
 

@@ -17,7 +17,7 @@ from pathlib import Path
 from ...backups.manifest import Content
 from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Failed, Problem
+from ...errors import Problem
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.permit import over
@@ -32,7 +32,6 @@ from ..deploy.start_stop import DEADLINE
 from ..installation.interface import Installation, MemberSettings
 from ..patroni.old_keys import OldKeys
 from ..patroni.pause import Pause
-from ..patroni.resume import resume as resume_patroni
 from ..rollout import pending_change
 from ..rollout.checks.replaced_data import v2_dangers
 from ..rollout.restart_member import runner_of, start_steps, stop_all_stages
@@ -262,12 +261,6 @@ def switch_and_verify(session: Session, job: Rebuild, switch: Plan, expected: Co
     """Run the stages that end with the new cluster serving, and check that every member has the `expected` data."""
     known_ids = session.cluster.restored_ids | {job.cluster_id}
     session = replace(session, cluster=replace(job.cluster, restored_ids=known_ids))
-    try:
-        after = session.execute(switch)
-        verify_members(session, after or settled(session), expected, job.command if expected else ())
-    except Failed:
-        # A majority may serve, and PostgreSQL must not wait for the repair of one member.
-        for note in resume_patroni(session, Plan("")).notes:
-            session.ui.warn(note)
-        raise
+    after = session.execute(switch)
+    verify_members(session, after or settled(session), expected, job.command if expected else ())
     revisions.tell_restarts(session)

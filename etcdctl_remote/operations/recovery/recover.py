@@ -74,7 +74,8 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     """Rebuild the cluster from the data of `node`, or of the member with the newest log."""
     installation, in_place = installation_of(session).for_rebuild()
     cluster = installation.cluster
-    if in_place.has_quorum and (note := installation.unfinished(in_place)):
+    note = installation.unfinished(in_place)
+    if note and in_place.has_quorum and (not note.source or node in ("", note.source)):
         return resume.finish(session, consent, note)
     # After an interrupted run, `state` shows the data that this `earlier` run has moved aside.
     earlier, state = resume.data_to_recover(installation, in_place)

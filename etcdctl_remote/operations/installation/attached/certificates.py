@@ -164,10 +164,15 @@ def read_other_clients(
     listing = Command(
         scripts.load("attach/list_certificates"), (user, *folders), "look for certificates", writes=False
     )
-    paths = [
-        path for path in host.run(listing).text.splitlines() if path.isprintable() and path not in own_paths
-    ]
-    files = read_files(host, user, "certificates", [authority, *paths]) if paths else {}
+    try:
+        paths = [
+            path
+            for path in host.run(listing).text.splitlines()
+            if path.isprintable() and path not in own_paths
+        ]
+        files = read_files(host, user, "certificates", [authority, *paths]) if paths else {}
+    except Failed:  # the member's own certificates must still be judged
+        return ()
     trusted = chain.pem(leaf.certificate for leaf in bundle(files.pop(authority, None)))
     return tuple(
         OwnersCertificate(posixpath.basename(path), path, leaves[0])

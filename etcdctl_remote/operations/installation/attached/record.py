@@ -7,8 +7,8 @@ The hosts have no marker, so only these IDs tie restored data to an older invent
 from __future__ import annotations
 
 import json
-from collections.abc import Collection
-from dataclasses import asdict, dataclass
+from collections.abc import Collection, Mapping
+from dataclasses import asdict, dataclass, field
 from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Field, TypeAdapter, ValidationError
@@ -43,6 +43,10 @@ class RestoreRun:
     """All ids that the cluster has had, and then its new one. So the longest list is the newest, whatever the clocks."""
     undoes: Stamp | None = None
     """The stamp of the run whose old data it brings back."""
+    peer_urls: Mapping[NodeName, tuple[Annotated[str, AfterValidator(untrusted.url)], ...]] = field(
+        default_factory=dict
+    )
+    """From the member list, which a run that continues this one cannot ask for. 0.4.0 ignores this key."""
 
 
 @dataclass(frozen=True)

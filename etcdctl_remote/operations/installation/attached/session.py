@@ -14,6 +14,8 @@ from ....etcd_api.gateway import ERRORS, Denied
 from ....observed.diagnosis.first_identity import started_alone
 from ....observed.member import answers
 from ....observed.state import ClusterState
+from ....plan.steps.data import ASIDE
+from ....plan.steps.restore import PREPARED
 from ....remote.fleet import Fleet
 from ....remote.host import Host
 from ...session.session import Session
@@ -43,9 +45,16 @@ def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> se
     if unfinished is None:
         return set()
     any_cluster = replace(session.cluster, cluster_id=None)
-    hosts = session.among(unfinished.nodes).fleet.hosts
-    read = session.fleet.spread(hosts, lambda host: read_host(any_cluster, locate(any_cluster, host), host))
-    return {host.marker.cluster_id for host in answered(read, "observe")[0].values() if host.marker}
+
+    def id_in_place(host: Host) -> int:
+        member = locate(any_cluster, host)
+        prepared = read_host(any_cluster, member.with_data_in(PREPARED), host)
+        kept = read_host(any_cluster, member.with_data_in(f"{ASIDE}.{unfinished.stamp}"), host)
+        present = read_host(any_cluster, member, host).marker
+        return present.cluster_id if present and prepared.marker and kept.marker else 0
+
+    ids, _ = answered(session.fleet.spread(session.fleet.hosts, id_in_place), "observe")
+    return set(ids.values()) - {0}
 
 
 def follow_cluster_id(session: Session) -> None:

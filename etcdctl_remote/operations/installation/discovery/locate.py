@@ -36,6 +36,10 @@ class Located:
         """The directory with the files of its log."""
         return self.etcd.flags.get("wal-dir", f"{self.data}/member/wal")
 
+    def with_data_in(self, folder: str) -> Located:
+        """Return the member as if this folder in its data directory held its data."""
+        return replace(self, etcd=replace(self.etcd, flags={"data-dir": f"{self.data}/{folder}"}))
+
 
 def search(host: Host) -> str:
     """Have a host print all that may be an etcd, for `candidates` to read."""

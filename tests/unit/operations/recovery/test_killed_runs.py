@@ -9,6 +9,7 @@ import pytest
 from etcdctl_remote.errors import Failed, Problem, Refused
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.operations.session.consent import Consent
+from etcdctl_remote.plan.steps.restore import SwapData
 from tests.simulation.rebuilds import WORLDS, Operator, new_operator
 
 RECORD = "/var/lib/etcdctl-remote/restore-2379.unfinished"
@@ -164,3 +165,12 @@ def test_a_record_that_was_written_before_any_change_hides_no_earlier_restore(op
     assert "that run had not changed any data yet" in operator.undo().notes
     operator.undo()
     operator.assert_serves("first", "second")
+
+
+def test_start_says_that_the_old_data_serves_if_only_a_minority_was_swapped(operator):
+    steps = operator.copy().restore().steps
+    operator.kill(Operator.restore, 1 + [type(step) for step in steps].index(SwapData))
+    for name in ("n2", "n3"):
+        operator.world.start(name)
+    assert any(note.startswith("the data is from before") for note in operator.start().notes)
+    assert operator.note() is None
