@@ -24,6 +24,7 @@ from .new_address import describe_lost_address
 from .obstacles import obstacles
 from .other_clusters import describe_clone, describe_other_data
 from .remedies import Remedy, runner_on, wording_of
+from .split import serves_alone
 from .vacancies import vacancies
 
 
@@ -182,7 +183,7 @@ def _why_down(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: Hos
     name = host.node
     fix = data_loss.advise_start(cluster, now, name)
     disturbed = name in now.stalled and any(each.copy_of for each in now.hosts.values())
-    if disturbed or data_loss.describe_loss(cluster, now, row):
+    if disturbed or serves_alone(host) or data_loss.describe_loss(cluster, now, row):
         return None
     if found := describe_other_data(now, host):
         return Coded("wrong-data", f"{name} {found}")
@@ -241,6 +242,18 @@ def _copies(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) 
             yield row, Coded("cloned-host", f"{row.node} {copy}")
         elif (host := now.hosts.get(row.node or "")) and host.copy_of:
             yield row, Coded("wrong-data", f"{row.node} {describe_copy(now, host)}")
+        elif host and serves_alone(host):
+            yield row, _advise_rejoin(cluster, now, host.node)
+
+
+def _advise_rejoin(cluster: ClusterSpec, now: ClusterState, name: str) -> Coded:
+    rejoin = wording_of(cluster, now).say(Remedy.REPLACE, name, confirm=cluster.name)
+    return Coded(
+        "serves-alone",
+        f"{name} runs as a cluster of its own, so its clients see other data than the majority has. Its settings list "
+        f"only itself, and it started without its data, or was restored alone. Run {rejoin}, which moves that data aside. "
+        f"To give all members that data instead, stop etcd on the others, and run `recover --node {name}`",
+    )
 
 
 def _learners(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:

@@ -9,17 +9,15 @@ Dangers, and what is done about them:
 from __future__ import annotations
 
 from collections.abc import Iterator
+from datetime import UTC, datetime
 
 from ...desired.inventory import editing
 from ...errors import Refused, unchanged
-from ...observed.diagnosis.remedies import OWNER
+from ...observed.diagnosis.remedies import OWNER, by_hand
 from ...observed.state import ClusterState, Data
-from ...plan import conditions
 from ...plan.permit import planned
-from ...plan.quorum_gate import Act, Intent
 from ...plan.quorum_view import quorum_view
-from ...plan.step import Fact, Gate, Plan, Stage
-from ...plan.steps.membership import RemoveMember
+from ...plan.step import Fact, Gate, Plan
 from ...values.codes import Coded
 from ..carry_out import carry_out
 from ..compare.refusals import refuse_different
@@ -28,7 +26,8 @@ from ..rollout.observe_members import observe_members
 from ..session.consent import Consent
 from ..session.session import Session
 from . import leave
-from .target import Target, find
+from .leave import Leaver
+from .target import find
 
 
 def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
@@ -43,7 +42,7 @@ def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
                 f"remove it with {OWNER}",
             )
         )
-    todo = membership.with_risks(plan(cluster.name, now, target))
+    todo = membership.with_risks(plan(Leaver(cluster, None, target, datetime.now(UTC)), now))
     if target.member and target.member.started and not target.member.learner:
         refuse_different(session, now, name, dry_run=consent.dry_run)
     if carry_out(session, consent, todo, now) and target.node:
@@ -51,26 +50,18 @@ def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
     return todo
 
 
-def plan(cluster: str, now: ClusterState, target: Target) -> Plan:
+def plan(leaver: Leaver, now: ClusterState) -> Plan:
     """Ask a voter to remove it; a majority confirms that."""
-    title, member, node = (
-        f"remove {target.name} from {cluster}",
-        target.member,
-        target.node.name if target.node else "",
-    )
-    if member is None:
+    target = leaver.target
+    title = f"remove {target.name} from {leaver.cluster.name}"
+    node = target.node.name if target.node else ""
+    if target.member is None:
         return Plan(title, notes=(Fact(f"{target.name} is not in the member list"),))
-    voter, _ = membership.voter_to_ask(now, but=[node])
-    also = conditions.every(_dead(target.name), conditions.up_long_enough)
-    stage = Stage(
-        f"Remove {target.name} from the member list",
-        (RemoveMember(voter, target.name, member.id, now.installed[voter].client),),
-        gate=planned(Intent(Act.REMOVE, target.name), now=now, also=also),
-        until=membership.absent(member, node),
-        deadline=membership.CONFIRMED,
-    )
+    stages = tuple(leave.from_list(leaver, now, planned(leaver.removal, now=now, also=_dead(target.name))))
     note = f"the host of {target.name} stays as it is, but its data can never join again. Add a new member with {OWNER}"
-    return Plan(title, (stage,), (note, *leave.alarm_notes(target, now))).with_dangers(_dangers(now, node))
+    if node in now.hosts and not by_hand(now.hosts[node]):
+        note += f", or put {node} back into the inventory and run `replace-node --name {node}`"
+    return Plan(title, stages, (note, *leave.alarm_notes(target, now))).with_dangers(_dangers(now, node))
 
 
 def _dangers(now: ClusterState, node: str) -> Iterator[Coded]:

@@ -14,7 +14,7 @@ def address_faults(
     session: Session, state: ClusterState, certificates: Mapping[str, NodeCertificates]
 ) -> list[AddressFault]:
     """List none during an unfinished restore: the hosts may have different data, and the advice starts members."""
-    from ..attach.restore.record import read_restores  # noqa: PLC0415 (slow to load)
+    from ..installation.attached.record import read_restores  # noqa: PLC0415 (slow to load)
 
     faults = session.observer.address_faults(state, certificates)
     return [] if faults and read_restores(session).unfinished else faults

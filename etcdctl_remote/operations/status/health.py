@@ -13,7 +13,7 @@ from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import NodeSpec
 from ...errors import Problem, Unreachable, answered, bare, in_full, none_reached
 from ...etcd_api.gateway import ERRORS
-from ...observed.diagnosis.split import describe_split
+from ...observed.diagnosis.split import describe_split, serves_alone
 from ...observed.health import EndpointHealth
 from ...observed.member import answers, etcdctl
 from ...observed.member.etcdctl import argv
@@ -61,6 +61,11 @@ def health(session: Session) -> HealthReport:
         for node in session.cluster.nodes
     )
     faults = {fault.node: fault.advice for fault in write_faults(reached, state)}
+    faults |= {
+        name: Coded("serves-alone", f"{host.endpoint_error}: see `status`")
+        for name, host in state.hosts.items()
+        if serves_alone(host)
+    }
     serving = {each.node: said[each.node] for each in endpoints if each.healthy and each.node in said}
     if fall := reported_fall(baselines, serving.values()):
         faults |= dict.fromkeys(serving, fall.advice(session.cluster.name))
