@@ -6,6 +6,7 @@ import re
 from dataclasses import replace
 
 from ...desired.inventory.model import NodeSpec
+from ..diagnosis.remedies import Remedy, wording_on
 from ..member import metrics
 from ..state import HostState
 
@@ -44,9 +45,8 @@ def with_reported(host: HostState, page: str) -> HostState:
 
 def advise_raising(host: HostState) -> str:
     """Say how a member gets a higher quota."""
-    if host.installed and host.installed.quota_source:
-        return f"raise `{FLAG}` in {host.installed.quota_source} and restart the members one at a time"
-    return f"raise `settings.{FLAG}` and run `deploy`"
+    file = host.installed.quota_source if host.installed else ""
+    return wording_on(host).say(Remedy.RAISE_QUOTA, flag=FLAG, file=file)
 
 
 def filled(node: NodeSpec, host: HostState) -> float:

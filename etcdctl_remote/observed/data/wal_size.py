@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from ... import scripts
 from ...errors import Failed
 from ...remote.host import Command, Host
-from ..diagnosis.remedies import Wording, advise_settings
+from ..diagnosis.remedies import Remedy, Wording
 
 FILE = 64_000_000
 """Bytes after which etcd begins a new file. By default it keeps five, and prepares a sixth."""
@@ -16,7 +16,7 @@ FILE = 64_000_000
 
 def advise_shrinking(wording: Wording) -> str:
     """Say what makes a large log smaller."""
-    setting = advise_settings(wording, {"snapshot-count": 1000, "max-wals": 2})
+    setting = wording.say(Remedy.SET, settings="snapshot-count: 1000, max-wals: 2")
     return f"etcd deletes old log files only after each `snapshot-count` writes. Write large values less often, or {setting}"
 
 

@@ -202,7 +202,7 @@ def advise_start(cluster: ClusterSpec, now: ClusterState, node: str = "") -> str
     lacking = [path for host in now.hosts.values() if not host.health.serves_reads for path in host.missing]
     if lacking and not now.unreachable and (fix := _put_back(cluster, now, lacking)):
         return fix
-    if now.has_quorum or any(by_hand(host) and not host.unit.running for host in now.hosts.values()):
+    if now.has_quorum or any(by_hand(host) and host.data is Data.UNKNOWN for host in now.hosts.values()):
         return say(Remedy.START if now.unreachable or now.denied else Remedy.REPAIR_OR_START, node)
     if majority_readdressed(cluster, now):
         again = f"`readdress --confirm {cluster.name}`"

@@ -18,7 +18,7 @@ class Remedy(Enum):
 
     START = "run `start`", "{start}"
     REPAIR_OR_START = "run `deploy` or `start`", "{start}"
-    RESTART = "run `sudo systemctl restart --no-block etcd` on {node}", "{stop}, then start it again"
+    RESTART = "run `sudo systemctl restart --no-block etcd` on {node}", "{restart}"
     STOP_ALL = "run `stop{confirm}`", "{stop}"
     CONTINUE = "run `sudo systemctl kill -s CONT etcd`", "run `sudo kill -CONT {pid}`"
     ENABLE = "run `deploy`", "run `sudo systemctl enable {runner}` on {node}"
@@ -50,9 +50,10 @@ class Remedy(Enum):
     )
     SET = (
         "set `settings: {{{settings}}}` in the inventory and run `deploy`",
-        "give etcd {flags}, with {owner}",
+        "give etcd the settings {{{settings}}}, with {owner}",
     )
-    SET_QUOTA = "the inventory's `settings`", "each member's settings, and restart it"
+    RAISE_QUOTA = "raise `settings.{flag}` and run `deploy`", "raise `{flag}` in {file} and {restart}"
+    SET_QUOTA = "the inventory's `settings`", "each member's settings, and {restart}"
     MORE_CPU = "set `service: {{CPUWeight: 10000}}` in the inventory and run `deploy`", "give etcd more CPU"
     RAISE_CPU_LIMIT = (
         "raise or remove `CPUQuota`; `systemctl cat etcd` on that host shows where it is set, or its slice",
@@ -76,10 +77,7 @@ class Wording:
 
     def say(self, remedy: Remedy, node: str = "", confirm: str = "", **values: object) -> str:
         """Without a `node`, the remedy is for all members. `confirm` is the cluster's name, for that flag."""
-        return self._fill(remedy, node, confirm and f" --confirm {confirm}", values)
-
-    def _fill(self, remedy: Remedy, node: str, confirm: str, values: dict[str, object]) -> str:
-        return remedy.ours.format(node=node, confirm=confirm, **values)
+        return remedy.ours.format(node=node, confirm=confirm and f" --confirm {confirm}", **values)
 
 
 @dataclass(frozen=True)
@@ -88,12 +86,14 @@ class AttachedWording(Wording):
 
     hosts: tuple[HostState, ...] = ()
 
-    def _fill(self, remedy: Remedy, node: str, confirm: str, values: dict[str, object]) -> str:
+    def say(self, remedy: Remedy, node: str = "", confirm: str = "", **values: object) -> str:
         hosts = [host for host in self.hosts if node in ("", host.node)]
         down = [host for host in hosts if not host.unit.running and host.data in (Data.MEMBER, Data.UNKNOWN)]
-        tasks = {"start": "run `start`", "replace": Wording()._fill(Remedy.REPLACE, node, confirm, {})}
+        tasks = {"start": "run `start`", "replace": OURS.say(Remedy.REPLACE, node, confirm)}
+        tasks["restart"] = f"run `restart --node {node}`" if node else "run `restart`"
         if any(map(by_hand, self.hosts)):
             tasks["start"] = f"start etcd with {OWNER}"
+            tasks["restart"] = f"restart {node or 'the members one at a time'} with {OWNER}"
             tasks["replace"] = f"`remove-node --name {node}` once it is stopped, and add it with {OWNER}"
         if down and all(by_hand(host) or kubelet_retries(host) for host in down):
             tasks["start"] = "; ".join(runner_on(host).advise_start(host.node) for host in down)
@@ -114,12 +114,6 @@ def wording_on(*hosts: HostState) -> Wording:
     """Choose by the observation alone, for code that has no inventory."""
     attached = any(host.installed and host.installed.connect for host in hosts)
     return AttachedWording(hosts) if attached else OURS
-
-
-def advise_settings(wording: Wording, settings: dict[str, int]) -> str:
-    listed = ", ".join(f"{name}: {value}" for name, value in settings.items())
-    flags = " and ".join(f"--{name}={value}" for name, value in settings.items())
-    return wording.say(Remedy.SET, settings=listed, flags=flags)
 
 
 def runner_on(host: HostState) -> Runner:

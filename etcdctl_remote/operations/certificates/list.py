@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 
 from ...desired.inventory.abilities import has_store
-from ...errors import Problem, answered, bare, gather
+from ...errors import Problem, answered, bare
 from ...observed.certificates import attached
 from ...observed.certificates.judging import judge
 from ...observed.certificates.on_node import NodeCertificates, look
@@ -30,7 +30,9 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
     cluster, pki = session.cluster, session.cluster.pki
     held, damaged = _held(session)
     applications, unreadable = _applications(session, held)
-    nodes, problems = _seen(session, held)
+    answers = session.fleet.spread(session.fleet.hosts, lambda host: look(cluster, held, host))
+    nodes, silent = answered(answers, "read certificates")
+    problems = {**session.unreachable, **silent}
     unreachable = {name: bare(name, problem) for name, problem in problems.items()}
     hints = {name: problem.hint for name, problem in problems.items() if problem.hint}
     survey = Survey(cluster, held, nodes, unreachable, datetime.now(UTC), within, applications, hints)
@@ -81,19 +83,6 @@ def _held(session: Session) -> tuple[Generation | None, str]:
         return session.certs.held(), ""
     except Problem as problem:
         return None, f"{problem.message}: {problem.hint}" if problem.hint else problem.message
-
-
-def _seen(
-    session: Session, held: Generation | None
-) -> tuple[dict[str, NodeCertificates], dict[str, Problem]]:
-    """Check all hosts at once; return the results and the problems, by node."""
-    answers = session.fleet.spread(session.fleet.hosts, lambda host: look(session.cluster, held, host))
-    failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
-    if not all(isinstance(failure, Problem) for failure in failures.values()):
-        raise gather(failures, "read certificates")
-    problems = {name: answer for name, answer in answers.items() if isinstance(answer, Problem)}
-    found = {name: answer for name, answer in answers.items() if isinstance(answer, NodeCertificates)}
-    return found, {**session.unreachable, **problems}
 
 
 def _notes(session: Session, held: Generation | None, damaged: str, unreadable: str) -> Iterator[str]:

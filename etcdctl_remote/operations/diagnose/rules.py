@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from ...desired.inventory.abilities import allows
 from ...observed.data import wal_size
-from ...observed.diagnosis.remedies import Remedy, advise_settings, wording_of
+from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.member.log_events import SLOW, EventKind, LogEvent
 from ...preflight import latency
 from ...values import untrusted
@@ -184,13 +184,11 @@ def short_timeouts(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]
     if far := blamed(member, evidence, lambda link: latency.too_far(evidence.cluster, link.least)):
         link, (beat, election) = max(far, key=lambda link: link.least), latency.timeouts(evidence.cluster)
         better = latency.heartbeat_for(link.least)
+        settings = f"heartbeat-interval: {better}, election-timeout: {10 * better}"
         yield Sign(
             f"no round trip to {link.other} took less than {link.least:.0f} ms, with heartbeat-interval {beat} and "
             f"election-timeout {election}",
-            "if that distance is normal, "
-            + advise_settings(
-                wording_of(evidence.cluster), {"heartbeat-interval": better, "election-timeout": 10 * better}
-            ),
+            f"if that distance is normal, {wording_of(evidence.cluster).say(Remedy.SET, settings=settings)}",
         )
 
 

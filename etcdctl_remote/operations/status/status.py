@@ -83,19 +83,15 @@ def status(session: Session) -> Status:
     closed = coded(
         "client-port-closed", client_port.unreached(cluster, session.fleet, now, suspects.result())
     )
+    causes = (*network.advice, *dict.fromkeys(pending.values()))
     if has_store(cluster):
-        usual = (
-            *network.advice,
-            *dict.fromkeys(pending.values()),
-            *_applicable(session, now, found.advice),
-            *closed,
-        )
+        usual = (*causes, *_applicable(session, now, found.advice), *closed)
         found = replace(
             found, advice=_with_own_advice(session, held, now, usual), last_change=session.records.last
         )
     else:
         dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
-        usual = _after_restore(session, now, (*network.advice, *found.advice, *closed))
+        usual = _after_restore(session, now, (*causes, *found.advice, *closed))
         found = _with_former_addresses(session, now, certificates, replace(found, advice=(*dates, *usual)))
     found = _with_stop_signals(found, told.result())
     found = _with_write_faults(found, now, faults.result())
@@ -144,13 +140,12 @@ def _after_restore(session: Session, now: ClusterState, advice: tuple[Coded, ...
 
     note = read_restores(session).note(now.hosts)
     if note and not note.done:
-        return (
-            Coded(
-                "restore-unfinished",
-                f"{note} has not finished: {restore_state.advice(session.cluster, note)}",
-            ),
-        )
+        return (_unfinished(session.cluster, note),)
     return advice if now.denied else (*still_paused(session), *advice)
+
+
+def _unfinished(cluster: ClusterSpec, note: restore_state.RestoreNote) -> Coded:
+    return Coded("restore-unfinished", f"{note} has not finished: {restore_state.advice(cluster, note)}")
 
 
 def _applicable(session: Session, now: ClusterState, advice: tuple[Coded, ...]) -> tuple[Coded, ...]:
@@ -246,8 +241,7 @@ def _first(session: Session, now: ClusterState) -> Iterator[Coded]:
     if adoption := describe_adoption(now.hosts):
         yield Coded("adoption-unfinished", f"{adoption}: {CONTINUE}")
     if note := restore_state.unfinished(session.cluster, now):
-        fix = restore_state.advice(session.cluster, note)
-        yield Coded("restore-unfinished", f"{note} has not finished: {fix}")
+        yield _unfinished(session.cluster, note)
     wrong = misnamed(session.cluster, now).items()
     yield from (
         Coded("wrong-name", f"{name} {what}") for name, what in wrong if not describe_clone(now, name)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import replace
 
 import pytest
@@ -85,12 +84,8 @@ def test_stopped_members_are_found_saved_and_started(lab3, tmp_path, name):
             assert f"etcd {installer.version}" in adopting.attach(lab3).out
             saved = run(lab3, "backup", 1)
         assert "there was no quorum" in saved.err
-        starts = re.findall(r"`(sudo [^`]*)` on (n\d)", " ".join(attached.status(lab3)["advice"]))
-        assert starts == [
-            (f"sudo systemctl start --no-block {installer.unit}", node.name) for node in lab3.nodes
-        ]
-        for command, host in starts:
-            execute(lab3.node(host), command)
+        assert {next_command([line], lab3).text for line in attached.status(lab3)["advice"]} == {"start"}
+        run(lab3, "start -y")
         attached.await_healthy(lab3)
 
 

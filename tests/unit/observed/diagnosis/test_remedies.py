@@ -28,7 +28,7 @@ RUNNERS = {
     "container": (Container("podman", "store"), "/data"),
     "k3s": (Unit("k3s.service"), "/var/lib/rancher/k3s/server/db/etcd"),
 }
-VALUES = dict.fromkeys(("pid", "fix", "task", "version", "settings", "flags", "keys"), "x")
+VALUES = dict.fromkeys(("pid", "fix", "task", "version", "settings", "flag", "file", "keys"), "x")
 
 
 def silent(host, **unit):
@@ -126,6 +126,7 @@ def test_every_remedy(healthy, kind):
     assert_allowed(kind, (wording.say(*each, **VALUES) for each in product(Remedy, ("", "n1", "n3"))))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", RUNNERS)
 def test_faults_of_hosts(healthy, kind):
     cluster, state = healthy
@@ -167,6 +168,7 @@ def test_members_with_different_data(healthy, kind):
     [
         ("unit", "stopped", "unhealthy", "`start`"),
         ("unit", "emptied", "data-lost", "`replace-node --name n3`"),
+        ("unit", "silent", "unhealthy", "`restart --node n3`"),
         ("unit", "frozen", "frozen", "`sudo kill -CONT"),
         ("unit", "disabled", "unit-disabled", "`sudo systemctl enable theirs.service`"),
         ("unit", "unreachable", "unreachable", "`remove-node --name n3`"),
