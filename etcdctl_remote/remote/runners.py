@@ -17,6 +17,8 @@ from . import units
 from .host import Command, Host
 
 KUBEADM_MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
+POD_GRACE = 30
+"""Seconds that a pod's process gets to end, as from kubelet."""
 WEEK = 7 * 86400.0
 """Seconds for following a log, which has no end."""
 
@@ -51,6 +53,10 @@ class Stoppable(Runner):
     def start_command(self) -> Command:
         """It does not wait until etcd is ready, which needs a quorum."""
 
+    @abstractmethod
+    def restart_command(self, pid: int) -> Command:
+        """Replace this process. Once it has ended, the next one starts even if we are interrupted."""
+
 
 @dataclass(frozen=True)
 class Unit(Stoppable):
@@ -75,6 +81,9 @@ class Unit(Stoppable):
 
     def start_command(self) -> Command:
         return units.start(self.name)
+
+    def restart_command(self, pid: int) -> Command:
+        return Command(scripts.load("attach/restart_unit"), (self.name,), f"restart {self}")
 
 
 OUR_UNIT = Unit(units.UNIT)
@@ -118,6 +127,10 @@ class StaticPod(Stoppable):
         return Command(
             scripts.load("attach/start_pod"), (self.manifest, self.stopped_manifest), f"start {self}"
         )
+
+    def restart_command(self, pid: int) -> Command:
+        values = (self.manifest, str(pid), str(POD_GRACE))
+        return Command(scripts.load("attach/restart_pod"), values, f"restart {self}", timeout=4 * POD_GRACE)
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
         values = (str(lines), "follow" if follow else "")

@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
+from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import Data, HostState
@@ -19,7 +20,8 @@ from etcdctl_remote.operations.session.local_certificates import StoreAccess
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.plan.steps.api_server import StartApiServer, StopApiServer
 from etcdctl_remote.plan.steps.install import InstallRelease
-from etcdctl_remote.plan.steps.node import InstallUnit, Remove, StartEtcd, StopEtcd
+from etcdctl_remote.plan.steps.next_start import TryNextStart
+from etcdctl_remote.plan.steps.node import InstallUnit, Remove, RestartEtcd, StartEtcd, StopEtcd
 from etcdctl_remote.plan.steps.recover import SnapshotFromData
 from etcdctl_remote.plan.steps.restore import PrepareData, PutBack, SwapData
 from etcdctl_remote.remote.fleet import Fleet
@@ -39,6 +41,8 @@ class AttachedWorld(SnapshotWorld):
     stopped_api_servers: set[str] = field(default_factory=set)
     tools: dict[str, str] = field(default_factory=dict)
     """Where a run has put etcd's programs, by host."""
+    bad_settings: set[str] = field(default_factory=set)
+    """The hosts on which etcd would reject its next settings."""
 
     def start(self, name):
         """Without data, etcd starts an empty member with the IDs of its first start."""
@@ -66,6 +70,9 @@ class AttachedWorld(SnapshotWorld):
     def _do(self, step):
         self._check(step)
         match step:
+            case TryNextStart():
+                if step.host in self.bad_settings:
+                    raise Refused(f"{step.host}: {step.unit} would not start")
             case StopApiServer():
                 self.stopped_api_servers.add(step.host)
             case StartApiServer():
@@ -79,7 +86,7 @@ class AttachedWorld(SnapshotWorld):
 
     def _check(self, step):
         assert not isinstance(step, InstallUnit), "the owner's unit was overwritten"
-        if isinstance(step, StartEtcd | StopEtcd):
+        if isinstance(step, StartEtcd | StopEtcd | RestartEtcd):
             assert step.runner == RUNNER
         if isinstance(step, PrepareData | SnapshotFromData):
             assert step.host in self.tools, "the host has no etcdutl"

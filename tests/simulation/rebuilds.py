@@ -12,6 +12,7 @@ import pytest
 
 from etcdctl_remote.operations.backups import drill
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
+from etcdctl_remote.operations.deploy.restart import restart
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.installation.attached import installation as attached_installation
 from etcdctl_remote.operations.installation.choice import installation_of
@@ -55,6 +56,9 @@ class Operator:
 
     def start(self):
         return self._run(start)
+
+    def restart(self):
+        return self._run(restart, ())
 
     def note(self):
         return installation_of(self.session()).read_note(self.world.observe())

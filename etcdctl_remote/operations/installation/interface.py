@@ -10,6 +10,7 @@ from typing import Self
 from ...desired.inventory.model import ClusterSpec
 from ...observed.state import ClusterState
 from ...plan.step import Stage, Step
+from ...plan.steps.node import RestartEtcd
 from ...values.secret import Login
 from ..rollout.restore_state import MovedAside, RestoreNote
 from ..session.session import Session
@@ -72,6 +73,22 @@ class Installation(ABC):
     def start_stages(self, start: Stage, *, after_outage: bool) -> Iterable[Stage]:
         """Complete the stage that starts members. `after_outage` says that this plan has `before_outage` too."""
         return (start,) if start.steps else ()
+
+    # -- how one member restarts ---------------------------------------------------------------
+
+    @abstractmethod
+    def for_restart(self) -> tuple[Self, ClusterState]:
+        """Observe all that a restart depends on, with the members' links."""
+
+    @abstractmethod
+    def refuse_unrestartable(self, state: ClusterState, nodes: Collection[str]) -> None:
+        """Refuse to restart these members, for reasons that only this installation has."""
+
+    def restart_step(self, state: ClusterState, node: str) -> RestartEtcd:
+        return RestartEtcd(node)
+
+    def restart_notes(self) -> Iterable[str]:
+        return ()
 
     # -- what the next start would get ---------------------------------------------------------
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from typing import Self
 
@@ -16,9 +16,10 @@ from ...plan.steps.node import CreateUser, InstallUnit, Remove, WriteFiles
 from ...values.secret import Login
 from ..auth import tokens
 from ..rollout import apply, restore_state
-from ..rollout.checks.safety import refuse_unrestorable
+from ..rollout.checks.safety import refuse_non_members, refuse_unrestorable
 from ..rollout.desired_state import DesiredState
 from ..rollout.install import installing
+from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import MovedAside, RestoreNote
 from ..rollout.trials.new_settings import trial_starts
@@ -34,7 +35,7 @@ class OurInstallation(Installation):
     """A rebuild also installs etcd, so the hosts may be blank."""
 
     prepared: DesiredState | None = None
-    """Only a rebuild needs it. `start` works without the certificate store."""
+    """Only a rebuild and a restart need it. `start` works without the certificate store."""
 
     @property
     def desired(self) -> DesiredState:
@@ -68,6 +69,16 @@ class OurInstallation(Installation):
         if any(isinstance(step, InstallUnit) for step in steps):
             # The old members are about to stop, so the trial of the new unit does not connect to them.
             yield from (replace(trial, peers=()) for trial in trial_starts(self.desired, state, [node]))
+
+    def for_restart(self) -> tuple[Self, ClusterState]:
+        desired = DesiredState(resolved(self.cluster), require_certificates(self.session))
+        return replace(self, prepared=desired), apply.observe(self.session, desired, links=True)
+
+    def refuse_unrestartable(self, state: ClusterState, nodes: Collection[str]) -> None:
+        refuse_non_members(self.desired, state)
+
+    def restart_notes(self) -> Iterator[str]:
+        return tokens.restart_notes(self.session)
 
     def refuse_unrestorable(self, state: ClusterState) -> None:
         refuse_unrestorable(self.desired, state)

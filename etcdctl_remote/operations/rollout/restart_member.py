@@ -68,7 +68,7 @@ def restart_stages(
     stayed: Gate,
     back: Gate,
     repaired: Collection[str] = (),
-    step: RestartAsUser | None = None,
+    step: RestartEtcd | None = None,
 ) -> list[Stage]:
     """Prepare one member, then ask the gate again, transfer leadership and restart it.
 
@@ -91,7 +91,9 @@ def restart_stages(
             gate=replace(
                 gate,
                 intents=(restart, *moves),
-                also=conditions.every(stayed, conditions.would_start(name, gets_data=bool(step))),
+                also=conditions.every(
+                    stayed, conditions.would_start(name, gets_data=isinstance(step, RestartAsUser))
+                ),
             ),
             until=conditions.every(back, conditions.linked(name)),
             deadline=RESTART_DEADLINE,

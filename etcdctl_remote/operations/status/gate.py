@@ -57,8 +57,7 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     wanted, on = Act(act), quorum_view(now)
     _refuse_unknown(session, on, nodes)
     verdict = gate.may([Intent(wanted, node) for node in nodes], now)
-    starts_from_our_unit = session.cluster.managed and wanted in (Act.STOP, Act.RESTART)
-    stopped = (conditions.would_start(node)(now) for node in nodes if starts_from_our_unit)
+    stopped = (conditions.would_start(node)(now) for node in nodes if wanted in (Act.STOP, Act.RESTART))
     verdict = replace(verdict, refusals=(*verdict.refusals, *coded("needs-repair", filter(None, stopped))))
     return GateAnswer(session.cluster.name, wanted, tuple(nodes), on.members, verdict)
 

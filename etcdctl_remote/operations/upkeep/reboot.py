@@ -101,8 +101,8 @@ def plan(
     _refuse_unknown_need(boots if request.if_needed else {})
     refuse_obstacles(now, due)
     refuse_non_members(want, now)
-    refuse_unfit(want, now, due, stopped=True)
-    refuse_too_few(want, now)
+    refuse_unfit(want.cluster, now, due, stopped=True)
+    refuse_too_few(want.cluster, now)
     _refuse_hosts({name: boots[name] for name in due})
     stages = [stage for name in due for stage in _turn(session, want, now, request, name, due)]
     spared = [name for name in wanted if name not in (*due, *lost)]

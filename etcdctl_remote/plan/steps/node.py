@@ -148,6 +148,17 @@ class RestartEtcd:
 
 
 @dataclass(frozen=True)
+class RestartByRunner(RestartEtcd):
+    """Restart a member that another tool has installed."""
+
+    runner: Stoppable = OUR_UNIT
+    pid: int = 0
+
+    def run(self, host: Host, progress: Progress) -> None:
+        host.run(self.runner.restart_command(self.pid))
+
+
+@dataclass(frozen=True)
 class RestartAsUser(RestartEtcd):
     """Restart a member whose data is root's, and give the data to its user while it is stopped.
 

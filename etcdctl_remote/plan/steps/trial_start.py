@@ -36,7 +36,7 @@ REASONS = {
 
 
 # A trial needs more memory, processes and time than the unit allows: it runs two etcds, and keeps the log in memory.
-_LAST = f"""\
+TRIAL_SERVICE = f"""\
 Type=oneshot
 Restart=no
 RemainAfterExit=no
@@ -51,7 +51,6 @@ TasksMax=infinity
 LimitNPROC=infinity
 CPUQuota=
 ReadWritePaths={Layout.TRIAL}/work
-WorkingDirectory={Layout.TRIAL}/work
 StandardInput=null
 StandardOutput=file:{Layout.TRIAL}/said
 StandardError=inherit
@@ -67,7 +66,7 @@ SocketBindAllow=
 SocketBindDeny=
 ExecStart=
 """
-_AROUND = "ExecCondition=\nExecStartPre=\nExecStopPost=\n"
+NO_OTHER_COMMANDS = "ExecCondition=\nExecStartPre=\nExecStopPost=\n"
 """Clears the operator's commands before and after etcd: they must not run beside a running member."""
 _OURS = {"listen-metrics-urls", "listen-client-http-urls", "log-output", "log-outputs"}
 """Flags that name an address or file of the running member. The trial uses other values, or none."""
@@ -129,7 +128,8 @@ class TrialStart:
         texts = {
             "play": scripts.load("install/trial_etcd"),
             "unit": self.unit,
-            "last": f"{_LAST}{'' if self.first else _AROUND}UnsetEnvironment={' '.join(self._unset())}\n"
+            "last": f"{TRIAL_SERVICE}{'' if self.first else NO_OTHER_COMMANDS}UnsetEnvironment={' '.join(self._unset())}\n"
+            f"WorkingDirectory={Layout.TRIAL}/work\n"
             f"ExecStart=/bin/sh {Layout.TRIAL}/play {' '.join(map(systemd, self.arguments))}\n",
         }
         return (

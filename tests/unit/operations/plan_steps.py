@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
+from etcdctl_remote.operations.deploy import restart
+from etcdctl_remote.operations.installation.ours import OurInstallation
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.membership import MoveMember
 from etcdctl_remote.plan.steps.node import RestartEtcd
@@ -20,3 +24,7 @@ def moves_and_restarts(todo: Plan) -> list[tuple[str, str]]:
         for step in steps
         if isinstance(step, MoveMember | RestartEtcd)
     ]
+
+
+def plan_restart(want, state, nodes):
+    return restart.plan(OurInstallation(SimpleNamespace(cluster=want.cluster), want), state, nodes)

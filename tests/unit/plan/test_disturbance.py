@@ -52,6 +52,7 @@ HARMLESS = {
     "ProveWrites": "writes nothing",
     "PutBack": "looks itself that no etcd has the data",
     "TrialStart": "in a unit, a directory and on ports of its own",
+    "TryNextStart": "in a unit, a directory and a network of its own",
     "RemoveCopies": "of files that no process has open",
     "Remove": "planned behind the stop of who has the files only",
     "SaveSnapshot": "reads",
@@ -75,6 +76,7 @@ ELSEWHERE = {
     "stay_stopped": "stops only the transient unit that would start a stopped member",
     "RewriteMembers": "tells the members the addresses that they have",
     "TrialStart": "stops the unit of its own trial",
+    "TryNextStart": "stops the unit of its own trial",
     "units.end": "the command of StopEtcd where other data takes the place of its own",
     "units.restart": "the command of RestartEtcd",
     "units.stop": "the command of StopEtcd",
@@ -86,7 +88,7 @@ ELSEWHERE = {
 """Who else holds such a command, and why."""
 
 DISTURBS = re.compile(
-    r"""\bunits\.(stop|end|restart)\b | \bunits\ import\b | \.stop_command\(
+    r"""\bunits\.(stop|end|restart)\b | \bunits\ import\b | \.(stop|restart)_command\(
     | (?<!sudo\ )\bsystemctl\ (stop|restart|kill|try-restart|--no-block\ reboot)\b
     | \)\.(defragment|move_leader|remove_member)\( | ask\("/v3/(maintenance/(defragment|transfer)|cluster/member/remove)
     | "member",\s+"(remove|promote|update)" | \bmember\ (remove|promote|update)\ \W{0,2}\$

@@ -30,7 +30,7 @@ from ..discovery.candidates import FoundEtcd
 from ..discovery.certificate_files import key_names
 from ..discovery.locate import Located, read_files
 
-_FLAGS = {
+MEMBER_FILES = {
     CLIENT_CA: "trusted-ca-file",
     PEER_CA: "peer-trusted-ca-file",
     "server": "cert-file",
@@ -127,7 +127,7 @@ def _is_for_clients(file: tuple[Leaf, ...], trusted: bytes) -> bool:
 
 def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, ...]:
     """Read those that the member uses, and under kubeadm also those of its two clients."""
-    paths = {role: etcd.flags[flag] for role, flag in _FLAGS.items() if flag in etcd.flags}
+    paths = {role: etcd.flags[flag] for role, flag in MEMBER_FILES.items() if flag in etcd.flags}
     kubeadm = isinstance(etcd.runner, StaticPod) and etcd.runner.by_kubeadm and CLIENT_CA in paths
     if kubeadm:
         folder = posixpath.dirname(paths[CLIENT_CA])

@@ -2,30 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Self, cast
 
 from ....errors import Refused, unchanged
-from ....observed.state import ClusterState, Data
+from ....observed.state import ClusterState, Data, HostState
+from ....plan.execute import AllLinks
 from ....plan.step import Stage, Step
 from ....plan.steps.api_server import StartApiServer, StopApiServer
 from ....plan.steps.install import InstallRelease
-from ....plan.steps.node import Remove
+from ....plan.steps.node import Remove, RestartByRunner
 from ....plan.steps.restore import PREPARED
 from ....releases.acquire import Archive, for_hosts, planned
-from ....remote.runners import API_SERVER, StaticPod
+from ....remote.runners import API_SERVER, StaticPod, Unit
 from ....values import untrusted
 from ...rollout.checks.safety import refuse_unreachable
+from ...rollout.restart_member import runner_of
 from ...rollout.restore_state import MovedAside, RestoreNote
-from ...rollout.stability import settled
+from ...rollout.stability import look_again, settled
 from ...session.cache import cache_dir
 from ..discovery.locate import Located
 from ..interface import Installation, MemberSettings
-from . import obstacles, record
+from . import next_start, obstacles, record
 from .observer import AttachedObserver
 from .record import RestoreRun, Restores
+
+BACK_OFF = 45.0
+"""Seconds to wait for a pod that an interrupted restart has ended. kubelet pauses for 10, then 20, then 40."""
+Check = Callable[[Located, HostState, Mapping[str, str]], Iterator[str]]
 
 
 @dataclass(frozen=True)
@@ -107,17 +113,31 @@ class AttachedInstallation(Installation):
         elif start.steps:
             yield start
 
+    def for_restart(self) -> tuple[Self, ClusterState]:
+        for name, member in self.members.items():
+            obstacles.refuse_owners_restart(name, member)
+        links = AllLinks(self.session.fleet.hosts)
+        state = look_again(lambda: settled(self.session, dials=links), _awaits_kubelet, BACK_OFF)
+        return self, self.observer.examined(state)
+
+    def refuse_unrestartable(self, state: ClusterState, nodes: Collection[str]) -> None:
+        self._refuse("not every member can be restarted", obstacles.obstacles_to_restart, state, nodes)
+
+    def restart_step(self, state: ClusterState, node: str) -> RestartByRunner:
+        host = state.hosts[node]
+        return RestartByRunner(node, runner=runner_of(host), pid=host.unit.pid)
+
+    def trial_stages(self, nodes: Collection[str]) -> Iterator[Stage]:
+        """No setting waits for a pod: kubelet restarts it as soon as its manifest changes."""
+        hosts = self.session.fleet.hosts
+        under_units = [name for name in nodes if isinstance(self.members[name].etcd.runner, Unit)]
+        if steps := tuple(next_start.trial(hosts[name], self.members[name]) for name in under_units):
+            yield Stage("Try the next start", steps)
+
     def refuse_unrestorable(self, state: ClusterState) -> None:
         refuse_unreachable(state)
         obstacles.refuse_bad_certificates(self.observer)
-        reasons = {
-            name: reason
-            for name, member in self.members.items()
-            if (reason := "; ".join(obstacles.obstacles(member, state.hosts[name], self._surroundings[name])))
-        }
-        if reasons:
-            said = "the data cannot be replaced in place"
-            raise unchanged(Refused(said, "follow the advice for each host above", reasons))
+        self._refuse("the data cannot be replaced in place", obstacles.obstacles, state, self.members)
         obstacles.refuse_ambiguous([self.member(state, name) for name in self.members])
 
     def rebuild_notes(self, *, auth: bool | None) -> Iterator[str]:
@@ -165,6 +185,15 @@ class AttachedInstallation(Installation):
                 )
         return moved
 
+    def _refuse(self, message: str, check: Check, state: ClusterState, nodes: Collection[str]) -> None:
+        reasons = {
+            name: reason
+            for name in nodes
+            if (reason := "; ".join(check(self.members[name], state.hosts[name], self._surroundings[name])))
+        }
+        if reasons:
+            raise unchanged(Refused(message, "follow the advice for each host above", reasons))
+
     def _closing(self, note: RestoreNote, last: RestoreRun | None) -> Iterator[Step]:
         unfinished = record.path_of(self.cluster, "unfinished")
         for name in note.hosts:
@@ -189,6 +218,11 @@ class AttachedInstallation(Installation):
         return {
             name: facts["api_server"] for name, facts in self._surroundings.items() if facts.get("api_server")
         }
+
+
+def _awaits_kubelet(state: ClusterState) -> bool:
+    runners = (runner_of(host) for host in state.hosts.values() if not host.unit.running)
+    return any(isinstance(runner, StaticPod) and not runner.stopped for runner in runners)
 
 
 def _has_quorum(state: ClusterState) -> str | None:

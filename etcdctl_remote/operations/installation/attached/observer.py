@@ -32,10 +32,11 @@ from ....remote.host import Command, Host
 from ....remote.runners import Unit
 from ...session.observer import Observer, Placement
 from ..discovery.locate import Located
-from .certificates import read_certificates, read_other_clients
+from .certificates import MEMBER_FILES, read_certificates, read_other_clients
 from .connections import AttachedConnections
 from .first_identity import KeepsFirstIdentity
 from .new_address import AddressCheck
+from .next_start import bad_certificates, overrides
 
 Opened = tuple[HostState, MemberApi | None]
 """A host, with a connection to its member if that has answered."""
@@ -97,6 +98,16 @@ class AttachedObserver(Observer):
         found, _ = answered(self.fleet.spread(hosts, check.faults), "compare addresses")
         return [fault for faults in found.values() for fault in faults]
 
+    def with_unusable(
+        self, now: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
+    ) -> ClusterState:
+        hosts = dict(now.hosts)
+        for name, seen in (self.certificates() if on_disk is None else on_disk).items():
+            if host := hosts.get(name):
+                own = (each for each in seen.owners if each.role in MEMBER_FILES)
+                hosts[name] = replace(host, overrides=(*host.overrides, *bad_certificates(own)))
+        return replace(now, hosts=hosts)
+
     def placement(self, node: str) -> Placement:
         member = self.connections.members[node]
         return Placement(member.etcd.runner, member.wal, str(member.etcd.pid))
@@ -156,6 +167,7 @@ class AttachedObserver(Observer):
             quota_source=member.etcd.source_of(quota.FLAG),
         )
         seen = replace(read_host(self.cluster, member, host), installed=config)
+        seen = replace(seen, overrides=tuple(overrides(member.etcd)))
         if not seen.unit.running or seen.unit.frozen:
             return seen, None
         try:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
-from datetime import UTC, datetime
 
 from .... import scripts
 from ....errors import NotOurs, Problem, Refused, Unreachable, gather, unchanged
+from ....observed.diagnosis.obstacles import describe_masked
 from ....observed.host.answer import said_values
 from ....observed.state import Data, HostState
 from ....remote.host import Command, Host
@@ -15,6 +15,7 @@ from ....remote.runners import API_SERVER, KUBEADM_ETCD, StaticPod, Stoppable, U
 from ....values import untrusted
 from ..discovery.locate import Located
 from ..interface import MemberSettings
+from .next_start import bad_certificates
 from .observer import AttachedObserver
 
 _FOR_CONTAINERS = (
@@ -52,10 +53,8 @@ def refuse_bad_certificates(observer: AttachedObserver) -> None:
         if member.access.lacking
     }
     for name, seen in observer.certificates().items():
-        if bad := [
-            each.path for each in seen.owners if not each.leaf or each.leaf.not_after < datetime.now(UTC)
-        ]:
-            found[name] = f"expired or unreadable: {', '.join(bad)}"
+        for obstacle in bad_certificates(seen.owners):
+            found[name] = obstacle.seen
     if found:
         raise unchanged(
             Refused("the members would not connect again after a stop", "`certs` says what to do", found)
@@ -74,6 +73,14 @@ def refuse_ambiguous(members: Sequence[MemberSettings]) -> None:
         )
 
 
+def refuse_owners_restart(node: str, member: Located) -> None:
+    """Refuse a member in a container, k3s or RKE2."""
+    runner = member.etcd.runner
+    if is_ranchers(runner, member.data) or not isinstance(runner, Stoppable):
+        said = f"{node}: etcd runs in {runner}, which only its owner restarts"
+        raise unchanged(Refused(said, f"`may --act restart --node {node}` says when that is safe"))
+
+
 def stoppable(node: str, member: Located) -> Stoppable:
     """Return the runner of a unit or of kubeadm's pod. Refuse any other, with its own way."""
     runner = member.etcd.runner
@@ -90,23 +97,30 @@ def stoppable(node: str, member: Located) -> Stoppable:
 def obstacles(member: Located, host: HostState, facts: Mapping[str, str]) -> Iterator[str]:
     """Say what would keep a member from stopping, or from starting with the restored data."""
     etcd, data = member.etcd, shlex.quote(member.data)
-    if etcd.flags.get("force-new-cluster", "false").lower() not in ("false", "f", "0"):
-        yield f"force-new-cluster would split the new cluster: remove it from {etcd.runner}, and restart etcd"
-    if etcd.undeclared:
-        yield (
-            f"the running etcd and {etcd.runner} differ in {', '.join(etcd.undeclared)}, so its next start is unknown: have "
-            "the unit start etcd itself, with the settings that it runs with"
-        )
+    yield from obstacles_to_restart(member, host, facts)
     if "wal-dir" in etcd.flags:
         yield "it has a wal-dir, which cannot be swapped safely. Keep that setting, and restore by hand: see `help attached`"
-    if member.data.startswith("/proc/"):
-        yield "its data is in no volume, and would be lost with its pod: run `backup`, then give it a hostPath volume"
     if host.data is Data.UNKNOWN:
         yield f"{data} cannot be read: see `sudo ls -lR {data}`"
     for mount in host.unmounted:
         yield f"{mount.path} is not mounted, and may have the data: run `sudo systemctl start {shlex.quote(mount.unit)}`"
     if facts.get("owner") and facts.get("user") not in ("0", facts["owner"]):
         yield f"etcd's user does not own {data}: run `sudo chown {shlex.quote(etcd.user)} {data}`"
+
+
+def obstacles_to_restart(member: Located, host: HostState, facts: Mapping[str, str]) -> Iterator[str]:
+    """Say what would keep a member from stopping, or from starting again."""
+    etcd = member.etcd
+    yield from map(str, host.overrides)
+    if host.unit.enabled == "masked":
+        yield describe_masked(host)
+    elif etcd.undeclared and not etcd.program:
+        yield (
+            f"the running etcd and {etcd.runner} differ in {', '.join(etcd.undeclared)}, so its next start is unknown: have "
+            "the unit start etcd itself, with the settings that it runs with"
+        )
+    if member.data.startswith("/proc/"):
+        yield "its data is in no volume, and would be lost with its pod: run `backup`, then give it a hostPath volume"
     if isinstance(etcd.runner, StaticPod) or facts.get("api_server"):
         if not facts.get("kubelet"):
             yield "kubelet does not run, so no pod would stop: run `sudo systemctl start kubelet`"

@@ -59,6 +59,8 @@ class FoundEtcd:
     """The host's path of its `--config-file`, once `flags` are those of that file."""
     environment_files: Mapping[str, str] = field(default_factory=dict)
     """The `EnvironmentFile=` of each flag that one sets."""
+    missing_files: tuple[str, ...] = ()
+    """The `EnvironmentFile=` that its unit names, and that do not exist."""
     unit_files: tuple[str, ...] = ()
     """The paths of its unit and then of its drop-ins."""
     own_network: bool = False
@@ -153,7 +155,7 @@ def _unit(name: str, facts: Facts, processes: Sequence[EtcdProcess]) -> FoundEtc
     start = launch([loaded], files)
     settings = {**start.variables, **start.flags}
     words = [f"--{flag}={given.value}" for flag, given in settings.items()]
-    program = re.search(r"/[\w./-]*/etcd(?= )", shown["ExecStart"], re.ASCII)
+    program = re.search(r"/[\w./-]*/etcd(?= )", shown.get("ExecStart", ""), re.ASCII)
     declared = FoundEtcd(
         Unit(name),
         config.from_process(words, (), strict=False),
@@ -161,6 +163,11 @@ def _unit(name: str, facts: Facts, processes: Sequence[EtcdProcess]) -> FoundEtc
         cwd=untrusted.clean(shown.get("WorkingDirectory", "").lstrip("!-") or "/"),
         program=program[0] if program else "",
         ours=_OURS in facts["show"],
+        missing_files=tuple(
+            untrusted.line(path)
+            for path in re.findall(r"^EnvironmentFiles=(.*) \(", facts["show"], re.M)
+            if f"file {path}" not in facts
+        ),
         unit_files=tuple(
             untrusted.clean(path)
             for key in ("FragmentPath", "DropInPaths")
@@ -173,7 +180,11 @@ def _unit(name: str, facts: Facts, processes: Sequence[EtcdProcess]) -> FoundEtc
     for process in processes:
         if shown["MainPID"] in (str(process.pid), process.status("PPid")) and name in process.facts["cgroup"]:
             next_flags = declared.flags if start.runs_etcd else {}
-            differing = (flag for flag in _DECIDE_DATA if process.flags.get(flag) != next_flags.get(flag))
+            differing = (
+                flag
+                for flag in _DECIDE_DATA
+                if process.flags.get(flag, "false") != next_flags.get(flag, "false")
+            )
             return replace(process.running(declared), undeclared=tuple(differing))
     return declared if start.runs_etcd and declared.flags else None
 

@@ -71,7 +71,7 @@ def choose(host: str, found: Sequence[FoundEtcd], port: int) -> FoundEtcd:
     if not fitting:
         raise Failed(
             f"{host}: no etcd was found in a systemd unit, a static pod, or a container of root's Docker or Podman",
-            "if its manifest was moved away or its container engine is stopped, undo that",
+            "if its manifest was moved away, its unit is masked or its container engine is stopped, undo that",
         )
     if len({each.pid for each in running}) > 1:
         raise Refused(

@@ -16,7 +16,7 @@ from ....pki.generation import Generation
 from ....pki.profiles import Kind
 from ....plan.step import Plan
 from ....plan.steps.membership import MoveMember
-from ....plan.steps.node import RestartEtcd, WriteFiles
+from ....plan.steps.node import RestartByRunner, RestartEtcd, WriteFiles
 from ....preflight import checks
 from ...session.session import Session
 from ..lost_certificates import require_certificates
@@ -42,9 +42,9 @@ def refuse_unreachable_peers(session: Session, now: ClusterState, todo: Plan) ->
     """Refuse a plan that restarts healthy members if they and their peers could not reconnect. Takes about 0.3 s.
 
     If the plan changes certificates, problems with the present ones are ignored. If it moves members, the task has
-    checked the new addresses instead.
+    checked the new addresses instead. The test needs our certificates, so another tool's members are left to the gate.
     """
-    steps = todo.steps
+    steps = [step for step in todo.steps if not isinstance(step, RestartByRunner)]
     serving = list(now.serving)
     restarting = {step.host for step in steps if isinstance(step, RestartEtcd) and step.host in serving}
     if not restarting or len(serving) == 1 or any(isinstance(step, MoveMember) for step in steps):

@@ -10,12 +10,11 @@ import pytest
 
 from etcdctl_remote.errors import CommandFailed, Refused
 from etcdctl_remote.observed.state import ClusterState, Data, quorum
-from etcdctl_remote.operations.deploy.restart import plan
 from etcdctl_remote.plan.permit import risks
 from etcdctl_remote.plan.quorum_gate import Risk
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.simulation.cluster import Crash, run
-from tests.unit.operations.plan_steps import restart_order
+from tests.unit.operations.plan_steps import plan_restart, restart_order
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
@@ -25,7 +24,7 @@ def test_every_member_restarts_once_and_the_leader_last(tmp_path: Path, size: in
     world.forget()
     before = {name: machine.starts for name, machine in world.machines.items()}
     leader = world.leader
-    todo = plan(want, world.observe(), ())
+    todo = plan_restart(want, world.observe(), ())
     run(todo, world)
     assert restart_order(todo)[-1] == leader
     assert {n: m.starts - before[n] for n, m in world.machines.items()} == dict.fromkeys(before, 1)
@@ -39,14 +38,14 @@ def test_a_leader_that_cannot_hand_over_is_not_restarted(tmp_path: Path) -> None
     before = {name: machine.starts for name, machine in world.machines.items()}
     world.clings = True
     with pytest.raises(CommandFailed, match="context deadline exceeded"):
-        run(plan(want, world.observe(), ()), world)
+        run(plan_restart(want, world.observe(), ()), world)
     assert {n: m.starts - before[n] for n, m in world.machines.items()} == {"n1": 0, "n2": 1, "n3": 1}
     assert world.leader == "n1"
 
 
 def test_only_the_named_members_restart(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path, 5)
-    assert restart_order(plan(want, deployed_world(want).observe(), ("n4", "n2"))) == ["n2", "n4"]
+    assert restart_order(plan_restart(want, deployed_world(want).observe(), ("n4", "n2"))) == ["n2", "n4"]
 
 
 @pytest.mark.parametrize(
@@ -54,7 +53,7 @@ def test_only_the_named_members_restart(tmp_path: Path) -> None:
 )
 def test_restart_risks_depend_on_the_cluster_size(tmp_path: Path, size: int, found: tuple[Risk, ...]) -> None:
     want = desired_cluster(tmp_path, size)
-    assert risks(plan(want, deployed_world(want).observe(), ())) == found
+    assert risks(plan_restart(want, deployed_world(want).observe(), ())) == found
 
 
 def changed(now: ClusterState, node: str, **what: Any) -> ClusterState:
@@ -76,7 +75,7 @@ def test_restart_refuses_members_that_would_not_start_again(
     for node in ("n1", "n3"):
         now = changed(now, node, **what)
     with pytest.raises(Refused) as caught:
-        plan(want, now, ())
+        plan_restart(want, now, ())
     assert set(caught.value.hosts) == {"n1", "n3"}
     assert said in caught.value.hosts["n1"]
 
@@ -86,7 +85,7 @@ def test_restart_refuses_a_stopped_member_and_advises_start(tmp_path: Path) -> N
     world = deployed_world(want)
     world.machines["n2"].running = False
     with pytest.raises(Refused) as caught:
-        plan(want, world.observe(), ())
+        plan_restart(want, world.observe(), ())
     assert "`start`" in caught.value.hosts["n2"]
 
 
@@ -97,18 +96,18 @@ def test_restart_is_refused_when_stopped_members_prevent_a_quorum(tmp_path: Path
     world.machines["n2"].running = world.machines["n3"].running = False
     world.settle()
     with pytest.raises(Refused, match="has no quorum while etcd is stopped on n2, n3") as caught:
-        plan(want, world.observe(), ("n1",))
+        plan_restart(want, world.observe(), ("n1",))
     assert "`start`" in (caught.value.hint or "")
     now = deployed_world(want).observe()
     for name in now.hosts:
         now = changed(now, name, endpoint=None, members=None)
-    assert restart_order(plan(want, now, ("n1",))) == ["n1"]
+    assert restart_order(plan_restart(want, now, ("n1",))) == ["n1"]
 
 
 def test_restart_stops_when_another_member_goes_down_after_planning(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
     world = deployed_world(want)
-    todo = plan(want, world.observe(), ())
+    todo = plan_restart(want, world.observe(), ())
     before = {name: machine.starts for name, machine in world.machines.items()}
     world.machines["n3"].running = False
     world.settle()
@@ -121,14 +120,14 @@ def test_restart_stops_when_another_member_goes_down_after_planning(tmp_path: Pa
 
 def test_killed_after_each_step_the_next_run_begins_again(tmp_path: Path) -> None:
     want = desired_cluster(tmp_path)
-    for cut in range(plan(want, deployed_world(want).observe(), ()).changes):
+    for cut in range(plan_restart(want, deployed_world(want).observe(), ()).changes):
         world = deployed_world(want)
         world.forget(budget=cut)
         with pytest.raises(Crash):
-            run(plan(want, world.observe(), ()), world)
+            run(plan_restart(want, world.observe(), ()), world)
         world.budget = None
         before = {name: machine.starts for name, machine in world.machines.items()}
-        run(plan(want, world.observe(), ()), world)
+        run(plan_restart(want, world.observe(), ()), world)
         assert {n: m.starts - before[n] for n, m in world.machines.items()} == dict.fromkeys(before, 1), cut
         assert world.lowest_alive == 2
 
@@ -137,4 +136,4 @@ def test_a_member_that_does_not_serve_restarts_first(tmp_path: Path) -> None:
     """The killed run may have restarted it a moment ago: no member that serves goes while it is away."""
     want = desired_cluster(tmp_path)
     now = changed(deployed_world(want).observe(), "n3", endpoint=None, members=None)
-    assert restart_order(plan(want, now, ())) == ["n3", "n2", "n1"]
+    assert restart_order(plan_restart(want, now, ())) == ["n3", "n2", "n1"]

@@ -41,7 +41,6 @@ def member(runner=UNIT, flags=None, **more):
 @pytest.mark.parametrize(
     ("found", "facts", "said"),
     [
-        (member(flags={"force-new-cluster": "true"}), {}, "would split"),
         (member(flags={"wal-dir": "/w"}), {}, "Keep that setting"),
         (member(undeclared=("data-dir",)), {}, "differ in data-dir"),
         (member(user="etcd"), {"owner": "0", "user": "101"}, "`sudo chown etcd /d`"),

@@ -30,7 +30,6 @@ import pytest
 
 from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.deploy import restart
 from etcdctl_remote.operations.members import add as add_node
 from etcdctl_remote.operations.members import promote
 from etcdctl_remote.operations.members import remove as remove_node
@@ -47,6 +46,7 @@ from tests.simulation.builders import desired_cluster
 from tests.simulation.cluster import run
 from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
 from tests.unit.operations.members.removal_plans import leaving_member
+from tests.unit.operations.plan_steps import plan_restart
 
 AT = datetime(2026, 11, 22, tzinfo=UTC)
 
@@ -99,7 +99,7 @@ def active_is_not_serving(tmp_path: Path) -> Story:
     world = membership_world(want)
     world.slow = True
     return Story(
-        world, hasty(restart.plan(want, world.observe(), ())), "only 1 of 3 voters would be available"
+        world, hasty(plan_restart(want, world.observe(), ())), "only 1 of 3 voters would be available"
     )
 
 
@@ -124,7 +124,7 @@ def another_actor(tmp_path: Path) -> Story:
     """Row 3: while one member restarted, somebody else rebooted another host."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
-    todo = restart.plan(want, world.observe(), ("n1",))
+    todo = plan_restart(want, world.observe(), ("n1",))
     world.machines["n3"].halting = "a reboot is scheduled"
     return Story(world, hasty(todo), "n3 is shutting down")
 
@@ -142,7 +142,7 @@ def a_ghost_in_the_list(tmp_path: Path) -> Story:
     """Row 5: members that nobody runs were left out of the count."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
-    todo = restart.plan(want, world.observe(), ())
+    todo = plan_restart(want, world.observe(), ())
     for id in (0xD1, 0xD2):
         world.roster[id] = MemberEntry(id, f"old{id:x}", f"https://10.0.9.{id}:2380")
     world.settle()
@@ -153,7 +153,7 @@ def a_voter_that_never_started(tmp_path: Path) -> Story:
     """Row 6: added and never started, it counts: the cluster has less to spare than it seems."""
     want = desired_cluster(tmp_path)
     world = membership_world(want)
-    todo = restart.plan(want, world.observe(), ())
+    todo = plan_restart(want, world.observe(), ())
     world.enlist("https://10.0.9.1:2380", learner=False)
     return Story(world, hasty(todo), "is a voter that never started")
 

@@ -1,0 +1,71 @@
+"""What an attached member would get at its next start: judge what an observation shows, and plan a trial of the rest."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from datetime import UTC, datetime
+
+import yaml
+
+from ....observed.certificates.on_node import OwnersCertificate
+from ....observed.diagnosis.next_start import Obstacle
+from ....observed.diagnosis.overrides import NEVER
+from ....plan.steps.next_start import TryNextStart
+from ....remote.host import Host
+from ..discovery.candidates import FoundEtcd
+from ..discovery.locate import Located, read_files
+
+_FORCE = "force-new-cluster"
+
+
+def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
+    """Find what forbids the next start. Nothing is known of a unit that starts etcd through a script."""
+    changed = set(etcd.undeclared if etcd.program else ())
+    forced = etcd.flags.get(_FORCE) == "true"
+    if _FORCE in changed and not etcd.config_file:
+        forced = not forced
+    if forced:
+        yield Obstacle(f"{etcd.source_of(_FORCE)} sets {_FORCE}, which {NEVER[_FORCE]}", "remove it there")
+    fix = "put the old value back there"
+    if etcd.missing_files:
+        fix += f", or put back the missing {' or '.join(etcd.missing_files)}"
+    for flag in sorted(changed - {_FORCE}):
+        yield Obstacle(
+            f"{etcd.source_of(flag)} has another {flag} than the running etcd, which may start it with other data",
+            fix,
+        )
+
+
+def bad_certificates(certificates: Iterable[OwnersCertificate]) -> Iterator[Obstacle]:
+    """A member lives on its open connections, and would not get new ones with these."""
+    paths = {each.path for each in certificates if not each.leaf or each.leaf.not_after < datetime.now(UTC)}
+    if paths:
+        yield Obstacle(f"expired or unreadable: {', '.join(sorted(paths))}", "`certs` says what to do")
+
+
+def trial(host: Host, member: Located) -> TryNextStart:
+    """Plan the trial of a member that a unit runs."""
+    etcd = member.etcd
+    config = ""
+    if path := etcd.config_file:
+        config = one_setting_a_line(read_files(host, etcd.user, "whole", [path]).get(path, b""))
+    return TryNextStart(host.name, str(etcd.runner), member.data, member.wal, etcd.cwd, path, config)
+
+
+def one_setting_a_line(config: bytes) -> str:
+    """Rewrite a config file so that a script can add to it; empty if it is no map. Values keep their spelling."""
+    root = None
+    with suppress(yaml.YAMLError, RecursionError):
+        root = yaml.compose(config, yaml.SafeLoader)
+    if not isinstance(root, yaml.MappingNode):
+        return ""
+    root.flow_style = False
+    for key, value in root.value:
+        key.style = None
+        if not isinstance(value, yaml.ScalarNode):
+            value.flow_style = True
+        elif value.style:
+            value.style = '"'
+    return str(yaml.serialize(root, width=sys.maxsize))

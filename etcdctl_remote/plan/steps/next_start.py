@@ -1,0 +1,99 @@
+"""Try what the next start of another tool's unit would get, beside its member.
+
+systemd starts a copy of the unit, so it works out the user, the flags and the variables itself. That copy has its own
+network, cannot open the member's data, and keeps its own data in memory.
+"""
+
+from __future__ import annotations
+
+import json
+import secrets
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from pathlib import PurePosixPath
+
+from ... import scripts
+from ...desired.host.render import systemd
+from ...desired.host.spec import DirSpec, FileSpec
+from ...desired.layout import Layout
+from ...errors import Refused
+from ...remote import files
+from ...remote.host import Command, Host
+from ...values import untrusted
+from ..step import Progress
+from .snapshot import said
+from .trial_start import NO_OTHER_COMMANDS, TRIAL_SERVICE, UNIT
+
+NOT_TRIED = 84
+"""Exit code of the script for a unit that cannot safely run beside its member."""
+NOT_LOADED = 85
+"""Exit code of the script if the files pass, but systemd would use an earlier state of them."""
+
+_APART = """\
+PrivateNetwork=yes
+ReadWritePaths=
+StateDirectory=
+PIDFile=
+WatchdogSec=0
+FailureAction=none
+"""
+"""Keeps systemd away from the member's files, which may also be lost."""
+
+
+@dataclass(frozen=True)
+class TryNextStart:
+    """Start etcd briefly with the settings that wait in its unit."""
+
+    host: str
+    unit: str
+    data: str
+    wal: str
+    cwd: str
+    config_file: str = ""
+    config: str = field(default="", repr=False)
+    """The content of `config_file`, with one setting a line."""
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"check that etcd accepts the settings of {self.unit}"
+
+    def run(self, host: Host, progress: Progress) -> str | None:
+        values = (Layout.TRIAL, UNIT, self.unit, self.data)
+        trial = Command(scripts.load("attach/trial"), values, timeout=90.0)
+        folder = DirSpec(Layout.TRIAL, 0o711)
+        command, payload = files.written(self._files(), (folder,), (), secrets.token_hex(6), trial)
+        result = host.run(replace(command, about=str(self)), payload, check=False)
+        if result.exit == 0:
+            return None
+        cause = untrusted.line(_cause(result.stderr.decode("utf-8", "replace")), 400)
+        if result.exit == NOT_TRIED:
+            return f"the settings of {self.unit} were not tried: {cause}"
+        if result.exit == NOT_LOADED:
+            raise Refused(
+                f"{self.host}: {self.unit} has changed since systemd loaded it, so its next start is unknown; "
+                "nothing was stopped",
+                f"if `systemctl cat {self.unit}` on that host is right, run `sudo systemctl daemon-reload` there",
+            )
+        sources = " or ".join(f"{self.config_file} {untrusted.line(result.text, 600)}".split())
+        raise Refused(
+            f"{self.host}: {self.unit} would not start: {cause}; nothing was stopped",
+            f"correct that on the host, where the settings are in {sources or self.unit}. Then run the task again",
+        )
+
+    def _files(self) -> tuple[FileSpec, ...]:
+        hidden = " ".join(systemd(f"-{path}") for path in (f"{self.data}/member", self.wal))
+        last = f"{_APART}{TRIAL_SERVICE}{NO_OTHER_COMMANDS}InaccessiblePaths={hidden}\n"
+        if PurePosixPath(self.cwd).is_relative_to(self.data):  # a restore creates a lost one
+            last += f"WorkingDirectory=-{self.cwd.replace('%', '%%')}\n"
+        return (
+            FileSpec(f"{Layout.TRIAL}/play", scripts.load("attach/trial_etcd").encode()),
+            FileSpec(f"{Layout.TRIAL}/last", last.encode()),
+            FileSpec(f"{Layout.TRIAL}/config", self.config.encode(), mode=0o600),
+        )
+
+
+def _cause(output: str) -> str:
+    """Quote etcd. It names a conflicting variable in a field of its own."""
+    with suppress(ValueError, LookupError, TypeError, RecursionError):
+        return f"{json.loads(output)['environment-variable']}: {said(output)}"
+    return said(output)

@@ -1,0 +1,97 @@
+#!/bin/sh
+# Have `install/trial.sh` start a copy of another tool's unit, with `attach/trial_etcd.sh` in the place of etcd.
+# Print the files that hold the unit's settings. The exit codes are named in `plan/steps/next_start.py`.
+# Arguments: $1 the trial's directory, $2 its unit, $3 the member's unit, $4 its data directory; then the entries of
+# `lib/write.sh`; a tar on standard input.
+# Writes: that directory and the trial's unit; both are removed at the end.
+
+. lib/write.sh
+
+# $1 an exit code, $2 the reason
+end_trial() {
+  rm -rf -- "$trial"
+  printf '%s\n' "$2" >&2
+  exit "$1"
+}
+
+property() {
+  systemctl show -p "$1" --value -- "$service"
+}
+
+# One line for each setting, and no specifier of the unit's name.
+print_unit() {
+  stem=${service%.service}
+  prefix=${stem%%@*}
+  instance=${stem#"$prefix"}
+  systemctl cat -- "$service" 2>/dev/null |
+    sed -E 's/^\s+//; s/\r$//; /^[#;]/d' |
+    sed -e ':a' -e '/\\$/{N;s/\\\n/ /;ba' -e '}' |
+    sed -E 's/^(\w+)\s*=\s*/\1=/; s/\s+$//' |
+    sed "s/%%/%_/g; s/%n/$service/g; s/%N/$stem/g; s/%p/$prefix/g; s/%[iI]/${instance#@}/g; s/%_/%%/g"
+}
+
+# The commands around etcd are not run, so they are only looked for.
+require_files() {
+  for required in $(
+    systemctl show -p ExecStartPre -p ExecStart -p ExecStartPost -p EnvironmentFiles -- "$service" |
+      sed -nE 's/^(EnvironmentFiles=|Exec\w+=\{ path=)(\/[^ *?]+) ([(]|;.*)ignore_errors=no.*/\2/p'
+  ); do
+    [ -e "$required" ] || end_trial 1 "it requires $required, which does not exist"
+  done
+}
+
+# A process does not show what its config file said when it started.
+require_same_data() {
+  open=$(find "/proc/$(property MainPID)/fd" -lname '*/member/snap/db' -printf '%l' -quit 2>/dev/null)
+  if [ -e "$open" ] && [ -e "$data/member/snap/db" ] && [ ! "$open" -ef "$data/member/snap/db" ]; then
+    end_trial 1 "its data-dir is now $data, but the member runs with ${open%/member/*}"
+  fi
+}
+
+# The trial has a network of its own, so it is told where etcd could listen. Nothing means anywhere.
+print_addresses() {
+  grep -qsx 1 /proc/sys/net/ipv4/ip_nonlocal_bind || grep -s -B 1 'host LOCAL' /proc/net/fib_trie
+}
+
+# Prints nothing unless the command only starts etcd: anything else must not run beside the member.
+print_trial_command() {
+  folder='(/[[:alnum:]_./-]*/)?'
+  shell="$folder(ba|da)?sh +-e?c +[\"']"
+  harmless="(exec|$folder(env|nice|ionice)|-[cn]? ?-?[0-9]+|\\w+=[^ ]*) +"
+  start=$(grep '^ExecStart=' "$trial/unit" | tail -n 1)
+  case $start in
+    *[\;\&\|\<\>]*) return ;;
+  esac
+  printf '%s\n' "$start" | sed -nE "s#^ExecStart=-?($shell)?($harmless)*#&\\n#
+    s#\\n(${folder}etcd([ \"']|\$))#/bin/sh $trial/play $trial \\1#p"
+}
+
+trial=$1
+trial_unit=$2
+service=$3
+data=$4
+shift 4
+receive "$@"
+put_in_place "$@"
+set +e
+{
+  property EnvironmentFiles | sed 's/ (ignore_errors=.*//'
+  property FragmentPath
+  property DropInPaths
+} | tr '\n' ' '
+load_state=$(property LoadState)
+[ "$load_state" = loaded ] || end_trial 1 "systemd reports it as $load_state"
+require_files
+require_same_data
+outdated=$(property NeedDaemonReload)
+print_unit >"$trial/unit"
+! grep -qE '^(DynamicUser=(yes|true|on|1)|Root(Directory|Image)=.)' "$trial/unit" || end_trial 84 "it has a dynamic user or its own root"
+print_trial_command | grep . >>"$trial/last" || end_trial 84 "its command does more than start etcd"
+print_addresses >"$trial/addresses"
+account=$(sed -n 's/^User=//p' "$trial/unit" | tail -n 1)
+chown -- "${account:-root}" "$trial/config" "$trial/addresses" || end_trial 1 "its user $account does not exist"
+output=$(sh -c "$(cat install/trial.sh)" sh "$trial" "$trial_unit" "" 2>&1)
+result=$?
+# Of the journal, only the lines of this start count.
+[ "$result" = 0 ] || end_trial "$result" "$(printf '%s\n' "$output" | tac | sed '/^Starting /,$d' | tac)"
+[ "$outdated" != yes ] || exit 85

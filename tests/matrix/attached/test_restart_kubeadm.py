@@ -1,0 +1,45 @@
+"""`restart` and `start` of kubeadm's members."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from etcdctl_remote.remote.runners import KUBEADM_ETCD
+from tests.cluster import attached, kubelet
+from tests.cluster.attached import run
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+
+def manifests(lab):
+    return each(
+        lab.nodes, lambda node: execute(node, "sha256sum $(find /etc/kubernetes -name '*.yaml*' | sort)")
+    )
+
+
+def test_a_killed_restart_is_finished_by_the_next(k8s):
+    files = manifests(k8s)
+    before = attached.processes(k8s)
+    attached.kill_after(k8s, "restart etcd", "restart -y --node n2")
+    run(k8s, "restart -y")
+    assert all(old != new for old, new in zip(before, attached.processes(k8s), strict=True))
+    assert manifests(k8s) == files
+    attached.await_healthy(k8s)
+    kubelet.await_write(k8s.nodes[0])
+
+
+def test_a_stopped_pod_is_started_only_with_its_data(k8s):
+    node = k8s.nodes[2]
+    files = manifests(k8s)
+    execute(node, 'mv "$1" "$2"', KUBEADM_ETCD.manifest, KUBEADM_ETCD.stopped_manifest)
+    until(lambda: not attached.processes(k8s)[2], "the pod's end", pause=1.0)
+    assert "`start`" in run(k8s, "restart -y", 4).err
+    execute(node, "mv /var/lib/etcd/member /root/")
+    assert "n3 is not started" in str(run(k8s, "start -y", 1))
+    assert not execute(node, "ls /etc/kubernetes/manifests; mv /root/member /var/lib/etcd/")
+    run(k8s, "start -y")
+    assert manifests(k8s) == files
+    attached.await_healthy(k8s)

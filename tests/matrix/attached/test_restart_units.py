@@ -1,0 +1,149 @@
+"""`restart`, `start` and the trial of the next start under other tools' units."""
+
+from __future__ import annotations
+
+import re
+from contextlib import contextmanager
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached
+from tests.cluster.attached import run
+from tests.cluster.installers import INSTALLERS, installed
+
+pytestmark = pytest.mark.cluster
+
+UNIT = "/etc/systemd/system/etcd.service"
+LEFT_BEHIND = "ls -d /run/etcdctl-remote.trial /run/systemd/system/*trial* 2>/dev/null; :"
+EXPIRE = """cd /etc/ssl/etcd/ssl
+openssl x509 -in /root/kept -CA ca.pem -CAkey ca-key.pem -set_serial 7 -days 0 -out "$1"; sleep 1"""
+
+
+@pytest.fixture
+def lab1(lab_factory):
+    return lab_factory(1)
+
+
+@contextmanager
+def cluster(lab, name, folder):
+    with installed(lab, INSTALLERS[name], folder):
+        adopting.attach(lab)
+        before = attached.owners_files(lab)
+        yield lab.nodes[-1]
+        assert attached.owners_files(lab) == before
+        assert not execute(lab.nodes[-1], LEFT_BEHIND)
+        attached.await_healthy(lab)
+
+
+@contextmanager
+def changed(node, path, script):
+    execute(node, f'set -e; cp -a "$1" /root/kept; {script}; systemctl daemon-reload', path)
+    try:
+        yield
+    finally:
+        execute(node, 'mv /root/kept "$1"; systemctl daemon-reload', path)
+
+
+@contextmanager
+def more_variables(node):
+    drop_in = f"{UNIT}.d/variables.conf"
+    text = "[Service]\nEnvironmentFile=/srv/more.env"
+    execute(node, 'touch /srv/more.env; echo "$2" >$1; systemctl daemon-reload', drop_in, text)
+    yield
+    execute(node, "rm /srv/more.env $1; systemctl daemon-reload", drop_in)
+
+
+def refusal(lab):
+    before = attached.processes(lab)
+    done = run(lab, f"restart --confirm {lab.name}", 4)
+    assert attached.processes(lab) == before
+    return " ".join(done.err.split())
+
+
+def test_three_members_restart_and_start(lab3, tmp_path):
+    with cluster(lab3, "kubespray", tmp_path) as node:
+        execute(node, "systemd-run --unit client -p Requires=etcd.service sleep 300")
+        client = execute(node, "systemctl show -p MainPID client")
+        before = attached.processes(lab3)
+        run(lab3, "restart -y")
+        assert all(old != new for old, new in zip(before, attached.processes(lab3), strict=True))
+        assert execute(node, "systemctl show -p MainPID client") == client
+
+        execute(node, "systemctl stop etcd")
+        assert "quorum" in run(lab3, "restart -y --node n1", 4).err
+        with changed(node, "/etc/etcd.env", 'echo ETCD_FORCE_NEW_CLUSTER=true >>"$1"'):
+            assert "force-new-cluster" in str(run(lab3, "start -y", 1))
+        execute(node, "mv /var/lib/etcd/member /root/")
+        assert "n3 is not started" in str(run(lab3, "start -y", 1))
+        assert not execute(node, "ls /var/lib/etcd; mv /root/member /var/lib/etcd/")
+        run(lab3, "start -y")
+
+
+@pytest.mark.parametrize("name", sorted(INSTALLERS.keys() - {"kubespray"}))
+def test_the_trial_passes(lab1, tmp_path, name):
+    with cluster(lab1, name, tmp_path):
+        assert "not tried" not in str(run(lab1, f"restart --confirm {lab1.name}"))
+
+
+def test_what_would_not_start_is_not_stopped(lab1, tmp_path):
+    with cluster(lab1, "kubespray", tmp_path) as node, more_variables(node):
+        for path, script, words in (
+            (UNIT, "sed -i '/^ExecStart/s/$/ --colour/' $1", "not defined: -colour"),
+            (UNIT, "sed -i '/^ExecStart/s/$/ --name=n1/' $1", "ETCD_NAME: conflicting"),
+            ("/etc/etcd.env", "echo ETCD_LISTEN_PEER_URLS=https://192.0.2.1:2380 >>$1", "no address of"),
+            ("/usr/local/bin/etcd", "rm $1", "does not exist"),
+            ("/srv/more.env", "rm $1", "does not exist"),
+            ("/etc/ssl/etcd/ssl/peer-key.pem", "rm $1", "no such file"),
+        ):
+            with changed(node, path, script):
+                said = refusal(lab1)
+                assert (path in said, words in said) == (True, True)
+        for path, script, words in (
+            ("/etc/etcd.env", "echo ETCD_FORCE_NEW_CLUSTER=1 >>$1", "/etc/etcd.env sets force-new-cluster"),
+            ("/etc/etcd.env", "echo ETCD_DATA_DIR=/srv >>$1", "another data-dir"),
+            ("/etc/ssl/etcd/ssl/peer.pem", EXPIRE, "expired"),
+            ("/etc/etcd.env", "rm $1", "/etc/etcd.env"),
+            (UNIT, "ln -sf /dev/null $1", "is masked"),
+        ):
+            with changed(node, path, script):
+                assert words in refusal(lab1)
+                assert words in run(lab1, "may --act restart --node n1 -o json", 4).out
+
+
+def test_an_edited_config_file_and_an_unloaded_unit(lab1, tmp_path):
+    path = INSTALLERS["percona"].config
+    with cluster(lab1, "percona", tmp_path) as node:
+        with changed(node, path, "echo 'max-wals: many' >>$1"):
+            assert re.search(f"max-wals.*{path}", refusal(lab1))
+        with changed(node, path, "cp -a /var/lib/etcd /data; echo 'data-dir: /data' >>$1"):
+            assert "runs with /var/lib/etcd" in refusal(lab1)
+        execute(node, "rm -r /data")
+        with changed(node, UNIT, ":"):
+            execute(node, f"echo >>{UNIT}")
+            execute(node, re.search("`sudo (.+?)`", refusal(lab1))[1])
+            run(lab1, f"restart --confirm {lab1.name}")
+
+
+def test_the_trial_needs_no_data_directory(lab1, tmp_path):
+    restore = f"restore --from latest --confirm {lab1.name}"
+    needs_data = (
+        r"sed -i '1a WorkingDirectory=/var/lib/etcd\nReadWritePaths=/var/lib/etcd\nProtectSystem=strict' $1"
+    )
+    with cluster(lab1, "percona", tmp_path) as node, changed(node, UNIT, needs_data):
+        run(lab1, "backup")
+        execute(node, "systemctl stop etcd; rm -r /var/lib/etcd")
+        assert "not tried" not in str(run(lab1, restore))
+
+
+def test_the_trial_needs_no_room_on_the_data_disk(lab1, tmp_path):
+    fill = "mount -t tmpfs -o size=4k,uid=$(id -u etcd) full $1; head -c 4096 /dev/zero >$1/filler"
+    with cluster(lab1, "percona", tmp_path) as node:
+        run(lab1, "backup")
+        execute(node, f"systemctl stop etcd; {fill}", "/var/lib/etcd")
+        try:
+            attached.kill_after(
+                lab1, "check that etcd accepts *", f"restore --from latest --confirm {lab1.name}"
+            )
+        finally:
+            execute(node, "umount /var/lib/etcd; systemctl start etcd")

@@ -1,0 +1,73 @@
+"""The scripts that try and restart another tool's member."""
+
+from __future__ import annotations
+
+import getpass
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+from etcdctl_remote import scripts
+from etcdctl_remote.desired.host.spec import FileSpec
+from etcdctl_remote.remote import files
+from etcdctl_remote.remote.host import Command
+from tests.shells import runs
+from tests.waiting import PATIENCE
+
+SYSTEMCTL = """case $* in
+cat*) cat unit ;;
+*LoadState*) echo loaded ;;
+start*) tail -n 1 t.service >started; echo @@0 >trial/said ;;
+esac"""
+
+
+@runs("attach/trial")
+@pytest.mark.parametrize(
+    ("start", "tried"),
+    [
+        ("/opt/etcd/etcd \\\n# why\n --name=%i", "PLAY /opt/etcd/etcd --name=a"),
+        ('/bin/bash -c "A=$(nproc) exec /bin/etcd"', '/bin/bash -c "A=$(nproc) exec PLAY /bin/etcd"'),
+        ("/usr/bin/ionice -c2 -n 0 etcd $ARGS", "/usr/bin/ionice -c2 -n 0 PLAY etcd $ARGS"),
+        ("/bin/sh -c '/bin/etcd >/var/log/etcd'", None),
+        ("/usr/bin/docker run image /bin/etcd", None),
+    ],
+)
+def test_a_unit_is_tried_if_it_only_starts_etcd(host, tmp_path, start, tried):
+    place = tmp_path / "trial"
+    (tmp_path / "unit").write_text(f"[Service]\nUser={getpass.getuser()}\nExecStart={start}\n")
+    host.add("mount")
+    host.add("umount")
+    host.add("systemctl", f"cd {tmp_path}\n{SYSTEMCTL}")
+    trial = Command(scripts.load("attach/trial"), (str(place), "t.service", "etcd@a.service", "data"))
+    sent = [FileSpec(f"{place}/{name}", b"") for name in ("last", "config")]
+    command, payload = files.written(sent, (), (), "0", trial)
+    result = host.run("attach/trial", *command.args, swapped={"/run/systemd/system": tmp_path}, given=payload)
+    assert result[0] == (0 if tried else 84), result
+    assert not place.exists()
+    if tried:
+        started = (tmp_path / "started").read_text().replace(f"/bin/sh {place}/play {place}", "PLAY")
+        assert started.split() == f"ExecStart={tried}".split()
+
+
+@runs("attach/restart_unit")
+def test_a_unit_restarts_without_its_clients(host):
+    host.add("systemctl")
+    host.run("attach/restart_unit", "a.service")
+    assert host.calls == ["systemctl restart --no-block --job-mode=ignore-requirements a.service"]
+
+
+@runs("attach/restart_pod")
+def test_a_pod_is_ended_only_while_kubelet_runs(host, tmp_path):
+    names = tmp_path / "names"
+    manifest = tmp_path / "etcd.yaml"
+    manifest.touch()
+    etcd = subprocess.Popen(["sleep", "60"], executable=shutil.copy("/bin/sleep", tmp_path / "etcd"))
+
+    def restart():
+        return host.run("attach/restart_pod", manifest, etcd.pid, 0, swapped={"/proc/[0-9]*/comm": names})[0]
+
+    assert (restart(), etcd.poll()) == (1, None)
+    names.write_text("kubelet\n")
+    assert (restart(), etcd.wait(PATIENCE)) == (0, -signal.SIGTERM)
