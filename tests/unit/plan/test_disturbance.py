@@ -41,6 +41,9 @@ HARMLESS = {
     "InstallTimer": "of backups: what it starts reads",
     "InstallUnit": "systemd reads it; what runs, runs on",
     "JoinAsLearner": "a learner has no vote, so the quorum stays what it was",
+    "AddLearner": "the same",
+    "ReceiveData": "runs a learner, beside the data",
+    "UseReceivedData": "looks itself that no etcd has the data",
     "RewriteMembers": "says what every member knows already",
     "LoadUnit": "systemd reads it; what runs, runs on",
     "DeleteData": "planned behind the stop of who has the data only",
@@ -90,7 +93,7 @@ ELSEWHERE = {
 DISTURBS = re.compile(
     r"""\bunits\.(stop|end|restart)\b | \bunits\ import\b | \.(stop|restart)_command\(
     | (?<!sudo\ )\bsystemctl\ (stop|restart|kill|try-restart|--no-block\ reboot)\b
-    | \)\.(defragment|move_leader|remove_member)\( | ask\("/v3/(maintenance/(defragment|transfer)|cluster/member/remove)
+    | \)\.(defragment|move_leader|remove_member|promote_member)\( | ask\("/v3/(maintenance/(defragment|transfer)|cluster/member/remove)
     | "member",\s+"(remove|promote|update)" | \bmember\ (remove|promote|update)\ \W{0,2}\$
     | \*\w+(\.\w+)*,[^)]*"defrag"\) | \bdefrag\ \W{0,2}\$
     | \*\w+(\.\w+)*,\s+"move-leader" | \bmove-leader\ \W{0,2}\$""",

@@ -12,6 +12,7 @@ from ssl import SSLContext
 
 from .... import scripts
 from ....desired.inventory.model import ClusterSpec, Version
+from ....desired.layout import Layout
 from ....errors import NotOurs, Problem, TimedOut, answered, bare, in_full
 from ....etcd_api.gateway import ERRORS, MemberApi
 from ....local.background import result_within, started
@@ -165,6 +166,7 @@ class AttachedObserver(Observer):
             runner=member.etcd.runner,
             connect=self.connections.open,
             quota_source=member.etcd.source_of(quota.FLAG),
+            peer_url=member.etcd.flags.get("initial-advertise-peer-urls", "").partition(",")[0],
         )
         seen = replace(read_host(self.cluster, member, host), installed=config)
         seen = replace(seen, overrides=tuple(overrides(member.etcd)))
@@ -205,7 +207,7 @@ def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
     """Read a host; NotOurs if its data is another cluster's. The ids in the member's log stand in for our marker."""
     etcd = member.etcd
     unit = etcd.runner.name if isinstance(etcd.runner, Unit) else ""
-    values = (unit, member.data, member.wal, str(etcd.pid))
+    values = (unit, member.data, member.wal, str(etcd.pid), Layout.PENDING_CHANGE)
     read = Command(scripts.load("attach/host"), values, "observe", writes=False, timeout=30)
     before = time.time()
     seen = parse(host.name, host.run(read).text)
