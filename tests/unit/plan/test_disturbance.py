@@ -93,7 +93,8 @@ ELSEWHERE = {
 DISTURBS = re.compile(
     r"""\bunits\.(stop|end|restart)\b | \bunits\ import\b | \.(stop|restart)_command\(
     | (?<!sudo\ )\bsystemctl\ (stop|restart|kill|try-restart|--no-block\ reboot)\b
-    | \)\.(defragment|move_leader|remove_member|promote_member)\( | ask\("/v3/(maintenance/(defragment|transfer)|cluster/member/remove)
+    | \)\.(defragment|move_leader|remove_member|promote_member)\(
+    | ask\("/v3/(maintenance/(defragment|transfer)|cluster/member/remove)
     | "member",\s+"(remove|promote|update)" | \bmember\ (remove|promote|update)\ \W{0,2}\$
     | \*\w+(\.\w+)*,[^)]*"defrag"\) | \bdefrag\ \W{0,2}\$
     | \*\w+(\.\w+)*,\s+"move-leader" | \bmove-leader\ \W{0,2}\$""",
