@@ -23,7 +23,7 @@ from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.next_start import TryNextStart
 from etcdctl_remote.plan.steps.node import InstallUnit, Remove, RestartEtcd, StartEtcd, StopEtcd
 from etcdctl_remote.plan.steps.recover import SnapshotFromData
-from etcdctl_remote.plan.steps.restore import PrepareData, PutBack, SwapData
+from etcdctl_remote.plan.steps.restore import PREPARED, PrepareData, PutBack, SwapData
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.runners import API_SERVER, Unit
 from tests.simulation.deployment import SimulatedSession
@@ -121,6 +121,8 @@ class SimulatedAttachedObserver(SimulatedObserver, AttachedObserver):
 
     def data_in(self, folder):
         hosts = {name: HostState(name) for name in self.world.machines}
+        if folder == PREPARED:
+            return hosts | {name: HostState(name, data=Data.MEMBER) for name in self.world.restored}
         for (name, stamp), (token, log) in self.world.kept.items():
             if folder.endswith(f".{stamp}") and log is None:
                 hosts[name] = HostState(name, data=Data.OTHER)
@@ -132,7 +134,7 @@ class SimulatedAttachedObserver(SimulatedObserver, AttachedObserver):
 class AttachedSession(SimulatedSession):
     @property
     def observer(self):
-        members = {name: _member(machine) for name, machine in self.world.machines.items()}
+        members = {name: found_member(machine) for name, machine in self.world.machines.items()}
         usual = vars(super().observer)
         return SimulatedAttachedObserver(
             **usual, connections=AttachedConnections(members, None), world=self.world
@@ -148,7 +150,7 @@ def attached_session(cluster, world):
     )
 
 
-def _member(machine):
+def found_member(machine):
     flags = {"name": machine.name, "data-dir": DATA, "initial-advertise-peer-urls": machine.peer}
     return AttachedMember(FoundEtcd(RUNNER, flags), urlsplit("http://127.0.0.1:2379"), Access())
 

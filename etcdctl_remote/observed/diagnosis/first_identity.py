@@ -80,7 +80,7 @@ class FirstIdentity:
             log = f", move the files in {self.wal} to a safe place" if self.wal else ""
             return f"stop {self.runner}{log}, move {self.data}/member to {self._aside}, and start it again"
         move = shlex.join(("mv", "-T", f"{self.data}/member", self._aside))
-        steps = f"systemctl stop {self.runner} && {move} && systemctl start --no-block {self.runner}"
+        steps = f"systemctl stop {self.runner} && {move} && systemctl --no-block start {self.runner}"
         return f"move its data aside: run `sudo sh -c {shlex.quote(steps)}` on {self.node}"
 
     def _advise_keys(self) -> str:

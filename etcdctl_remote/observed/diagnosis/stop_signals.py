@@ -75,7 +75,7 @@ def _by_signal(evidence: StopEvidence) -> ToldToStop | None:
     if evidence.host.unit.running and not _goes_on(evidence.host, stops):
         return None
     return ToldToStop(
-        f"{_how_often(evidence.host, stops)}, by a signal that did not come from systemctl stop or restart",
+        f"{_how_often(evidence.host, stops)}, by a signal that did not come from systemctl",
         f"look on {evidence.host.node} for a cron job, timer or watchdog that kills etcd, and for RuntimeMaxSec in "
         f"{evidence.runner}. {_advise_journal(stops[-1])}",
     )

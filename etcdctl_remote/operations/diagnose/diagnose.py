@@ -25,7 +25,7 @@ from ...remote.host import Command, Host
 from ...values import untrusted
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..session.session import Session
-from ..status.stop_signals import find_told_to_stop
+from ..status.stop_signals import find_told_to_stop, read_recent_logs
 from ..status.write_trial import write_faults
 from .evidence import Evidence, MemberEvidence, Samples
 from .outages import with_outages, with_stop_signals
@@ -92,7 +92,7 @@ def diagnose(session: Session, since: int) -> Findings:
     wals = start("the size of its write-ahead log", lambda host: measure(placed(host.name).wal, host))
 
     now = result("the members' state", observing, None) or _last_seen(session)
-    told = started(find_told_to_stop, session, now)
+    told = started(lambda: find_told_to_stop(session, now, read_recent_logs(session, now)))
     down = tuple(name for name, seen in now.hosts.items() if not seen.unit.running)
     members = tuple(
         _member(

@@ -48,12 +48,12 @@ class Side:
         if not self.keys:
             return f"{self.node} had no key that {chosen} lacks, except with a lease. This run saves its data as {backup}"
         prefixes = (untrusted.key(prefix[:LONGEST_PREFIX]) for prefix in self.keys.prefixes)
-        flags = " ".join(f"--prefix {shlex.quote(prefix)}" for prefix in prefixes)
+        listed = " --prefix ".join(map(shlex.quote, prefixes))
         overwrite = "; with `--overwrite`, its values replace the others" if self.keys.different else ""
         return (
             f"{self.node} has {counted(len(self.keys.missing), 'key')} that {chosen} lacks, and "
             f"{len(self.keys.different)} with another value. This run saves its data as a backup. Afterwards, "
-            f"`restore --from {backup} {flags}` fetches the missing keys, also those that {chosen} has deleted "
+            f"`restore --from {backup} --prefix {listed}` fetches the missing keys, also those that {chosen} has deleted "
             f"since{overwrite}"
         )
 
@@ -76,8 +76,8 @@ def save_sides(session: Session, state: ClusterState, sides: Sequence[Side]) -> 
             back_up_stopped_member(session, state, side.node, side.saved_at)
         except Problem as problem:
             session.ui.warn(
-                f"the data of {side.node} could not be saved as a backup: {problem.message}. To fetch its keys, give "
-                f"`restore` a copy of member/snap/db from the newest {ASIDE}.* in that host's data directory"
+                f"the data of {side.node} could not be saved as a backup: {problem.message}. To fetch its keys, run "
+                f"`restore --from FILE --prefix PREFIX` with a copy of that host's newest {ASIDE}.*/member/snap/db"
             )
 
 

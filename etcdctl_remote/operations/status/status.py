@@ -20,7 +20,6 @@ from ...observed.diagnosis.data_loss import never_deployed
 from ...observed.diagnosis.failed_writes import WriteFault
 from ...observed.diagnosis.other_clusters import describe_clone
 from ...observed.diagnosis.stop_signals import ToldToStop
-from ...observed.member import log_events
 from ...observed.member.log_events import SLOW, Log
 from ...observed.report import Status
 from ...observed.report import status as report
@@ -43,7 +42,7 @@ from ..rollout.trials.connection_faults import connection_faults
 from ..session.session import Session
 from ..team import inventory_check, store_check
 from .former_addresses import address_faults
-from .stop_signals import find_told_to_stop
+from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
 
 SLOW_EVENTS = 10
@@ -57,12 +56,12 @@ def status(session: Session) -> Status:
     paths = {node.name: (cluster.paths.restore_note, Layout.PENDING_CHANGE) for node in cluster.nodes}
     held = session.certs.readable()
     dials = tuple(session.fleet.hosts) if held or session.access.ignored else ()
-    slow, on_disk = started(_slow_members, session), started(session.observer.certificates)
+    on_disk = started(session.observer.certificates)
     baselines = started(local_baselines, cluster)
     suspects = started(client_port.suspects, cluster, session.fleet)
     now = session.observer.examined(settled(session, paths, dials, within=SHORT_SETTLE))
     faults = started(write_faults, session, now)
-    told = started(find_told_to_stop, session, now)
+    logs = started(read_recent_logs, session, now)
     certificates = on_disk.result()
     now = with_unusable(now, held, certificates)
     days = {name: days_left(seen, session.observer.running(name).tls) for name, seen in certificates.items()}
@@ -76,10 +75,7 @@ def status(session: Session) -> Status:
         unhealthy = tuple(dict.fromkeys((*found.unhealthy, *cut, *network.explained)))
         found = replace(found, tolerates=fault_tolerance.tolerates(now), unhealthy=unhealthy)
     _mention_old_ca(session, held)
-    if names := slow.result():
-        session.ui.tell(
-            f"note: {', '.join(names)} logged slow work in the last minute: `diagnose` looks for the cause"
-        )
+    _mention_slow_work(session, now, logs.result())
     closed = coded(
         "client-port-closed", client_port.unreached(cluster, session.fleet, now, suspects.result())
     )
@@ -93,7 +89,7 @@ def status(session: Session) -> Status:
         dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
         usual = _after_restore(session, now, (*causes, *found.advice, *closed))
         found = _with_former_addresses(session, now, certificates, replace(found, advice=(*dates, *usual)))
-    found = _with_stop_signals(found, told.result())
+    found = _with_stop_signals(found, find_told_to_stop(session, now, logs.result()))
     found = _with_write_faults(found, now, faults.result())
     if fall := observed_fall(baselines.result(), now):
         return replace(found, advice=(fall.advice(cluster.name), *found.advice), revision_fell=True)
@@ -182,13 +178,13 @@ def _folder(session: Session) -> Iterator[Coded]:
     yield from coded("inventory-outdated", map(str, inventory_check.unseen(session)))
 
 
-def _slow_members(session: Session) -> list[str]:
-    """Name the members that logged slow work in the last minute."""
-    logs = session.fleet.spread(
-        session.fleet.hosts,
-        lambda host: log_events.read(host, 60, session.observer.placement(host.name).runner),
-    )
-    return [name for name, log in logs.items() if isinstance(log, Log) and len(log.of(*SLOW)) >= SLOW_EVENTS]
+def _mention_slow_work(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> None:
+    def is_slow(name: str) -> bool:
+        since = state.hosts[name].clock - MINUTE
+        return sum(event.at >= since for event in logs[name].of(*SLOW)) >= SLOW_EVENTS
+
+    if names := ", ".join(filter(is_slow, logs)):
+        session.ui.tell(f"note: {names} logged slow work in the last minute: `diagnose` looks for the cause")
 
 
 def _paused(session: Session, held: Generation | None, now: ClusterState) -> Iterator[Coded]:

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from dataclasses import replace
-from functools import partial
 
 from ... import scripts
 from ...desired.layout import Layout
 from ...errors import answered
 from ...observed.diagnosis.stop_signals import WINDOW, Kubelet, StopEvidence, ToldToStop, told_to_stop
 from ...observed.member import log_events
+from ...observed.member.log_events import Log
 from ...observed.state import ClusterState, HostState
 from ...remote.host import Command, Host
 from ...remote.lock import busy_file
@@ -18,25 +19,40 @@ from ...remote.runners import StaticPod
 from ...values import untrusted
 from ..session.session import Session
 
+MINUTE = 60
 TASK_DELAY = 5.0
 """Seconds from the start of a task's command to the stop that it causes."""
 
 
-def find_told_to_stop(session: Session, state: ClusterState) -> dict[str, ToldToStop]:
+def read_recent_logs(session: Session, state: ClusterState) -> dict[str, Log]:
+    """Read each member's last minute, or more if it has stopped lately."""
+
+    def read(seen: HostState) -> Log:
+        seconds = WINDOW if _stopped_lately(seen) else MINUTE
+        return log_events.read(
+            session.fleet.hosts[seen.node], seconds, session.observer.placement(seen.node).runner
+        )
+
+    return answered(session.fleet.spread(state.hosts, read), "read etcd's log")[0]
+
+
+def find_told_to_stop(
+    session: Session, state: ClusterState, logs: Mapping[str, Log]
+) -> dict[str, ToldToStop]:
     """Return them by node. A host whose etcd has run for long is not asked."""
-    suspects = {name: host for name, host in state.hosts.items() if _stopped_lately(host)}
-    found, _ = answered(session.fleet.spread(suspects, partial(_examine, session)), "read etcd's log")
-    return {name: told for name, told in found.items() if told}
+    suspects = {name: state.hosts[name] for name in logs if _stopped_lately(state.hosts[name])}
+    examined = session.fleet.spread(suspects, lambda host: _examine(session, host, logs[host.node]))
+    return {name: told for name, told in answered(examined, "look for stop signals")[0].items() if told}
 
 
 def _stopped_lately(host: HostState) -> bool:
     return host.installed is not None and (not host.unit.running or (host.unit.age or 0) < WINDOW)
 
 
-def _examine(session: Session, seen: HostState) -> ToldToStop | None:
+def _examine(session: Session, seen: HostState, log: Log) -> ToldToStop | None:
     host = session.fleet.hosts[seen.node]
     runner = session.observer.placement(seen.node).runner
-    evidence = StopEvidence(seen, runner, log_events.read(host, WINDOW, runner))
+    evidence = StopEvidence(seen, runner, log)
     if isinstance(runner, StaticPod) and evidence.times(*log_events.SIGNALS):
         evidence = replace(evidence, kubelet=_read_kubelet(host))
     if told_to_stop(evidence) is None:

@@ -136,7 +136,10 @@ def interrupted_at_the_question(lab: Lab) -> None:
     assert "Traceback" not in done.out
 
 
-LATE = "from etcdctl_remote.operations import consent; consent.STALE = 0.0; from etcdctl_remote.program import main; main()"
+LATE = (
+    "from etcdctl_remote.operations.session import consent; consent.STALE = 0.0; "
+    "from etcdctl_remote.program import main; main()"
+)
 """The program, for which every answer comes late."""
 
 

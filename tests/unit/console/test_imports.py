@@ -7,18 +7,18 @@ import pytest
 
 HEAVY = ("rich", "paramiko", "fabric", "cryptography", "pydantic", "jinja2", "yaml")
 MODULES = (
-    "ask",
-    "certificates",
-    "clean",
-    "failures",
-    "history",
-    "logs",
-    "output",
-    "plans",
-    "progress",
-    "reports",
-    "style",
-    "tables",
+    "terminal.ask",
+    "views.certificates",
+    "terminal.clean",
+    "terminal.failures",
+    "views.audit",
+    "views.logs",
+    "terminal.output",
+    "run.plans",
+    "run.progress",
+    "views.reports",
+    "terminal.style",
+    "terminal.tables",
 )
 
 
@@ -29,7 +29,8 @@ def test_nothing_heavy_is_imported(module: str) -> None:
 
 def test_a_run_without_a_terminal_never_loads_rich() -> None:
     used = (
-        "from etcdctl_remote.console import failures, output, plans, progress, tables\n"
+        "from etcdctl_remote.console.terminal import failures, output, tables\n"
+        "from etcdctl_remote.console.run import plans, progress\n"
         "from etcdctl_remote.errors import Failed\n"
         "from etcdctl_remote.plan.events import StageStarted\n"
         "from etcdctl_remote.plan.step import Plan\n"

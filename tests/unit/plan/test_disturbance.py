@@ -87,6 +87,8 @@ ELSEWHERE = {
     "StopApiServer": "stops a client",
     "ByEtcdctl": "it makes the requests of those steps",
     "ByApi": "the same",
+    "FirstIdentity": "it only prints the command",
+    "update_command": "the same",
 }
 """Who else holds such a command, and why."""
 

@@ -40,6 +40,8 @@ class AttachedInstallation(Installation):
 
     archives: Mapping[str, Archive] = field(default_factory=dict)
     """By architecture."""
+    peer_urls: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """By node, as the member list had them before the first run of this rebuild."""
 
     @property
     def observer(self) -> AttachedObserver:
@@ -56,17 +58,19 @@ class AttachedInstallation(Installation):
         state = self.observer.examined(settled(self.session))
         # The owner may have upgraded the members since the inventory was written.
         cluster = replace(self.cluster, version=self.observer.version(state) or self.cluster.version)
-        return replace(self, session=replace(self.session, cluster=cluster)), state
+        interrupted = self._restores.unfinished
+        peer_urls = {**_listed_peer_urls(state), **(interrupted.peer_urls if interrupted else {})}
+        return replace(self, session=replace(self.session, cluster=cluster), peer_urls=peer_urls), state
 
     def member(self, state: ClusterState, node: str) -> MemberSettings:
         """A cluster's own member list counts more than the settings, which no member change updates."""
         located = self.members[node]
         flags = located.etcd.flags
         advertised = flags.get("initial-advertise-peer-urls", "http://localhost:2380").split(",")
-        listed = {member.id: member.peer_urls for member in state.members}
+        listed = {**_listed_peer_urls(state), **self.peer_urls}
         return MemberSettings(
             name=flags["name"],
-            peer_urls=listed.get(state.hosts[node].holds or 0) or tuple(map(untrusted.url, advertised)),
+            peer_urls=listed.get(node) or tuple(map(untrusted.url, advertised)),
             user=located.etcd.user,
             data=located.data,
             initial_cluster=() if state.last_members else tuple(flags.get("initial-cluster", "").split(",")),
@@ -155,7 +159,7 @@ class AttachedInstallation(Installation):
         return self._restores.note(state.hosts)
 
     def write_note(self, note: RestoreNote, title: str) -> Stage:
-        run = self._restores.followed_by(self.cluster, note)
+        run = replace(self._restores.followed_by(self.cluster, note), peer_urls=self.peer_urls)
         if note.done:
             return Stage(title, tuple(self._closing(note, run)))
         return Stage(
@@ -165,17 +169,18 @@ class AttachedInstallation(Installation):
     def delete_note(self, note: RestoreNote, title: str) -> Stage:
         """If the data is just as an unfinished run found it, the restore before that one can still be undone."""
         last = self._restores.last
-        if not note.undone and (last is None or last.stamp != note.stamp):
-            return Stage(title, tuple(self._closing(note, None)))
-        undone = replace(self._restores.followed_by(self.cluster, note), undoes=note.stamp)
-        return Stage(title, tuple(self._closing(note, undone)))
+        run = replace(self._restores.followed_by(self.cluster, note), undoes=note.stamp)
+        if last and last.stamp != note.stamp and not note.undone:
+            run = replace(last, ids=run.ids)
+        return Stage(title, tuple(self._closing(note, run)))
 
     def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
         made_by_restores = self._restores.ids[1:]
+        unswapped = {name for name, new in self.observer.data_in(PREPARED).items() if new.data is Data.MEMBER}
         moved = {}
         for name, old in self.observer.data_in(note.aside).items():
             if old.data is not Data.ABSENT and name in state.hosts:
-                present = state.hosts[name].marker
+                present = state.hosts[name].marker if name in unswapped else None
                 moved[name] = MovedAside(
                     member=old.data is Data.MEMBER,
                     cluster_id=old.marker.cluster_id if old.marker else 0,
@@ -194,11 +199,10 @@ class AttachedInstallation(Installation):
         if reasons:
             raise unchanged(Refused(message, "follow the advice for each host above", reasons))
 
-    def _closing(self, note: RestoreNote, last: RestoreRun | None) -> Iterator[Step]:
+    def _closing(self, note: RestoreNote, last: RestoreRun) -> Iterator[Step]:
         unfinished = record.path_of(self.cluster, "unfinished")
         for name in note.hosts:
-            if last:
-                yield record.writing(self.cluster, name, last, "last")
+            yield record.writing(self.cluster, name, last, "last")
             paths = (*self.temporary_tools, f"{self.members[name].data}/{PREPARED}", unfinished)
             yield Remove(name, "remove this task's working files", paths)
 
@@ -223,6 +227,15 @@ class AttachedInstallation(Installation):
 def _awaits_kubelet(state: ClusterState) -> bool:
     runners = (runner_of(host) for host in state.hosts.values() if not host.unit.running)
     return any(isinstance(runner, StaticPod) and not runner.stopped for runner in runners)
+
+
+def _listed_peer_urls(state: ClusterState) -> dict[str, tuple[str, ...]]:
+    return {
+        name: member.peer_urls
+        for name, host in state.hosts.items()
+        for member in state.members
+        if member.id == host.holds
+    }
 
 
 def _has_quorum(state: ClusterState) -> str | None:

@@ -158,6 +158,6 @@ def _editing(runner: Runner, arguments: str) -> str:
     if isinstance(runner, StaticPod):  # kubelet would also run a copy among the manifests
         return f"sudo sed -i {arguments}"
     if isinstance(runner, Unit):
-        restart = f"sudo systemctl daemon-reload && sudo systemctl restart --no-block {runner}"
+        restart = f"sudo systemctl daemon-reload && sudo systemctl --no-block restart {runner}"
         return f"sudo sed -i.old --follow-symlinks {arguments} && {restart}"
     return ""

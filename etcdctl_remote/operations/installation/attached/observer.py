@@ -147,9 +147,7 @@ class AttachedObserver(Observer):
         any_cluster = replace(self.cluster, cluster_id=None)
 
         def read(host: Host) -> HostState:
-            member = self.connections.members[host.name]
-            etcd = replace(member.etcd, flags={"data-dir": f"{member.data}/{folder}"})
-            return read_host(any_cluster, replace(member, etcd=etcd), host)
+            return read_host(any_cluster, self.connections.members[host.name].with_data_in(folder), host)
 
         return self.fleet.each(read, doing="observe")
 

@@ -234,8 +234,8 @@ def test_only_a_terminal_gets_the_display() -> None:
 def test_ctrl_c_on_a_real_terminal_gives_the_cursor_back() -> None:
     script = """
 import time
-from etcdctl_remote.console.output import Output
-from etcdctl_remote.console.progress import progress
+from etcdctl_remote.console.terminal.output import Output
+from etcdctl_remote.console.run.progress import progress
 from etcdctl_remote.plan.events import StageStarted, StepStarted
 try:
     with progress(Output()) as tell:

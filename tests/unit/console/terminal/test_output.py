@@ -93,7 +93,10 @@ def test_lines_of_many_threads_do_not_mix() -> None:
 
 
 def test_closed_stdout_pipe_exits_141_without_a_traceback() -> None:
-    script = "from etcdctl_remote.console.output import Output\nfor i in range(100000): Output().show(f'line {i}')\n"
+    script = (
+        "from etcdctl_remote.console.terminal.output import Output\n"
+        "for i in range(100000): Output().show(f'line {i}')\n"
+    )
     with subprocess.Popen(
         [sys.executable, "-c", script], stdout=subprocess.PIPE, stderr=subprocess.PIPE
     ) as process:

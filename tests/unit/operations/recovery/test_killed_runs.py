@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -10,6 +11,7 @@ from etcdctl_remote.errors import Failed, Problem, Refused
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.operations.session.consent import Consent
 from etcdctl_remote.plan.steps.restore import SwapData
+from tests.simulation import attached
 from tests.simulation.rebuilds import WORLDS, Operator, new_operator
 
 RECORD = "/var/lib/etcdctl-remote/restore-2379.unfinished"
@@ -30,6 +32,13 @@ def lose_data(world, *names):
     for name in names:
         world.stop(name)
         world.machines[name].log = None
+
+
+def boot_between_the_renames(operator):
+    operator.kill_before("Start", Operator.restore)
+    operator.world.restored["n1"] = operator.world.lying("n1", "")
+    lose_data(operator.world, "n1")
+    operator.world.start("n1")
 
 
 def is_done(operator):
@@ -123,9 +132,7 @@ def test_start_ends_a_killed_restore_with_the_data_in_place(operator, title, key
     ("task", "keys"), [(Operator.restore, ("first",)), (Operator.undo, ("first", "second"))]
 )
 def test_a_host_boots_between_the_two_renames(operator, task, keys):
-    operator.kill_before("Start", Operator.restore)
-    lose_data(operator.world, "n1")
-    operator.world.start("n1")
+    boot_between_the_renames(operator)
     task(operator)
     operator.assert_serves(*keys)
 
@@ -133,9 +140,7 @@ def test_a_host_boots_between_the_two_renames(operator, task, keys):
 @only_attached
 @pytest.mark.parametrize("size", [1])
 def test_start_does_not_take_an_empty_member_for_the_restored_one(operator):
-    operator.kill_before("Start", Operator.restore)
-    lose_data(operator.world, "n1")
-    operator.world.start("n1")
+    boot_between_the_renames(operator)
     with pytest.raises(Refused, match="started there without data"):
         operator.start()
 
@@ -174,3 +179,15 @@ def test_start_says_that_the_old_data_serves_if_only_a_minority_was_swapped(oper
         operator.world.start(name)
     assert any(note.startswith("the data is from before") for note in operator.start().notes)
     assert operator.note() is None
+
+
+@only_attached
+def test_a_rerun_takes_the_peer_urls_that_the_member_list_had(operator, monkeypatch):
+    """`member update` does not change a member's settings."""
+    member = attached.found_member
+    monkeypatch.setattr(
+        attached, "found_member", lambda machine: member(replace(machine, peer=f"http://{machine.name}:1"))
+    )
+    operator.kill_before("Start", Operator.restore)
+    operator.restore()
+    operator.assert_serves("first")
