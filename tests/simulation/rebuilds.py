@@ -14,11 +14,10 @@ from etcdctl_remote.operations.backups import drill
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.deploy.restart import restart
 from etcdctl_remote.operations.deploy.start_stop import start
-from etcdctl_remote.operations.installation.attached import installation as attached_installation
 from etcdctl_remote.operations.installation.choice import installation_of
 from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.operations.recovery import rebuild, recover, restore, resume, undo, undo_renames
-from etcdctl_remote.operations.rollout import stability
+from etcdctl_remote.operations.rollout import apply, stability
 from etcdctl_remote.releases.acquire import Archive
 from tests.simulation.attached import AttachedWorld, attached_session
 from tests.simulation.cluster import Crash
@@ -112,9 +111,7 @@ def new_operator(installation, folder, monkeypatch, size=3):
         monkeypatch.setattr(old_keys, reader, lambda *given: old_keys.OldKeys(revision=2))
     monkeypatch.setattr(rebuild, "verify_members", lambda *given: None)
     monkeypatch.setattr(drill.DrillSite, "possible", False)
-    monkeypatch.setattr(
-        attached_installation, "for_hosts", lambda *given: Archive(Path("etcd.tar.gz"), "0" * 64, 1)
-    )
+    monkeypatch.setattr(apply, "for_hosts", lambda *given: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
     monkeypatch.setattr(stability, "SETTLE", 0.0)
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
     _advance_clocks(monkeypatch)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -37,6 +37,7 @@ from ..rollout import lost_certificates, pending_change, restore_state
 from ..rollout.checks.host_setup import unguarded
 from ..rollout.checks.identity import CONTINUE, describe_adoption
 from ..rollout.checks.member_list import misnamed
+from ..rollout.restore_state import RestoreNote
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..rollout.trials.connection_faults import connection_faults
 from ..session.session import Session
@@ -80,76 +81,66 @@ def status(session: Session) -> Status:
         "client-port-closed", client_port.unreached(cluster, session.fleet, now, suspects.result())
     )
     causes = (*network.advice, *dict.fromkeys(pending.values()))
+    note = _restore_note(session, now)
+    usual = found.advice if note is None or note.done else ()  # it would start members with mixed data
+    found = replace(found, last_change=session.records.last)
     if has_store(cluster):
-        usual = (*causes, *_applicable(session, now, found.advice), *closed)
-        found = replace(
-            found, advice=_with_own_advice(session, held, now, usual), last_change=session.records.last
-        )
+        usual = (*causes, *(_not_ours(session, now) or usual), *closed)
+        found = replace(found, advice=_with_own_advice(session, held, now, usual))
     else:
         dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
-        usual = _after_restore(session, now, (*causes, *found.advice, *closed))
-        found = _with_former_addresses(session, now, certificates, replace(found, advice=(*dates, *usual)))
-    found = _with_stop_signals(found, find_told_to_stop(session, now, logs.result()))
-    found = _with_write_faults(found, now, faults.result())
+        moved = address_faults(session, now, certificates)
+        found = replace(found, advice=(*(each.advice for each in moved), *dates, *causes, *usual, *closed))
+        found = _put_first(found, (), [each.node for each in moved if each.failing_url])
+    found = _put_first(found, _after_restore(session, now, note))
+    found = _with_causes(found, now, find_told_to_stop(session, now, logs.result()), faults.result())
     if fall := observed_fall(baselines.result(), now):
         return replace(found, advice=(fall.advice(cluster.name), *found.advice), revision_fell=True)
     return found
 
 
-def _with_write_faults(found: Status, state: ClusterState, faults: Sequence[WriteFault]) -> Status:
-    """Put the members that take no writes first."""
-    names = [fault.node for fault in faults]
-    return replace(
-        found,
-        advice=(*(fault.advice for fault in faults), *found.advice),
-        unhealthy=tuple(dict.fromkeys((*names, *found.unhealthy))),
-        writes_fail=state.has_quorum and state.serving.keys() <= set(names),
-    )
-
-
-def _with_stop_signals(found: Status, told: Mapping[str, ToldToStop]) -> Status:
-    """A member that something keeps stopping is unhealthy, also between two stops."""
-    advice = (Coded("told-to-stop", f"{name} {each.seen}: {each.fix}") for name, each in told.items())
-    unhealthy = tuple(dict.fromkeys((*told, *found.unhealthy)))
-    return replace(found, advice=(*advice, *found.advice), unhealthy=unhealthy)
-
-
-def _with_former_addresses(
-    session: Session, state: ClusterState, certificates: dict[str, NodeCertificates], found: Status
+def _with_causes(
+    found: Status, state: ClusterState, told: Mapping[str, ToldToStop], faults: Iterable[WriteFault]
 ) -> Status:
-    """For an attached cluster. A former address comes first, because it explains why a member is down."""
-    faults = address_faults(session, state, certificates)
-    failing = [fault.node for fault in faults if fault.failing_url]
-    return replace(
-        found,
-        advice=(*(fault.advice for fault in faults), *found.advice),
-        unhealthy=tuple(dict.fromkeys((*found.unhealthy, *failing))),
-    )
+    """A member is unhealthy between two stop signals too, and if it only answers reads."""
+    signals = (Coded("told-to-stop", f"{name} {each.seen}: {each.fix}") for name, each in told.items())
+    no_writes = {fault.node: fault.advice for fault in faults}
+    found = _put_first(found, (*no_writes.values(), *signals), (*no_writes, *told))
+    return replace(found, writes_fail=state.has_quorum and state.serving.keys() <= no_writes.keys())
 
 
-def _after_restore(session: Session, now: ClusterState, advice: tuple[Coded, ...]) -> tuple[Coded, ...]:
-    """For an attached cluster. An unfinished restore replaces the usual advice, which would start members by hand."""
+def _put_first(found: Status, advice: Iterable[Coded], unhealthy: Iterable[str] = ()) -> Status:
+    names = tuple(dict.fromkeys((*unhealthy, *found.unhealthy)))
+    return replace(found, advice=(*advice, *found.advice), unhealthy=names)
+
+
+def _restore_note(session: Session, state: ClusterState) -> RestoreNote | None:
     if not session.cluster.restored_ids:
-        return advice
+        return restore_state.read_note(session.cluster, state)
     from ..installation.attached.record import read_restores  # noqa: PLC0415 (slow to load)
-    from ..patroni.resume import still_paused  # noqa: PLC0415
 
-    note = read_restores(session).note(now.hosts)
+    return read_restores(session).note(state.hosts)
+
+
+def _after_restore(session: Session, state: ClusterState, note: RestoreNote | None) -> Iterator[Coded]:
+    """Report an unfinished rebuild, and a Patroni that a rebuild has left paused."""
     if note and not note.done:
-        return (_unfinished(session.cluster, note),)
-    return advice if now.denied else (*still_paused(session), *advice)
+        yield Coded(
+            "restore-unfinished", f"{note} has not finished: {restore_state.advice(session.cluster, note)}"
+        )
+    held = session.certs.readable()
+    first_id = held and held.formed and held.formed.cluster_id in state.cluster_ids
+    rebuilt = session.cluster.restored_ids or (held and (note or not first_id))
+    if rebuilt and not state.denied:
+        from ..patroni.resume import still_paused  # noqa: PLC0415 (slow to load)
+
+        yield from still_paused(session)
 
 
-def _unfinished(cluster: ClusterSpec, note: restore_state.RestoreNote) -> Coded:
-    return Coded("restore-unfinished", f"{note} has not finished: {restore_state.advice(cluster, note)}")
-
-
-def _applicable(session: Session, now: ClusterState, advice: tuple[Coded, ...]) -> tuple[Coded, ...]:
-    """Leave out the usual advice where it would do harm."""
+def _not_ours(session: Session, state: ClusterState) -> list[Coded]:
+    """Name the hosts of another installation, on which the usual advice, a deploy, would replace that etcd."""
     theirs = [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]
-    if theirs and not now.formed:  # a deploy would replace the other etcd
-        return tuple(Coded("not-ours", " ".join(line.split())) for line in theirs)
-    return () if restore_state.unfinished(session.cluster, now) else advice
+    return [] if state.formed else [Coded("not-ours", " ".join(line.split())) for line in theirs]
 
 
 def _with_own_advice(
@@ -157,7 +148,7 @@ def _with_own_advice(
 ) -> tuple[Coded, ...]:
     """Add what concerns our installation, our store and our unfinished tasks."""
     waiting = coded("ca-replacement-unfinished", _waiting(held))
-    first = (*_first(session, now), *_paused(session, held, now))
+    first = tuple(_first(session, now))
     if any(each.code == "destroyed" for each in first):  # it also says what `deploy` would do
         advice = tuple(each for each in advice if each.code != "not-installed")
     last = (*_schedule(session, now), *_without_tls(session.cluster), *_folder(session))
@@ -185,15 +176,6 @@ def _mention_slow_work(session: Session, state: ClusterState, logs: Mapping[str,
 
     if names := ", ".join(filter(is_slow, logs)):
         session.ui.tell(f"note: {names} logged slow work in the last minute: `diagnose` looks for the cause")
-
-
-def _paused(session: Session, held: Generation | None, now: ClusterState) -> Iterator[Coded]:
-    """Ask only a cluster that has been rebuilt: it has a restore's note, or not its first id."""
-    first_id = held and held.formed and held.formed.cluster_id in now.cluster_ids
-    if held and not now.denied and (not first_id or restore_state.read_note(session.cluster, now)):
-        from ..patroni.resume import still_paused  # noqa: PLC0415 (slow to load)
-
-        yield from still_paused(session)
 
 
 def _schedule(session: Session, now: ClusterState) -> Iterator[Coded]:
@@ -233,11 +215,9 @@ def _mention_old_ca(session: Session, held: Generation | None) -> None:
 
 
 def _first(session: Session, now: ClusterState) -> Iterator[Coded]:
-    """Yield the most urgent advice: an unfinished restore, wrong names, lost certificates, blank hosts with backups."""
+    """Yield the most urgent advice: an unfinished adoption, wrong names, lost certificates, blank hosts with backups."""
     if adoption := describe_adoption(now.hosts):
         yield Coded("adoption-unfinished", f"{adoption}: {CONTINUE}")
-    if note := restore_state.unfinished(session.cluster, now):
-        yield _unfinished(session.cluster, note)
     wrong = misnamed(session.cluster, now).items()
     yield from (
         Coded("wrong-name", f"{name} {what}") for name, what in wrong if not describe_clone(now, name)

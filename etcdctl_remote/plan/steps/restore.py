@@ -101,8 +101,9 @@ class Places:
     @property
     def words(self) -> tuple[str, ...]:
         """The arguments for the scripts."""
-        paths, kept, made = Layout(config=self.config), f"{ASIDE}.{self.kept}", f"{ASIDE}.{self.made}"
-        return self.data, self.wal, paths.marker, kept, made, paths.identity
+        paths = Layout(config=self.config)
+        marker = paths.marker if self.config else ""
+        return self.data, self.wal, marker, f"{ASIDE}.{self.kept}", f"{ASIDE}.{self.made}", paths.identity
 
 
 @dataclass(frozen=True)
@@ -121,10 +122,7 @@ class SwapData:
         return f"move {data}/member aside{where}, and put the restored data in its place"
 
     def run(self, host: Host, progress: Progress) -> None:
-        if self.places.config:
-            _moved(host, Command(scripts.load("restore/swap"), (*self.places.words, self.mark), str(self)))
-        else:
-            host.run(Command(scripts.load("attach/swap"), ("swap", *self.places.words), str(self)))
+        _moved(host, Command(scripts.load("restore/swap"), (*self.places.words, self.mark), str(self)))
 
 
 @dataclass(frozen=True)
@@ -139,10 +137,7 @@ class PutBack:
         return f"put {self.places.data}/{ASIDE}.{self.places.kept} back in its place"
 
     def run(self, host: Host, progress: Progress) -> None:
-        if self.places.config:
-            _moved(host, Command(scripts.load("restore/put_back"), self.places.words, str(self)))
-        else:
-            host.run(Command(scripts.load("attach/swap"), ("put-back", *self.places.words), str(self)))
+        _moved(host, Command(scripts.load("restore/put_back"), self.places.words, str(self)))
 
 
 def _moved(host: Host, command: Command) -> None:
@@ -153,6 +148,6 @@ def _moved(host: Host, command: Command) -> None:
             raise
         raise Failed(
             f"{host.name}: {error.stderr.strip()}; its data was not touched",
-            "run `sudo systemctl stop etcd` on that host (if etcd was started by hand, find it with "
+            "run `sudo systemctl stop etcd` on that host (if something else runs etcd, find it with "
             "`ps -C etcd -o pid,args` and stop it), then run the task again",
         ) from error

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Undo `restore/swap.sh`: move the restored data aside, and the kept data back. Exit 73 if an etcd may use it.
-# Arguments: $1 the data directory, $2 that of the log or nothing, $3 the marker, $4 the
+# Arguments: $1 the data directory, $2 that of the log or nothing, $3 the marker, or nothing without our unit, $4 the
 # name under which the data from before the restore is kept, $5 the name for data that the restore itself made, $6
 # the identity's file.
 # Writes: renames; writes the former identity, or removes the marker.
@@ -12,13 +12,13 @@
 . lib/as_owner.sh
 . lib/stopped.sh
 
-require_stopped
+[ -z "$3" ] || require_stopped
 hand_over "$1" && { [ -z "$2" ] || hand_over "$2"; } || exit 1
 [ -d "$1" ] || exit 0
 as_owner "$1" sh -c "$(cat restore/put_back_out.owner.sh)" sh "$@" || exit
 [ -d "$1/$4" ] || exit 0
 identity_file=$1/$4/etcdctl-remote.identity
-if [ -e "$1/$4/whole" ]; then
+if [ -n "$3" ] && [ -e "$1/$4/whole" ]; then
   if [ -s "$identity_file" ]; then
     as_owner "$1" head -c 4096 -- "$identity_file" >"$6" && ln -sfT "${6##*/}" "$3" || exit 1
   else

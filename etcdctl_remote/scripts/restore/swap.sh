@@ -1,6 +1,6 @@
 #!/bin/sh
 # Move the member's data aside, and the restored data into its place. Exit 73 if an etcd may use it.
-# Arguments: $1 the data directory, $2 that of the log or nothing, $3 the marker, $4 the
+# Arguments: $1 the data directory, $2 that of the log or nothing, $3 the marker, or nothing without our unit, $4 the
 # name under which the data from before the restore is kept, $5 the name for data that the restore itself made, $6
 # the identity's file, $7 its content for the restored member.
 # Writes: renames; writes the identity and the marker.
@@ -13,7 +13,7 @@
 . lib/as_owner.sh
 . lib/stopped.sh
 
-require_stopped
+[ -z "$3" ] || require_stopped
 hand_over "$1" && { [ -z "$2" ] || hand_over "$2"; } || exit 1
 identity=/dev/null
 [ ! -e "$3" ] || identity=$6

@@ -6,6 +6,8 @@ import base64
 import os
 import subprocess
 
+import pytest
+
 from etcdctl_remote import scripts
 from etcdctl_remote.observed.host.answer import parse, said_values
 from etcdctl_remote.observed.state import Data
@@ -137,15 +139,27 @@ def test_the_wait_for_a_process_has_an_end():
     assert [subprocess.run(wait, check=False).returncode for wait in waits] == [0, 1]
 
 
-@runs("attach/swap")
+@runs("restore/swap", "restore/put_back")
 def test_swapped_data_is_put_back_and_neither_is_deleted(tmp_path):
     for path in ("member/wal/old", "etcdctl-remote.restored/member/wal/new"):
         (tmp_path / path).mkdir(parents=True)
     programs = program(tmp_path / "sync", ":").parent
-    for verb in ("swap", "put-back", "put-back"):
-        printed("attach/swap", verb, tmp_path, "", "", "kept", "made", programs=programs)
+    for verb in ("swap", "put_back", "put_back"):
+        printed(f"restore/{verb}", tmp_path, "", "", "kept", "made", programs=programs)
     found = {str(path.relative_to(tmp_path)) for path in tmp_path.rglob("wal/*")}
     assert found == {"member/wal/old", "made/member/wal/new"}
+
+
+@runs("restore/swap", "restore/put_back")
+@pytest.mark.parametrize(("verb", "in_place"), [("swap", "new"), ("put_back", "old")])
+def test_a_member_that_a_boot_made_between_the_renames_is_moved_aside_too(tmp_path, verb, in_place):
+    for path in ("kept/member/wal/old", "member/wal/empty", "etcdctl-remote.restored/member/wal/new"):
+        (tmp_path / path).mkdir(parents=True)
+    printed(
+        f"restore/{verb}", tmp_path, "", "", "kept", "made", programs=program(tmp_path / "sync", ":").parent
+    )
+    assert (tmp_path / "member/wal" / in_place).exists()
+    assert {path.name for path in tmp_path.rglob("wal/*")} == {"old", "empty", "new"}
 
 
 @runs("attach/before_restore")

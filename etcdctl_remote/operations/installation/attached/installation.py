@@ -15,14 +15,14 @@ from ....plan.steps.api_server import StartApiServer, StopApiServer
 from ....plan.steps.install import InstallRelease
 from ....plan.steps.node import Remove, RestartByRunner
 from ....plan.steps.restore import PREPARED
-from ....releases.acquire import Archive, for_hosts, planned
+from ....releases.acquire import Archive
 from ....remote.runners import API_SERVER, StaticPod, Unit
 from ....values import untrusted
+from ...rollout import apply
 from ...rollout.checks.safety import refuse_unreachable
 from ...rollout.restart_member import runner_of
 from ...rollout.restore_state import MovedAside, RestoreNote
 from ...rollout.stability import look_again, settled
-from ...session.cache import cache_dir
 from ..discovery.locate import Located
 from ..interface import Installation, MemberSettings
 from . import next_start, obstacles, record
@@ -77,17 +77,9 @@ class AttachedInstallation(Installation):
         )
 
     def with_release(self, state: ClusterState, *, dry_run: bool) -> Self:
-        release = self.cluster.release
-        version = self.cluster.version
-
-        def archive(arch: str) -> Archive:
-            if dry_run:
-                return planned(release, version, arch)
-            return for_hosts(release, version, arch, cache_dir(), self.session.ui.tell)
-
-        return replace(
-            self, archives={arch: archive(arch) for arch in {host.arch for host in state.hosts.values()}}
-        )
+        official = replace(self.cluster, release=replace(self.cluster.release, distribution=False))
+        archives = apply.archives(replace(self.session, cluster=official), official.version, state, dry_run)
+        return replace(self, archives=cast("Mapping[str, Archive]", archives))
 
     def tool_steps(self, state: ClusterState, node: str) -> Iterator[Step]:
         archive = self.archives[state.hosts[node].arch]
@@ -175,18 +167,16 @@ class AttachedInstallation(Installation):
         return Stage(title, tuple(self._closing(note, run)))
 
     def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
+        prepared = self.observer.data_in(PREPARED)
         made_by_restores = self._restores.ids[1:]
-        unswapped = {name for name, new in self.observer.data_in(PREPARED).items() if new.data is Data.MEMBER}
         moved = {}
         for name, old in self.observer.data_in(note.aside).items():
             if old.data is not Data.ABSENT and name in state.hosts:
-                present = state.hosts[name].marker if name in unswapped else None
+                present = state.hosts[name].marker
+                between_renames = old.data is Data.MEMBER and prepared[name].data is Data.MEMBER
+                empty = between_renames and present is not None and present.cluster_id not in made_by_restores
                 moved[name] = MovedAside(
-                    member=old.data is Data.MEMBER,
-                    cluster_id=old.marker.cluster_id if old.marker else 0,
-                    started_empty=old.data is Data.MEMBER
-                    and present is not None
-                    and present.cluster_id not in made_by_restores,
+                    old.data is Data.MEMBER, old.marker.cluster_id if old.marker else 0, empty
                 )
         return moved
 

@@ -34,6 +34,7 @@ SAMPLES = {
     "--crl": "inventory.yaml",
     "--date": "20261121T062927",
     "--free": "25",
+    "--prefix": "/app/",
     "--from": "inventory.yaml",
     "--identity": "inventory.yaml",
     "--import": "inventory.yaml,inventory.yaml",
