@@ -92,3 +92,8 @@ def test_a_script_is_not_run(tmp_path, tmp_path_factory):
     script.write_text("#!/bin/sh\ntouch ran\n")
     script.chmod(0o755)
     assert trial(tmp_path, script.parent) == (84, f"{script} is a script")
+
+
+@pytest.mark.slow
+def test_the_older_name_of_log_outputs_passes(tmp_path, programs):
+    assert trial(tmp_path, programs("3.4.23"), ["--log-output=stdout"]) == (0, "")

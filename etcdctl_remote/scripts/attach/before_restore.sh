@@ -1,7 +1,7 @@
 #!/bin/sh
-# Print what a restore has to know about a member's surroundings, as lines of `key=base64`.
+# Print what a restore or a restart has to know about a member's surroundings, as lines of `key=base64`.
 # Arguments: $1 the data directory, $2 etcd's user, $3 its unit or nothing, $4 its client port; $5 and $6 etcd's manifest
-# and where that is while stopped; $7 and $8 the same for the API server.
+# and where that is while stopped; $7 and $8 the same for the API server; then files that etcd needs.
 # Writes: nothing.
 
 . lib/say.sh
@@ -34,3 +34,7 @@ stat -L -c %u -- "$data" | say owner
 grep -lE -e "--etcd-servers=.*:$port([^0-9]|\$)" -- "$api_server" "$api_server_stopped" | say api_server
 grep -lx kubelet /proc/[0-9]*/comm | say kubelet
 list_strays | say strays
+shift 8
+for needed; do
+  [ -s "$needed" ] || printf '%s\n' "$needed"
+done | say missing

@@ -72,7 +72,7 @@ use_copy_of_config() {
 
 log_to_stderr() {
   override log-outputs stderr '[stderr]'
-  override_if_set log-output stderr '[stderr]'
+  override_if_set log-output default '[default]'
   override_if_set enable-log-rotation false
   [ "$(value_of log-format)" != console ] || override log-format json
 }

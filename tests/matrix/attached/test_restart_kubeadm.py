@@ -43,3 +43,14 @@ def test_a_stopped_pod_is_started_only_with_its_data(k8s):
     run(k8s, "start -y")
     assert manifests(k8s) == files
     attached.await_healthy(k8s)
+
+
+def test_a_pod_without_its_key_is_not_restarted(k8s):
+    key = "/etc/kubernetes/pki/etcd/peer.key"
+    before = attached.processes(k8s)
+    execute(k8s.nodes[1], 'mv "$1" "$1.away"', key)
+    try:
+        assert f"{key} is missing" in run(k8s, "restart -y", 4).err
+    finally:
+        execute(k8s.nodes[1], 'mv "$1.away" "$1"', key)
+    assert attached.processes(k8s) == before

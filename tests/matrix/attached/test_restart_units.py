@@ -17,7 +17,8 @@ pytestmark = pytest.mark.cluster
 UNIT = "/etc/systemd/system/etcd.service"
 LEFT_BEHIND = "ls -d /run/etcdctl-remote.trial /run/systemd/system/*trial* 2>/dev/null; :"
 EXPIRE = """cd /etc/ssl/etcd/ssl
-openssl x509 -in /root/kept -CA ca.pem -CAkey ca-key.pem -set_serial 7 -days 0 -out "$1"; sleep 1"""
+openssl x509 -x509toreq -in "$1" -signkey peer-key.pem -out /root/request
+openssl x509 -req -in /root/request -CA ca.pem -CAkey ca-key.pem -set_serial 7 -days 0 -out "$1"; sleep 1"""
 
 
 @pytest.fixture

@@ -121,6 +121,8 @@ def obstacles_to_restart(member: Located, host: HostState, facts: Mapping[str, s
         )
     if member.data.startswith("/proc/"):
         yield "its data is in no volume, and would be lost with its pod: run `backup`, then give it a hostPath volume"
+    for path in facts.get("missing", "").splitlines():
+        yield f"{untrusted.clean(path)} is missing or empty, and etcd does not start without it: put it back"
     if isinstance(etcd.runner, StaticPod) or facts.get("api_server"):
         if not facts.get("kubelet"):
             yield "kubelet does not run, so no pod would stop: run `sudo systemctl start kubelet`"
@@ -133,6 +135,8 @@ def read_surroundings(host: Host, member: Located) -> dict[str, str]:
     """Read what `scripts/attach/before_restore.sh` prints."""
     unit = member.etcd.runner.name if isinstance(member.etcd.runner, Unit) else ""
     manifests = (path for pod in (KUBEADM_ETCD, API_SERVER) for path in (pod.manifest, pod.stopped_manifest))
-    values = (member.data, member.etcd.user, unit, str(member.endpoint.port), *manifests)
+    # The files of a unit are checked by the trial of its next start.
+    files = () if unit else (path for flag, path in member.etcd.flags.items() if flag.endswith("-file"))
+    values = (member.data, member.etcd.user, unit, str(member.endpoint.port), *manifests, *files)
     output = host.run(Command(scripts.load("attach/before_restore"), values, "observe", writes=False)).text
     return {key: value.strip() for key, value in said_values(output.splitlines()).items()}
