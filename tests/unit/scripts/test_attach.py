@@ -150,7 +150,6 @@ def test_swapped_data_is_put_back_and_neither_is_deleted(tmp_path):
     assert found == {"member/wal/old", "made/member/wal/new"}
 
 
-@runs("restore/swap", "restore/put_back")
 @pytest.mark.parametrize(("verb", "in_place"), [("swap", "new"), ("put_back", "old")])
 def test_a_member_that_a_boot_made_between_the_renames_is_moved_aside_too(tmp_path, verb, in_place):
     for path in ("kept/member/wal/old", "member/wal/empty", "etcdctl-remote.restored/member/wal/new"):
