@@ -19,7 +19,9 @@ def test_the_emptied_first_member_joins_again(k8s):
     execute(node, f'{MAPS} --json "$1"', '{"metadata": {"name": "precious"}}')
     files = attached.owners_files(k8s)
     api_server = kubelet.api_server(node)
-    execute(node, "rm -r /var/lib/etcd/member; kill -9 $(pgrep -x etcd)")
+    # A leader that is elected after the loss would send it the whole log of this young cluster.
+    attached.run(k8s, "move-leader --to n2 -y")
+    execute(node, "etcd=$(pgrep -x etcd); kill -STOP $etcd; rm -r /var/lib/etcd/member; kill -9 $etcd")
     until(lambda: execute(node, "ls /var/lib/etcd/member/wal 2>/dev/null; :"), "the empty member", pause=1.0)
     until(lambda: f"`{REJOIN}" in " ".join(attached.status(k8s)["advice"]), "the advice", pause=1.0)
 
