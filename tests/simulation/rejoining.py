@@ -13,6 +13,7 @@ from etcdctl_remote.plan.steps.api_server import StartApiServer, StopApiServer
 from etcdctl_remote.plan.steps.first_start import ReceiveData, UseReceivedData
 from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.membership import AddLearner
+from etcdctl_remote.plan.steps.next_start import TryNextStart
 from etcdctl_remote.plan.steps.node import Remove
 from tests.simulation.attached import RUNNER
 from tests.simulation.machine import DATA
@@ -90,6 +91,8 @@ class RejoinWorld(MembershipWorld):
             case AddLearner(peer_urls=(url,)):
                 if all(entry.peer != url for entry in self.roster.values()):
                     self.enlist(url, learner=True)
+            case TryNextStart():
+                pass
             case ReceiveData():
                 self._receive(machine, step.words)
             case UseReceivedData():

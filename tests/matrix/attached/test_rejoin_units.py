@@ -79,7 +79,7 @@ def test_killed_runs_are_finished_although_the_unit_starts_in_between(lab3, tmp_
 def test_an_emptied_member_of_a_restored_cluster(lab3, tmp_path):
     """It starts with the cluster's former ID. The leader's log begins with a snapshot, which the learner then receives."""
     with rejoining(lab3, "how-to", tmp_path) as installer:
-        attached.run(lab3, "backup --no-drill")
+        attached.run(lab3, "backup")
         attached.run(lab3, f"restore --from latest --confirm {lab3.name}")
         execute(lab3.nodes[2], EMPTY, installer.unit, f"{installer.data}/member")
         await_advice(lab3)

@@ -10,6 +10,7 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.observed.diagnosis.faults import diagnose
 from etcdctl_remote.observed.diagnosis.split import describe_split
 from etcdctl_remote.operations.installation.attached.installation import AttachedInstallation
 from etcdctl_remote.operations.members.replace import replace_node
@@ -124,3 +125,9 @@ def test_without_a_majority_a_member_that_serves_alone_is_a_split(desired, world
 def test_another_host_is_refused(desired, world):
     with pytest.raises(Refused, match="only on its own host"):
         rejoin(desired, world, by="n2")
+
+
+def test_beside_a_majority_a_member_that_serves_alone_is_advised_to_rejoin(desired, world):
+    alone(world)
+    (found,) = diagnose(replace(desired.cluster, managed=False), world.observe())
+    assert "Run `replace-node --name n1 --confirm demo`" in found.advice
