@@ -93,9 +93,10 @@ def describe_other_data(now: ClusterState, host: HostState) -> str:
     if host.copy_of:
         return describe_copy(now, host)
     serving = {each.cluster_id for each in now.serving.values()}
-    if host.unit.running or host.installed is None or host.data is not Data.MEMBER or host.written_by is None:
+    # With the data of another cluster, etcd waits for a quorum and does not respond, even if it runs.
+    if host.endpoint or host.installed is None or host.data is not Data.MEMBER or host.written_by is None:
         return ""
-    if owner := _owner(now, host, host.written_by[1]):
+    if not host.unit.running and (owner := _owner(now, host, host.written_by[1])):
         return (
             f"has the data of {owner}, so starting it would run that member twice. Put its own data back, or run "
             f"`replace-node --name {host.node}` to move this data aside and add it as a new member"

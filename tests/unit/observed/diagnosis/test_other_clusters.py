@@ -79,6 +79,8 @@ def test_stopped_member_of_another_cluster_is_recognised_by_its_wal() -> None:
     host = stopped_host("n3", written_by=(OTHER, 3))
     now = ClusterState({**now.hosts, "n3": host})
     assert "`replace-node --name n3`" in describe_other_data(now, host)
+    waiting = replace(host, unit=replace(host.unit, active="activating", pid=7))
+    assert describe_other_data(now, waiting) == describe_other_data(now, host)
     assert not describe_other_data(now, replace(host, written_by=(OWN or 0, 3)))
     alone = ClusterState({"n1": now.hosts["n1"], "n2": stopped_host("n2", written_by=(OTHER, 2)), "n3": host})
     assert (
