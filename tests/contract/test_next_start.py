@@ -71,6 +71,7 @@ def test_good_settings_pass_without_the_members_ports_and_files(tmp_path, progra
             },
             "lost",
         ),
+        ({"config": "log-outputs: [stderr, /lost/etcd.log]"}, "/lost/etcd.log"),
         ({"config": "heartbeat-interval: abc"}, "heartbeat-interval"),
     ],
 )

@@ -8,7 +8,7 @@ from etcdctl_remote.lab.model import each
 from tests.cluster import attached, drive
 
 from . import access
-from .life import PREFIX
+from .life import PREFIX, REFUSED
 
 READING = (
     "health",
@@ -90,8 +90,13 @@ def reading_tasks(life):
     if life.attached:
         lines = [line for line in lines if runs_on_attached(line.split()[0])]
     ends = {line: life.attempt(line.format(node=life.member(0).name, place=life.place)) for line in lines}
-    failed = [f"{line}: {done}" for line, done in ends.items() if done.code]
+    failed = [f"{line}: {done}" for line, done in ends.items() if done.code != _exit_code(life, line)]
     assert not failed, "\n".join(failed)
+
+
+def _exit_code(life, line):
+    """`may` says no to a restart of the only member."""
+    return REFUSED if line.startswith("may ") and len(life.members) == 1 else 0
 
 
 def schedule(life):

@@ -91,15 +91,21 @@ def serves_alone(host: HostState) -> bool:
     return code_of(host.endpoint_error) == _ALONE
 
 
-def _unless_founded_again(host: HostState) -> HostState:
-    if not lists_only_itself(host) or [member.id for member in host.own_members] != [host.member_id]:
+def _unless_founded_again(state: ClusterState, host: HostState) -> HostState:
+    """A member that is ahead of the others did not start empty: it may be the side that clients have used."""
+    alone = lists_only_itself(host) and [member.id for member in host.own_members] == [host.member_id]
+    others = max((each.revision for name, each in state.endpoints.items() if name != host.node), default=0)
+    if not (alone and host.endpoint and host.endpoint.revision <= others):
         return host
-    return _without_answer(host, Coded(_ALONE, "it runs as a cluster of its own, apart from the majority"))
+    said = f"it runs as a cluster of its own at revision {host.endpoint.revision}, and the majority is at {others}"
+    return _without_answer(host, Coded(_ALONE, said))
 
 
 def without_split(state: ClusterState) -> ClusterState:
     """Drop the answers of another tool's members if they are split. A majority outweighs a member that began anew."""
-    rest = replace(state, hosts={name: _unless_founded_again(host) for name, host in state.hosts.items()})
+    rest = replace(
+        state, hosts={name: _unless_founded_again(state, host) for name, host in state.hosts.items()}
+    )
     if 2 * len(rest.serving) > len(state.hosts) + len(state.unreachable) and not _is_split(rest):
         return rest
     return without_answers(state) if _is_split(state) else state

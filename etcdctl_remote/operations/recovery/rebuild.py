@@ -118,9 +118,9 @@ def needs_login(cluster: ClusterSpec, old: OldKeys) -> bool:
 # -- stages, in their order --------------------------------------------------------------------
 
 
-def trials(job: Rebuild) -> Iterable[Stage]:
-    """Plan to try the next start of every member."""
-    return job.installation.trial_stages(job.members)
+def trials(installation: Installation, state: ClusterState) -> Iterable[Stage]:
+    """Plan to try the next start of every member. If the cluster is down anyway, no trial may hold up its repair."""
+    return installation.trial_stages(state.hosts) if state.has_quorum or state.uncertain else ()
 
 
 def tools(job: Rebuild) -> Iterator[Stage]:

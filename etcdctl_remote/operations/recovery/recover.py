@@ -148,7 +148,11 @@ def _before_stop(job: Rebuild, choice: Choice) -> tuple[Stage, ...]:
         excused = not state.has_quorum and (choice.named or not _may_serve_unseen(state))
         return None if excused and not state.unreachable else conditions.no_quorum(state)
 
-    return *rebuild.trials(job), *rebuild.tools(job), replace(rebuild.record(job), gate=still_no_quorum)
+    return (
+        *rebuild.trials(job.installation, job.state),
+        *rebuild.tools(job),
+        replace(rebuild.record(job), gate=still_no_quorum),
+    )
 
 
 def _after_stop(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:

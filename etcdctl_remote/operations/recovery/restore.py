@@ -113,7 +113,12 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
 
 
 def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
-    return *rebuild.trials(job), *rebuild.tools(job), *rebuild.prepare(job), rebuild.record(job)
+    return (
+        *rebuild.trials(job.installation, job.state),
+        *rebuild.tools(job),
+        *rebuild.prepare(job),
+        rebuild.record(job),
+    )
 
 
 def _switch(job: Rebuild) -> tuple[Stage, ...]:

@@ -102,7 +102,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
 def _prepare(session: Session, job: Rebuild, before: ClusterState, logs: Mapping[str, Survivor]) -> str:
     """Restore the old data beside the present. Return what has failed, if renames can do without it."""
     refuse_full(job.snapshot.parent, max(log.size for log in logs.values()))
-    session.execute(Plan(_title(job), tuple(rebuild.trials(job))))
+    session.execute(Plan(_title(job), tuple(rebuild.trials(job.installation, job.state))))
     try:
         with rebuild.cleanup_on_failure(session, job):
             session.execute(Plan(_title(job), tuple(rebuild.tools(job))))
@@ -135,7 +135,7 @@ def plan(job: Rebuild, before: ClusterState, best: Survivor) -> Plan:
     """Prepare the old data while the restored cluster serves; then stop all members, swap, and start all."""
     cluster = job.cluster
     stages = (
-        *rebuild.trials(job),
+        *rebuild.trials(job.installation, job.state),
         *rebuild.tools(job),
         _take_out(job, before, best),
         *rebuild.prepare(job),

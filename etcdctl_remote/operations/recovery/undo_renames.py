@@ -103,7 +103,7 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
 def _back(
     installation: Installation, state: ClusterState, note: RestoreNote, at: datetime
 ) -> Iterator[Stage]:
-    yield from installation.trial_stages(state.hosts)
+    yield from rebuild.trials(installation, state)
     if note.done:
         yield installation.write_note(replace(note, done=False), "Record that the undo has started")
     yield from rebuild.stop(installation, state)

@@ -9,6 +9,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, unchanged
 from ...observed.certificates import wire
 from ...observed.diagnosis.obstacles import obstacles
+from ...observed.diagnosis.remedies import by_hand, runner_on
 from ...observed.state import ClusterState, HostState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
@@ -20,7 +21,7 @@ from ...plan.step import Gate, Stage, Step
 from ...plan.steps.leadership import MoveLeader
 from ...plan.steps.membership import MoveMember
 from ...plan.steps.node import RestartAsUser, RestartEtcd, StartEtcd, StopEtcd
-from ...remote.runners import OUR_UNIT, Stoppable
+from ...remote.runners import Stoppable
 from ...values.codes import Coded
 from . import membership
 
@@ -38,8 +39,8 @@ def order(nodes: Iterable[str], now: ClusterState) -> list[str]:
 
 def runner_of(host: HostState) -> Stoppable:
     """Return what stops and starts a host's member; Refused if only its owner can. A blank host gets our unit."""
-    runner = host.installed.runner if host.installed else OUR_UNIT
-    if not isinstance(runner, Stoppable):
+    runner = runner_on(host)
+    if by_hand(host) or not isinstance(runner, Stoppable):
         said = f"{host.node}: etcd runs in {runner}, which only its owner stops and starts"
         raise unchanged(Refused(said, f"to start it, {runner.advise_start(host.node)}"))
     return runner

@@ -71,6 +71,9 @@ use_copy_of_config() {
 }
 
 log_to_stderr() {
+  for file in $(value_of log-outputs | tr '[], ' '[\n*]' | grep '^/'); do
+    [ -d "${file%/*}/" ] || end 1 "log-outputs has $file, whose directory does not exist"
+  done
   override log-outputs stderr '[stderr]'
   override_if_set log-output default '[default]'
   override_if_set enable-log-rotation false

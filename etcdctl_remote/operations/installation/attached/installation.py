@@ -143,9 +143,11 @@ class AttachedInstallation(Installation):
             isinstance(each.etcd.runner, StaticPod) for each in self.members.values()
         ):
             yield "first stop API servers on other hosts, and pause whatever replaces failed machines, such as Cluster API"
+        yield from self.restart_notes()
+
+    def restart_notes(self) -> Iterator[str]:
         for name, facts in self._surroundings.items():
-            if bound := untrusted.line(facts.get("bound", "")):
-                yield f"{name}: systemd stops {bound} with etcd, because of `BindsTo=`. Start that again afterwards"
+            yield from obstacles.bound_units(name, facts)
 
     def read_note(self, state: ClusterState) -> RestoreNote | None:
         return self._restores.note(state.hosts)

@@ -131,6 +131,12 @@ def obstacles_to_restart(member: Located, host: HostState, facts: Mapping[str, s
             yield f"{file} is a stray manifest, which can bring a stopped pod back: run `sudo mv -b {file} /root/`"
 
 
+def bound_units(node: str, facts: Mapping[str, str]) -> Iterator[str]:
+    """Warn of the units that end with the member."""
+    if bound := untrusted.line(facts.get("bound", "")):
+        yield f"{node}: systemd stops {bound} with etcd, because of `BindsTo=`. Check that it runs afterwards"
+
+
 def read_surroundings(host: Host, member: Located) -> dict[str, str]:
     """Read what `scripts/attach/before_restore.sh` prints."""
     unit = member.etcd.runner.name if isinstance(member.etcd.runner, Unit) else ""

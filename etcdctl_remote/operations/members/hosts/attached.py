@@ -9,6 +9,7 @@ or at most the learner. A learner's lost data does no harm either: the next run 
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Self
@@ -17,26 +18,29 @@ from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.layout import Layout
 from ....errors import Refused, gather, unchanged
 from ....observed.diagnosis.log_patterns import Topic
+from ....observed.diagnosis.remedies import by_hand
 from ....observed.diagnosis.split import lists_only_itself, serves_alone
 from ....observed.member.matching import member_of
 from ....observed.member.member_state import Member
 from ....observed.state import ClusterState, Data
 from ....plan import conditions
-from ....plan.step import Stage
+from ....plan.step import Plan, Stage
 from ....plan.steps.api_server import SECONDS, StartApiServer, StopApiServer
 from ....plan.steps.data import ASIDE
 from ....plan.steps.first_start import ReceiveData, UseReceivedData
 from ....plan.steps.membership import AddLearner
 from ....plan.steps.node import Remove, StartEtcd, StopEtcd
-from ....plan.steps.restore import PREPARED, Places
+from ....plan.steps.restore import MARGIN, PREPARED, Places
 from ....remote.runners import API_SERVER, Stoppable
 from ....values.codes import Coded
+from ....values.quantities import size
 from ...installation.attached import obstacles
 from ...installation.attached.installation import AttachedInstallation
 from ...installation.discovery import config
-from ...installation.discovery.locate import Located
+from ...installation.discovery.locate import Located, read_files
 from ...rollout import membership
 from ...rollout.observe_members import observe_members
+from ...rollout.restart_member import runner_of
 from ...session.session import Session
 from .. import leave
 from ..join import catching_up, unaddable
@@ -44,6 +48,7 @@ from ..promote import promoting
 from ..replaced_member import Replacement
 from .interface import MemberHosts
 
+_PEER_URLS = "initial-advertise-peer-urls"
 _FOR_PEERS = (
     "name", "advertise-client-urls", "listen-peer-urls", "peer-", "experimental-peer-", "cipher-suites", "tls-",
     "heartbeat-interval", "election-timeout",
@@ -58,21 +63,17 @@ def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[Att
     if new in session.unreachable:
         raise unchanged(gather({new: session.unreachable[new]}, "look for etcd"))
     member = installation.members[new]
-    try:
-        runner = obstacles.stoppable(new, member)
-    except Refused:
-        raise _unsupported(
-            f"{new}: etcd runs in {member.etcd.runner}, where this task cannot replace it"
-        ) from None
     state = observe_members(session)
     if new not in state.hosts:
         raise unchanged(Refused(f"{new}: {state.why_unseen(new)}", "see `status`"))
+    if by_hand(state.hosts[new]):
+        raise _unsupported(f"{new}: etcd runs in {member.etcd.runner}, where this task cannot replace it")
     surroundings = obstacles.read_surroundings(session.fleet.hosts[new], member)
     cluster = replace(
         session.cluster, version=installation.observer.version(state) or session.cluster.version
     )
     installation = replace(installation, session=replace(session, cluster=cluster))
-    return AttachedHost(installation, new, runner, surroundings), state
+    return AttachedHost(installation, new, runner_of(state.hosts[new]), surroundings), state
 
 
 def _unsupported(why: str) -> Refused:
@@ -104,7 +105,9 @@ class AttachedHost(MemberHosts):
 
     def refuse_unfit(self, state: ClusterState, change: Replacement) -> None:
         obstacles.refuse_bad_certificates(self.installation.observer)
-        if found := "; ".join(obstacles.obstacles(self.located, state.hosts[self.node], self.surroundings)):
+        usual = obstacles.obstacles(self.located, state.hosts[self.node], self.surroundings)
+        to_join = () if self._successor(state, change) else self._obstacles_to_join(state, change)
+        if found := "; ".join((*usual, *to_join)):
             raise unchanged(
                 Refused(f"{self.node} cannot join again", "follow the advice above", {self.node: found})
             )
@@ -113,10 +116,9 @@ class AttachedHost(MemberHosts):
         return replace(self, installation=self.installation.with_release(state, dry_run=dry_run))
 
     def trials(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
-        """Only a member that serves can be worse off afterwards."""
-        return (
-            self.installation.trial_stages([self.node]) if change.going and self.node in state.serving else ()
-        )
+        """A member with data may only be down for a wrong setting, and would then be removed in vain."""
+        has_data = self.node in state.serving or state.hosts[self.node].data is Data.MEMBER
+        return self.installation.trial_stages([self.node]) if change.going and has_data else ()
 
     def clearing(self, state: ClusterState, change: Replacement) -> Iterator[Stage]:
         """Stop it even without a process: systemd or kubelet may be about to try again."""
@@ -161,6 +163,29 @@ class AttachedHost(MemberHosts):
                 f"cluster: it stays in {aside} on {self.node}. Afterwards, restart the clients that have used it",
             )
 
+    def completed(self, session: Session, state: ClusterState, change: Replacement, todo: Plan) -> Plan:
+        return todo.with_notes(obstacles.bound_units(self.node, self.surroundings))
+
+    def _obstacles_to_join(self, state: ClusterState, change: Replacement) -> Iterator[str]:
+        """Say what would keep the new member from joining, once the old one is removed."""
+        etcd = self.located.etcd
+        # After a kill, only the settings still have the removed member's URLs.
+        advertised = etcd.flags.get(_PEER_URLS, "").lower().split(",")
+        if change.going and {url.lower() for url in change.going.peer_urls} != set(advertised):
+            listed = ",".join(change.going.peer_urls)
+            yield f"the member list has it at {listed}: set {_PEER_URLS} to that in {etcd.source_of(_PEER_URLS)}"
+        disk = state.hosts[self.node].disk
+        needed = state.largest_database + MARGIN
+        if disk and disk.free < needed:
+            yield f"{disk.mount} has {size(disk.free)} free, but the new data needs {size(needed)} beside the old"
+        # Root does no file work in another user's directory, so the temporary etcd runs as that user.
+        owner = self.surroundings.get("owner")
+        if owner and owner != self.surroundings.get("user") and (key := etcd.flags.get("peer-key-file")):
+            host = self.installation.session.fleet.hosts[self.node]
+            if not read_files(host, owner, "whole", [key], secret=True):
+                data = shlex.quote(self.located.data)
+                yield f"the owner of {data} cannot read {key}: run `sudo chown root {data}`, and change it back afterwards"
+
     def _successor(self, state: ClusterState, change: Replacement) -> Member | None:
         """The new member, if an earlier run has put its data in place."""
         return None if change.going else member_of(self.cluster, state, change.new)
@@ -202,7 +227,7 @@ class AttachedHost(MemberHosts):
         flags = {
             "advertise-client-urls": "http://localhost:2379",
             **{name: value for name, value in given.items() if name not in ignored},
-            "initial-advertise-peer-urls": ",".join(urls),
+            _PEER_URLS: ",".join(urls),
             "initial-cluster": ",".join(others + own),
         }
         return (

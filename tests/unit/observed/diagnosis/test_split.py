@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from etcdctl_remote.observed.diagnosis.split import several_serve_alone, without_split
 from etcdctl_remote.observed.state import ClusterState
 from tests.unit.observed.host_states import IDS, member, serving_host, status_of, stopped_host
@@ -29,3 +31,13 @@ def test_each_row_shows_its_own_side():
 def test_two_nodes_that_lead_to_one_machine_are_no_split():
     host = alone("n1", 5)
     assert not several_serve_alone(ClusterState({"n1": host, "n2": replace(host, node="n2")}))
+
+
+@pytest.mark.parametrize(("revision", "serving"), [(2, {"n2", "n3"}), (900, set())])
+def test_a_majority_outweighs_a_lone_member_only_if_that_is_not_ahead(revision, serving):
+    first = alone("n1", revision)
+    first = replace(
+        first, own_members=first.members, unit=replace(first.unit, flags=("--initial-cluster=n1=x",))
+    )
+    others = {name: serving_host(name, leader=IDS["n2"]) for name in ("n2", "n3")}
+    assert without_split(ClusterState({"n1": first, **others})).serving.keys() == serving

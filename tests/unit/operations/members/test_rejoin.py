@@ -12,10 +12,12 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.diagnosis.faults import diagnose
 from etcdctl_remote.observed.diagnosis.split import describe_split
+from etcdctl_remote.observed.host.file_state import Disk
 from etcdctl_remote.operations.installation.attached.installation import AttachedInstallation
 from etcdctl_remote.operations.members.replace import replace_node
 from etcdctl_remote.operations.rollout import pending_change
 from etcdctl_remote.remote.fleet import Fleet
+from tests.simulation import attached
 from tests.simulation.attached import AttachedHost, attached_session
 from tests.simulation.builders import desired_cluster
 from tests.simulation.cluster import Crash
@@ -131,3 +133,23 @@ def test_beside_a_majority_a_member_that_serves_alone_is_advised_to_rejoin(desir
     alone(world)
     (found,) = diagnose(replace(desired.cluster, managed=False), world.observe())
     assert "Run `replace-node --name n1 --confirm demo`" in found.advice
+
+
+def test_no_member_is_removed_whose_settings_have_another_peer_url(desired, world, monkeypatch):
+    member = attached.found_member
+    monkeypatch.setattr(
+        attached, "found_member", lambda machine: member(replace(machine, peer="http://old:1"))
+    )
+    with pytest.raises(Refused, match="set initial-advertise-peer-urls"):
+        rejoin(desired, world)
+    assert len(world.roster) == 3
+
+
+def test_no_member_is_removed_without_room_for_the_new_data(desired, world, monkeypatch):
+    host = world._host
+    monkeypatch.setattr(
+        world, "_host", lambda *asked: replace(host(*asked), disk=Disk("/", 1 << 30, 200 << 20))
+    )
+    with pytest.raises(Refused, match="/ has 200 MiB free"):
+        rejoin(desired, world)
+    assert len(world.roster) == 3
