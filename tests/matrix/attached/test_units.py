@@ -102,7 +102,7 @@ def test_a_member_that_runs_alone_with_the_same_cluster_id_stops_all_changes(lab
         assert "does not count as a backup" in run(lab3, "backup", 1).err
         execute(lab3.nodes[1], "systemctl stop etcd")
         assert "does not count as a backup" in run(lab3, "backup", 1).err
-        assert "force-new-cluster would split" in run(lab3, "recover --node n1 -y", 4).err
+        assert "etcd.env sets force-new-cluster" in run(lab3, "recover --node n1 -y", 4).err
 
 
 def test_auth_and_another_cluster_id(lab3, tmp_path):

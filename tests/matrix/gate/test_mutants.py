@@ -16,7 +16,7 @@ KNOWN = Path(__file__).with_name("noticed.sha256")
 FILES = (
     *(
         f"etcdctl_remote/observed/{name}.py"
-        for name in ("auth", "health", "state", "member_state", "unit_state")
+        for name in ("member/auth", "health", "state", "member/member_state", "host/unit_state")
     ),
     *(f"etcdctl_remote/plan/{name}.py" for name in ("quorum_view", "quorum_gate", "permit")),
     *(f"tests/unit/plan/{name}.py" for name in ("clusters", "gate_model", "gate_checks", "mutants")),
