@@ -11,6 +11,7 @@ from ..values.codes import Coded
 from .diagnosis.advice import advise, version_key
 from .diagnosis.faults import Fault, diagnose, listed
 from .diagnosis.first_identity import keeps_first_identity
+from .diagnosis.split import describe_split
 from .health import EndpointHealth, StatusRow
 from .member.member_state import CORRUPT
 from .rows import raised, rows
@@ -51,6 +52,8 @@ class Status:
     last_change: Record | None = None
     revision_fell: bool = False
     """Whether the members serve older data than the cluster once had."""
+    split: bool = False
+    """Whether the members no longer form one cluster."""
     writes_fail: bool = False
     """Whether members answer reads, but none of them answers a test write."""
 
@@ -91,6 +94,7 @@ def status(
         cluster_id=now.own or next(iter(now.cluster_ids), None),
         version=_lowest(now),
         leader=_leader(now),
+        split=bool(describe_split(now)),
         tolerates=None if _unseen_quorum(cluster, now) else now.tolerates,
         members=members,
         advice=advise(cluster, now, members, served, pending, explained),

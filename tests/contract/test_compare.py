@@ -199,6 +199,6 @@ def test_the_keys_of_another_side_are_counted_and_covered_by_prefixes(members):
     write(members, "put /app/shared 1")
     write(members[1:2], "put /app/b 1", "put /app/shared 2", "put it's 1", "put gone 1", "del gone")
     sides = sides_of(members, n1=1, n2=1, n3=1)
-    assert sides["n2"].startswith("n2 has 2 keys that n1 lacks, and 1 with another value")
+    assert sides["n2"].startswith("n2 has 2 keys that n1 lacks or has deleted, and 1 with another value")
     assert shlex.split(sides["n2"].split("`")[1])[3:] == ["--prefix", "/app/", "--prefix", "it's"]
     assert sides["n3"].startswith("n3 had no key that n1 lacks")

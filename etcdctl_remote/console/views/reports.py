@@ -58,12 +58,8 @@ def status_table(status: Status, *, terminal: bool = False) -> Table:
     )
 
 
-def _is_split(status: Status) -> bool:
-    return any(code_of(row.error) == "several-clusters" for row in status.members)
-
-
 def _state(status: Status) -> str:
-    if _is_split(status):
+    if status.split:
         return f"{status.cluster} is split: its members no longer form one cluster"
     if status.state == "unknown":
         return f"{status.cluster} cannot be checked: it may be healthy or down"
@@ -112,7 +108,7 @@ def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
 
 
 def _tolerance(status: Status) -> Cell:
-    if _is_split(status):
+    if status.split:
         return Cell("a write to one side does not reach the others", "red")
     tolerates = status.tolerates
     if tolerates is None:

@@ -55,7 +55,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     leaver = Leaver(
         hosts.cluster, hosts.held, replaced_member.find_old(session, now, old, new), datetime.now(UTC)
     )
-    change = replaced_member.identify(hosts, now, leaver, hosts.cluster.node(new))
+    change = replaced_member.identify(hosts.is_joining, now, leaver, hosts.cluster.node(new))
     leaving = change.name if change.going else ""
     compared = refuse_different(session, now, leaving, dry_run=consent.dry_run)
     unreadable = leaving in compared.serving and leaving in compared.skipped and not consent.dry_run

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import UsageError
@@ -17,9 +17,6 @@ from ..rollout.pending_change import PendingChange, Task
 from ..session.session import Session
 from .leave import Leaver
 from .target import Target, find, is_unknown
-
-if TYPE_CHECKING:
-    from .hosts.interface import MemberHosts
 
 
 @dataclass(frozen=True)
@@ -81,13 +78,18 @@ def _note(now: ClusterState, old: str, new: str) -> PendingChange | None:
     return next((note for note in notes if old in (note.name, f"{note.member_id:x}")), None)
 
 
-def identify(hosts: MemberHosts, now: ClusterState, old: Leaver, new: NodeSpec) -> Replacement:
+def identify(
+    is_joining: Callable[[ClusterState, NodeSpec, Member], bool],
+    now: ClusterState,
+    old: Leaver,
+    new: NodeSpec,
+) -> Replacement:
     """Tell the old member from its successor: on the same host, the listed member can be either."""
     change, member = Replacement(old, new, resumed=False), old.target.member
     note = _note(now, change.name, new.name)
     if member is None or not change.same_host:
         return replace(change, resumed=note is not None and (member is None or member.id == note.member_id))
-    if hosts.is_joining(now, new, member) or (note and member.id != note.member_id and _has_joined(now, new)):
+    if is_joining(now, new, member) or (note and member.id != note.member_id and _has_joined(now, new)):
         return Replacement(replace(old, target=replace(old.target, member=None)), new, note is not None)
     return change
 

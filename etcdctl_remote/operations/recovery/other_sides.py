@@ -42,20 +42,27 @@ class Side:
 
     def describe(self, cluster: ClusterSpec, chosen: str) -> str:
         """Count its keys, and say how they come back."""
-        backup = name_of(cluster.name, self.saved_at) + (SEALED if cluster.backup.encrypt else "")
+        saved = f"This run saves its data as {self._backup(cluster)}"
         if self.keys is None:
-            return f"{self.node} may have keys that {chosen} lacks. This run saves its data as {backup}"
+            return f"{self.node} may have keys that {chosen} lacks. {saved}"
         if not self.keys:
-            return f"{self.node} had no key that {chosen} lacks, except with a lease. This run saves its data as {backup}"
-        prefixes = (untrusted.key(prefix[:LONGEST_PREFIX]) for prefix in self.keys.prefixes)
-        listed = " --prefix ".join(map(shlex.quote, prefixes))
-        overwrite = "; with `--overwrite`, its values replace the others" if self.keys.different else ""
+            return f"{self.node} had no key that {chosen} lacks, except with a lease. {saved}"
         return (
-            f"{self.node} has {counted(len(self.keys.missing), 'key')} that {chosen} lacks, and "
-            f"{len(self.keys.different)} with another value. This run saves its data as a backup. Afterwards, "
-            f"`restore --from {backup} --prefix {listed}` fetches the missing keys, also those that {chosen} has deleted "
-            f"since{overwrite}"
+            f"{self.node} has {counted(len(self.keys.missing), 'key')} that {chosen} lacks or has deleted, and "
+            f"{len(self.keys.different)} with another value. This run saves its data as a backup. {self.advice(cluster)}"
         )
+
+    def advice(self, cluster: ClusterSpec) -> str:
+        """Say how its keys come back."""
+        prefixes = self.keys.prefixes if self.keys else [b"/"]
+        listed = " --prefix ".join(shlex.quote(untrusted.key(prefix[:LONGEST_PREFIX])) for prefix in prefixes)
+        fetch = f"To fetch the missing keys, run `restore --from {self._backup(cluster)} --prefix {listed}`"
+        if self.keys and self.keys.different:
+            return f"{fetch}. That also names the keys with another value: take each with `--key` and `--overwrite`"
+        return fetch
+
+    def _backup(self, cluster: ClusterSpec) -> str:
+        return name_of(cluster.name, self.saved_at) + (SEALED if cluster.backup.encrypt else "")
 
 
 def find_sides(
@@ -69,8 +76,9 @@ def find_sides(
     return [Side(node, apart[node], began + timedelta(seconds=place)) for place, node in enumerate(apart)]
 
 
-def save_sides(session: Session, state: ClusterState, sides: Sequence[Side]) -> None:
-    """Save them once they have stopped. A failure does not hold up the recovery, because their data stays on the hosts."""
+def save_sides(session: Session, state: ClusterState, sides: Sequence[Side]) -> list[Side]:
+    """Return those that were saved. A failure does not hold up the recovery, because their data stays on the hosts."""
+    saved = []
     for side in sides:
         try:
             back_up_stopped_member(session, state, side.node, side.saved_at)
@@ -79,6 +87,9 @@ def save_sides(session: Session, state: ClusterState, sides: Sequence[Side]) -> 
                 f"the data of {side.node} could not be saved as a backup: {problem.message}. To fetch its keys, run "
                 f"`restore --from FILE --prefix PREFIX` with a copy of that host's newest {ASIDE}.*/member/snap/db"
             )
+        else:
+            saved.append(side)
+    return saved
 
 
 @dataclass(frozen=True)

@@ -175,8 +175,12 @@ def execute(session: Session, todo: Plan, job: Rebuild, choice: Choice) -> None:
         with hint_next_best(job.cluster, sound, choice.best), hint_on_failure(undo_hint(job.cluster)):
             session.execute(replace(todo, stages=tuple(rebuild.stop(job.installation, job.state))))
             best = _once_stopped(session, job.state, choice)
-            save_sides(job.installation.session, job.state, choice.sides)
+            saved = save_sides(job.installation.session, job.state, choice.sides)
             rebuild.switch_and_verify(session, job, replace(todo, stages=_after_stop(job, best)))
+    for side in saved:
+        session.ui.warn(
+            f"any writes that only {side.node} took are not in the cluster yet. {side.advice(job.cluster)}"
+        )
 
 
 def _once_stopped(session: Session, state: ClusterState, choice: Choice) -> Survivor:

@@ -6,7 +6,7 @@ from contextlib import closing, suppress
 
 from ....errors import NotOurs
 from ....etcd_api.gateway import ERRORS
-from ....observed.diagnosis.first_identity import FirstIdentity
+from ....observed.diagnosis.first_identity import CAUSE, FirstIdentity
 from ....observed.member import answers
 from ....plan.requests.by_api import ByApi
 from ....remote.host import Host
@@ -17,7 +17,7 @@ class KeepsFirstIdentity(NotOurs):
     """The advice depends on the cluster's member list, so an observation adds it."""
 
     def __init__(self, found: FirstIdentity, hint: str) -> None:
-        super().__init__(found.seen, hint)
+        super().__init__(found.seen, f"{CAUSE}; {hint}")
         self.found = found
 
 

@@ -82,9 +82,9 @@ class AttachedObserver(Observer):
         )
 
     def explain(self, now: ClusterState, reason: str) -> Problem:
-        """`status` would only report the unfinished task, so the members' logs are quoted here."""
+        """During a restore `status` reports only that, so the members' logs are quoted here."""
         causes = {name: host.failure.seen for name, host in self.examined(now).hosts.items() if host.failure}
-        return TimedOut(reason, "`logs` shows etcd's last messages", causes)
+        return TimedOut(reason, "`status` says what to do, and `logs` shows etcd's last messages", causes)
 
     def certificates_of(self, host: Host) -> NodeCertificates:
         etcd = self.connections.members[host.name].etcd

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.console.views.reports import status_table
 from etcdctl_remote.observed.diagnosis.split import several_serve_alone, without_split
 from etcdctl_remote.observed.state import ClusterState
 from tests.unit.observed.host_states import IDS, member, serving_host, status_of, stopped_host
@@ -25,6 +26,7 @@ def test_each_row_shows_its_own_side():
         "n2 serves at revision 9 in a cluster of 1",
     ]
     assert [advice.code for advice in status.advice] == ["several-clusters"]
+    assert status_table(status).before[0].text.startswith("demo is split")
     assert not state.has_quorum
 
 

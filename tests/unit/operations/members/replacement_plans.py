@@ -13,6 +13,6 @@ from tests.unit.operations.members.removal_plans import leaving_member
 
 def plan_replacement(want: DesiredState, now: ClusterState, name: str, by: str) -> Plan:
     hosts = OurHosts(want)
-    change = identify(hosts, now, leaving_member(want, now, name), want.cluster.node(by or name))
+    change = identify(hosts.is_joining, now, leaving_member(want, now, name), want.cluster.node(by or name))
     refuse(hosts, now, change)
     return plan(hosts, now, change)

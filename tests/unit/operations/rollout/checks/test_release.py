@@ -143,7 +143,9 @@ def test_lost_member_can_be_replaced_during_an_unfinished_upgrade(
     assert "`replace-node --name n3`" in caught.value.hosts["n3"], "what an upgrade says"
     for version in ("3.5.33", named):
         wanted = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
-        change = identify(OurHosts(wanted), now, leaving_member(wanted, now, "n3"), want.cluster.node("n3"))
+        change = identify(
+            OurHosts(wanted).is_joining, now, leaving_member(wanted, now, "n3"), want.cluster.node("n3")
+        )
         if version == named:
             refuse(OurHosts(wanted), now, change)
             continue
