@@ -180,7 +180,7 @@ def health_table(health: HealthReport) -> Table:
 def _health_line(endpoint: EndpointHealth) -> Cell:
     if not endpoint.healthy:
         seen = endpoint.error or "no reason given"
-        if code_of(endpoint.error) == "revision-fell":
+        if code_of(endpoint.error) in ("revision-fell", "new-address", "wrong-certificate"):
             return Cell(f"{endpoint.endpoint} is unhealthy: {seen}", "red")
         tried = "failed to commit proposal" if endpoint.asked else "could not be checked"
         return Cell(f"{endpoint.endpoint} is unhealthy: {tried}: {seen}", "red")

@@ -10,6 +10,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, answered, bare
 from ..local.background import result_within, started
+from ..observed.addresses import AddressFault
 from ..observed.answers import SECONDS, TIMEOUT, MemberConnections
 from ..observed.certificates.on_node import NodeCertificates, read
 from ..observed.certificates.tls import client
@@ -143,6 +144,12 @@ class Observer:
 
     def certificates_of(self, host: Host) -> NodeCertificates:
         return read(self.cluster, host)
+
+    def address_faults(
+        self, state: ClusterState, certificates: Mapping[str, NodeCertificates]
+    ) -> list[AddressFault]:
+        """Find a host's former address in its owner's settings. For our own, `diagnosis/new_address.py` does that."""
+        return []
 
     def placement(self, node: str) -> Placement:
         return Placement(OUR_UNIT, self.cluster.paths.log)

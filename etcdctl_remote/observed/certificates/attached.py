@@ -1,4 +1,4 @@
-"""Judge the certificates of a cluster that we do not manage: whether they can be read, and their dates. Pure."""
+"""Judge the certificates of a cluster that we do not manage: whether they can be read, their dates and addresses. Pure."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from datetime import timedelta
 from ...values.codes import Coded
 from .fitness import dates
 from .on_node import OwnersCertificate
-from .verdicts import DISK, Flaw, Row, Survey, Validity
+from .verdicts import DISK, Flaw, Row, Survey, Validity, worst_first
 
 SOON = timedelta(days=30)
 """Their owner may renew them late, as kubeadm does with each upgrade."""
@@ -19,15 +19,16 @@ def rows(survey: Survey) -> Iterator[Row]:
     for node, seen in survey.nodes.items():
         for each in (*seen.owners, *seen.other_clients):
             left = each.leaf.not_after - survey.now if each.leaf else None
-            yield Row(
-                node, each.role, DISK, each.leaf, left, tuple(_flaws(survey, node, each)), renew_by=each.renew
-            )
+            flaws = list(_flaws(survey, node, each))
+            if each.lacks:
+                flaws.append(wrong_names(node, each))
+            yield Row(node, each.role, DISK, each.leaf, left, worst_first(flaws), renew_by=each.renew)
     for node, why in survey.unreachable.items():
         yield Row(node, "server", DISK, faults=(Flaw(Validity.NOT_SEEN, why, "see `status`"),))
 
 
 def advice(survey: Survey) -> Iterator[Coded]:
-    """Yield a line of `status` for each file that needs attention."""
+    """Yield a line of `status` for each file that is unreadable or expires."""
     for node, seen in survey.nodes.items():
         for each in {each.path: each for each in (*seen.owners, *seen.other_clients)}.values():
             for flaw in _flaws(survey, node, each):
@@ -38,6 +39,15 @@ def advice(survey: Survey) -> Iterator[Coded]:
                     yield Coded("certificate-expiring", said)
                 else:
                     yield Coded("needs-repair", said)
+
+
+def wrong_names(node: str, file: OwnersCertificate) -> Flaw:
+    """Describe a certificate that `lacks` an address."""
+    addresses = ", ".join(file.lacks)
+    seen = f"it lacks {addresses}, so whoever connects to that address rejects it"
+    if file.extend:
+        return Flaw(Validity.WRONG_NAMES, seen, f"run `{file.extend}` on {node}")
+    return Flaw(Validity.WRONG_NAMES, seen, f"add {addresses} to {file.path} with the tool that issued it")
 
 
 def _flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:

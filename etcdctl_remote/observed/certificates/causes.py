@@ -5,11 +5,14 @@ Every handshake that fails then is an effect, so `status` and `check` name the c
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
+from ...desired.inventory.model import ClusterSpec
 from ...pki import chain, rotation
 from ...pki.profiles import Kind
 from ...values.codes import Coded
+from ..addresses import addresses_in
+from ..state import ClusterState
 from . import fitness
 from .fitness import BUNDLES, bundle
 from .on_node import NodeCertificates
@@ -35,6 +38,23 @@ def certificate_causes(survey: Survey) -> dict[str, Coded]:
     seen = " and ".join(f"{name} has {what}" for name, what in sorted(wrong.items()))
     fix = "run `rotate-certs`, which gives each node its own again"
     return dict.fromkeys(wrong, Coded("wrong-certificate", f"{seen}, {_EFFECT}: {fix}"))
+
+
+def uncertified_addresses(
+    cluster: ClusterSpec, state: ClusterState, on_disk: Mapping[str, NodeCertificates]
+) -> Iterator[tuple[str, Coded]]:
+    """Find the members that run at an address which their certificate lacks, as after an edit of their unit."""
+    for name in sorted(on_disk.keys() & state.installed.keys() & set(state.stalled)):
+        endpoint = state.installed[name].endpoint
+        leaves = bundle(on_disk[name].pem("server.crt"))
+        if not (leaves and endpoint.startswith("https://")):
+            continue
+        for address in addresses_in([endpoint]) - leaves[0].names:
+            seen = f"{name} listens on {address}, but {on_disk[name].place}/server.crt lacks that address"
+            fix = "run `rotate-certs`, and then `readdress` for the stored peer URL"
+            if cluster.node(name).address != address:
+                fix = f"if that is its new address, write it into `nodes.{name}`, {fix}"
+            yield name, Coded("wrong-certificate", f"{seen}, so clients reject it: {fix}")
 
 
 def _in_use(survey: Survey) -> Iterator[Kind]:

@@ -49,6 +49,10 @@ class OwnersCertificate:
     """None if the file is missing or unreadable."""
     renew: str = ""
     """The command that renews it on its host, if we know one."""
+    lacks: tuple[str, ...] = ()
+    """The addresses that the member advertises, if it was issued for another address."""
+    extend: str = ""
+    """The command that adds them, if we know one."""
 
 
 @dataclass(frozen=True)

@@ -16,6 +16,7 @@ from ..state import ClusterState, quorum
 from ..v2_store import leaving_v2
 from . import attached, data_loss
 from .faults import Diagnosis, Fault, diagnose
+from .new_address import outdated_peer_urls
 from .obstacles import obstacles
 from .other_clusters import advise_other_clusters, several_clusters
 from .split import describe_split
@@ -105,6 +106,8 @@ def _upkeep(
     if away := data_loss.moved(cluster, now):
         said = f"the inventory has new addresses for {', '.join(away)}"
         yield Coded("new-address", f"{said}: run `readdress` to move the members there")
+    else:
+        yield from outdated_peer_urls(cluster, now)
     yield from _advice_for(found, Fault.MEMBERSHIP)
     yield from coded("mixed-versions", _versions(cluster, now))
     yield from coded("downgrade-unfinished", downgrade_notes(now))

@@ -18,6 +18,7 @@ from ..state import ClusterState, Data, HostState
 from . import attached, data_loss
 from .copied_data import describe_copy
 from .member import describe_cause, describe_unhealthy
+from .new_address import describe_lost_address
 from .obstacles import obstacles
 from .other_clusters import describe_clone, describe_other_data
 from .vacancies import vacancies
@@ -183,6 +184,8 @@ def _why_down(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: Hos
         return None
     if found := describe_other_data(now, host):
         return Coded("wrong-data", f"{name} {found}")
+    if lost := describe_lost_address(cluster.node(name), host):
+        return lost
     if found := describe_cause(cluster, now, name):
         known = host.health.ok or host.denied or obstacles(host) or host.missing
         return Coded("needs-repair" if known else "unhealthy", f"{name} {found}")

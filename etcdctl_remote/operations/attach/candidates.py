@@ -16,6 +16,7 @@ from pathlib import PurePosixPath
 
 import yaml
 
+from ...observed.addresses import Addresses, HostNetwork, read_network
 from ...observed.diagnosis.start_sources import SourceKind, StartSource, launch
 from ...observed.host_answer import sections
 from ...observed.runners import KUBEADM_ETCD, Container, Runner, StaticPod, Unit
@@ -58,6 +59,15 @@ class FoundEtcd:
     """The host's path of its `--config-file`, once `flags` are those of that file."""
     environment_files: Mapping[str, str] = field(default_factory=dict)
     """The `EnvironmentFile=` of each flag that one sets."""
+    unit_files: tuple[str, ...] = ()
+    """The paths of its unit and then of its drop-ins."""
+    own_network: bool = False
+    """Whether its container does not use the host's addresses."""
+    host_network: HostNetwork = field(default_factory=HostNetwork)
+
+    @property
+    def addresses(self) -> Addresses:
+        return Addresses(self.flags, HostNetwork() if self.own_network else self.host_network)
 
     def source_of(self, flag: str) -> str:
         """Say what decides a setting."""
@@ -102,7 +112,9 @@ class EtcdProcess:
 
 def candidates(output: str) -> Iterator[FoundEtcd]:
     """List static pods, then units, then containers."""
-    said = {name: said_values(lines) for name, lines in sections(output).items()}
+    printed = sections(output)
+    network = read_network(printed.pop("network", []))
+    said = {name: said_values(lines) for name, lines in printed.items()}
     processes = [
         EtcdProcess(int(name.split()[1]), facts)
         for name, facts in said.items()
@@ -113,7 +125,7 @@ def candidates(output: str) -> Iterator[FoundEtcd]:
         kind, _, name = heading.partition(" ")
         with suppress(*_UNREADABLE):
             if kind in readers and (found := readers[kind](name, facts, processes)):
-                yield found
+                yield replace(found, host_network=network)
 
 
 def _unit(name: str, facts: Facts, processes: Sequence[EtcdProcess]) -> FoundEtcd | None:
@@ -137,6 +149,11 @@ def _unit(name: str, facts: Facts, processes: Sequence[EtcdProcess]) -> FoundEtc
         cwd=untrusted.clean(shown.get("WorkingDirectory", "").lstrip("!-") or "/"),
         program=program[0] if program else "",
         ours=_OURS in facts["show"],
+        unit_files=tuple(
+            untrusted.clean(path)
+            for key in ("FragmentPath", "DropInPaths")
+            for path in shown.get(key, "").split()
+        ),
         environment_files={
             flag: untrusted.line(given.source.named) for flag, given in settings.items() if given.source.named
         },
@@ -199,6 +216,7 @@ def _container(heading: str, facts: Facts, processes: Sequence[EtcdProcess]) -> 
         },
         address=next((untrusted.clean(each["IPAddress"]) for each in networks if each.get("IPAddress")), ""),
         program=str(seen["Config"]["Image"]),
+        own_network=seen.get("HostConfig", {}).get("NetworkMode") != "host",
     )
     for process in processes:
         if process.pid == seen["State"]["Pid"] or id in process.facts["cgroup"]:

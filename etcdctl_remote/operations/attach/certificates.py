@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import posixpath
+import re
 import shlex
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 from datetime import UTC, datetime
 from ssl import SSLContext
+
+from cryptography import x509
 
 from ... import scripts
 from ...desired.inventory.model import AttachSpec
 from ...errors import Failed
+from ...observed.addresses import CLIENT_URLS, PEER_URLS
 from ...observed.certificates import tls
 from ...observed.certificates.fitness import bundle
 from ...observed.certificates.on_node import OwnersCertificate
@@ -32,6 +36,12 @@ _FLAGS = {
     "server": "cert-file",
     "peer": "peer-cert-file",
 }
+_SERVED_AT = {"cert-file": CLIENT_URLS, "peer-cert-file": PEER_URLS}
+_NAME_KINDS: Mapping[type, str] = {
+    x509.DNSName: "DNS",
+    x509.IPAddress: "IP",
+    x509.UniformResourceIdentifier: "URI",
+}
 _KUBEADM = {
     "server": "etcd-server",
     "peer": "etcd-peer",
@@ -44,6 +54,15 @@ _CLIENTS = ("healthcheck-client", "server-client")
 
 
 @dataclass(frozen=True)
+class BorrowedFiles:
+    """The paths of a borrowed certificate and its key, and the user who could read them."""
+
+    certificate: str
+    key: str
+    reader: str
+
+
+@dataclass(frozen=True)
 class Access:
     """What a TLS connection to one member needs."""
 
@@ -52,6 +71,7 @@ class Access:
     client: Credential | None = None
     lacking: str = ""
     """Why no connection is possible."""
+    client_files: BorrowedFiles | None = None
 
     def context(self, speaks: str) -> SSLContext:
         if self.lacking:
@@ -80,9 +100,8 @@ def borrow(host: Host, member: Located, named: AttachSpec) -> Access:
         if files.get(path) and _accepted(files[path], trusted):
             key = read_files(host, user, "whole", [key_path], secret=True).get(key_path)
             if key:
-                return Access(
-                    server, Credential(chain.pem(each.certificate for each in files[path]), Secret(key))
-                )
+                client = Credential(chain.pem(each.certificate for each in files[path]), Secret(key))
+                return Access(server, client, client_files=BorrowedFiles(path, key_path, user))
     where = "name one as `attach.cert` and `attach.key` in the inventory"
     return Access(lacking=f"no valid client certificate was found on its host: renew it, or {where}")
 
@@ -116,18 +135,19 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
         paths["apiserver"] = f"{posixpath.dirname(folder)}/apiserver-etcd-client.crt"
     files = read_files(host, etcd.user, "certificates", list(paths.values()))
     cas = [paths[role] for role in (CLIENT_CA, PEER_CA) if role in paths]
-    keys = {} if kubeadm else read_files(host, etcd.user, "exists", key_names(cas))
+    keys = read_files(host, etcd.user, "exists", key_names(cas))
 
     def described(role: str, path: str) -> OwnersCertificate:
         leaves = bundle(files.get(path))
         if role in (CLIENT_CA, PEER_CA) or not leaves:
             return OwnersCertificate(role, path, max(leaves, key=lambda each: each.not_after, default=None))
-        if kubeadm:
-            return OwnersCertificate(role, path, leaves[0], f"sudo kubeadm certs renew {_KUBEADM[role]}")
         issuer = next((ca for ca in cas if _issued_alone(leaves, bundle(files.get(ca)))), "")
         signing_key = next((name for name in key_names([issuer]) if name in keys), "")
-        renew = _signing_again(path, _pairs(etcd.flags).get(path, ""), issuer, signing_key)
-        return OwnersCertificate(role, path, leaves[0], renew)
+        signing = _Signing(path, _pairs(etcd.flags).get(path, ""), issuer, signing_key)
+        lacks = _lacking(etcd, path, leaves[0])
+        extend = signing.adding(lacks, leaves[0]) if lacks else ""  # kubeadm's renewal adds no name
+        renew = f"sudo kubeadm certs renew {_KUBEADM[role]}" if kubeadm else signing.renewing()
+        return OwnersCertificate(role, path, leaves[0], renew, lacks, extend)
 
     return tuple(described(role, path) for role, path in paths.items())
 
@@ -161,10 +181,39 @@ def _issued_alone(file: tuple[Leaf, ...], ca: tuple[Leaf, ...]) -> bool:
     return len(file) == 1 and chain.leads_to(file[0].certificate, [], [each.certificate for each in ca[:1]])
 
 
-def _signing_again(path: str, key: str, ca: str, ca_key: str) -> str:
-    """Spell the command of OpenSSL 3 that gives a certificate another year; empty if a file is lacking or unusual."""
-    if path == key or any(shlex.quote(each) != each for each in (path, key, ca, ca_key)):
-        return ""
-    request = f"openssl x509 -x509toreq -in {path} -signkey {key} -copy_extensions copy"
-    sign = f"openssl x509 -req -CA {ca} -CAkey {ca_key} -copy_extensions copy -days 365 -out {path}.new"
-    return f"sudo sh -c '{request} | {sign} && cp -p {path} {path}.old && cat {path}.new >{path}'"
+def _lacking(etcd: FoundEtcd, path: str, leaf: Leaf) -> tuple[str, ...]:
+    """List the addresses at which the member serves this file, although it is not valid there."""
+    settings = [urls for flag, urls in _SERVED_AT.items() if etcd.flags.get(flag) == path]
+    return tuple(sorted({each for urls in settings for each in etcd.addresses.uncertified(urls, leaf.names)}))
+
+
+@dataclass(frozen=True)
+class _Signing:
+    """Spells commands of OpenSSL 3 that sign a certificate again; empty if a file or a name is lacking or unusual."""
+
+    path: str
+    key: str
+    ca: str
+    ca_key: str
+
+    def renewing(self) -> str:
+        return self._command("-days 365")
+
+    def adding(self, addresses: Sequence[str], leaf: Leaf) -> str:
+        """The certificate keeps its other names, and does not expire sooner."""
+        present = chain.extension(leaf.certificate, x509.SubjectAlternativeName) or ()
+        names = [f"{_NAME_KINDS.get(type(name), '')}:{name.value}" for name in present]
+        names += [f"IP:{address}" for address in addresses]
+        if not all(re.fullmatch(r"[A-Z]+:[\w*.:/-]+", name, re.ASCII) for name in names):
+            return ""
+        days = max(365, leaf.days_left(datetime.now(UTC)) + 1)
+        write_names = f'echo "subjectAltName={",".join(names)}" >{self.path}.names && '
+        return self._command(f"-days {days} -extfile {self.path}.names", first=write_names)
+
+    def _command(self, options: str, first: str = "") -> str:
+        path = self.path
+        if path == self.key or any(shlex.quote(each) != each for each in astuple(self)):
+            return ""
+        request = f"openssl x509 -x509toreq -in {path} -signkey {self.key} -copy_extensions copy"
+        sign = f"openssl x509 -req -CA {self.ca} -CAkey {self.ca_key} -copy_extensions copy {options} -out {path}.new"
+        return f"sudo sh -c '{first}{request} | {sign} && cp -p {path} {path}.old && cat {path}.new >{path}'"

@@ -38,6 +38,11 @@ class AttachedConnections(MemberConnections):
         super().__init__(self.context)
         self.members, self._token = members, Token(root) if root else None
 
+    @property
+    def logs_in(self) -> bool:
+        """Whether requests may need root's password."""
+        return self._token is not None
+
     def context(self, node: str, speaks: str) -> SSLContext | None:
         member = self.members[node]
         return member.access.context(speaks) if member.endpoint.scheme == "https" else None

@@ -15,6 +15,7 @@ from ...errors import NotOurs, Problem, TimedOut, answered, bare, in_full
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...local.background import result_within, started
 from ...observed import answers, quota
+from ...observed.addresses import AddressFault
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.wire import LINK_SECONDS, active_peers
 from ...observed.diagnosis.examine import LINES, failure_in
@@ -32,6 +33,7 @@ from .certificates import read_certificates, read_other_clients
 from .connections import AttachedConnections
 from .first_identity import KeepsFirstIdentity
 from .locate import Located
+from .new_address import AddressCheck
 
 Opened = tuple[HostState, MemberApi | None]
 """A host, with a connection to its member if that has answered."""
@@ -82,6 +84,14 @@ class AttachedObserver(Observer):
         etcd = self.connections.members[host.name].etcd
         own = read_certificates(host, etcd)
         return NodeCertificates(host.name, owners=own, other_clients=read_other_clients(host, etcd.user, own))
+
+    def address_faults(
+        self, state: ClusterState, certificates: Mapping[str, NodeCertificates]
+    ) -> list[AddressFault]:
+        hosts = {name: self.fleet.hosts[name] for name in state.hosts}
+        check = AddressCheck(self.cluster, state, certificates, hosts, self.connections)
+        found, _ = answered(self.fleet.spread(hosts, check.faults), "compare addresses")
+        return [fault for faults in found.values() for fault in faults]
 
     def placement(self, node: str) -> Placement:
         member = self.connections.members[node]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 
 from ...errors import Problem, answered, bare, gather
@@ -52,9 +52,17 @@ def _of_attached(session: Session, within: timedelta | None) -> CertReport:
     )
     unreachable = {name: bare(name, problem) for name, problem in {**session.unreachable, **silent}.items()}
     survey = Survey(session.cluster, None, nodes, unreachable, datetime.now(UTC), within)
-    return CertReport(
-        session.cluster.name, survey.now, tuple(attached.rows(survey)), (), unreachable, managed=False
-    )
+    rows = tuple(attached.rows(survey))
+    notes = _former_addresses(session, nodes)
+    return CertReport(session.cluster.name, survey.now, rows, notes, unreachable, managed=False)
+
+
+def _former_addresses(session: Session, nodes: Mapping[str, NodeCertificates]) -> tuple[str, ...]:
+    """If a certificate is for a former address, say what else still has one."""
+    if not any(file.lacks for seen in nodes.values() for file in seen.owners):
+        return ()
+    faults = session.observer.address_faults(session.observe(), certificates={})
+    return tuple(f"to fix after the certificates below: {fault.advice}" for fault in faults)
 
 
 def _applications(session: Session, held: Generation | None) -> tuple[tuple[Issued, ...], str]:

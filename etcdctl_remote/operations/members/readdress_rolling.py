@@ -22,6 +22,7 @@ from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.diagnosis.data_loss import majority_readdressed, moved
+from ...observed.diagnosis.new_address import lost_address
 from ...observed.matching import at, member_of
 from ...observed.ports import as_running, rebinding
 from ...observed.state import ClusterState, Data
@@ -73,11 +74,12 @@ def readdress_rolling(session: Session, consent: Consent, folder: Path, name: st
 
 
 def _refuse_outdated(session: Session, now: ClusterState, name: str) -> None:
-    """Refuse if a member is unhealthy because its host has lost the address that the inventory still gives it."""
+    """Refuse if a member cannot serve because its host has lost the address that the inventory still gives it."""
     unwell = [
         node
         for node in session.cluster.nodes
-        if name in ("", node.name) and not now.hosts[node.name].health.ok
+        if name in ("", node.name)
+        if lost_address(now.hosts[node.name]) or not now.hosts[node.name].health.ok
     ]
     if lost := {node.name: node.bind for node in unwell if lacks_address(session, node.name, node.bind)}:
         raise Refused(

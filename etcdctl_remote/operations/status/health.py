@@ -23,12 +23,14 @@ from ...remote.host import Command, Host
 from ...values.codes import Coded
 from ..backups.baselines import local_baselines, reported_fall
 from ..session import Session
+from .former_addresses import address_faults
 from .write_trial import write_faults
 
 TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
 _NOT_INSTALLED = 127
 _STATUS = "\n@@status\n"
+_Answer = tuple[EndpointHealth, Endpoint | None]
 
 
 def health(session: Session) -> HealthReport:
@@ -46,7 +48,10 @@ def health(session: Session) -> HealthReport:
     proven = session.cluster.managed and all(_proves_writes(*answer) for answer in asked.values())
     reached = session.without(silent)
     state = ClusterState({}) if proven else reached.observe()
-    different = _clusters(said) or ("" if session.cluster.managed else describe_split(state))
+    different = _clusters(said)
+    if not session.cluster.managed:
+        different = different or describe_split(state)
+        asked = _with_former_addresses(reached, state, asked)
     endpoints = tuple(
         asked[node.name][0].with_status(said.get(node.name), different or _twice(said, node.name))
         if node.name in asked
@@ -58,6 +63,22 @@ def health(session: Session) -> HealthReport:
     if fall := reported_fall(baselines, serving.values()):
         faults |= dict.fromkeys(serving, fall.advice(session.cluster.name))
     return HealthReport(session.cluster.name, tuple(_with_fault(each, faults) for each in endpoints))
+
+
+def _with_former_addresses(
+    session: Session, state: ClusterState, asked: Mapping[str, _Answer]
+) -> dict[str, _Answer]:
+    """For an attached cluster. We ask a member on its loopback and check no name, so we succeed where clients fail."""
+    found = dict(asked)
+    for fault in address_faults(session, state, session.observer.certificates()):
+        read, status = found[fault.node]
+        if fault.failing_url:
+            read = replace(read, endpoint=fault.failing_url, healthy=False, error=fault.advice)
+        else:
+            read = replace(read, endpoint=fault.present_url or read.endpoint)
+            session.ui.warn(fault.advice)
+        found[fault.node] = read, status
+    return found
 
 
 def _proves_writes(read: EndpointHealth, status: Endpoint | None) -> bool:

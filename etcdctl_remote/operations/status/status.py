@@ -41,6 +41,7 @@ from ..rollout.checks.member_list import misnamed
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..rollout.trials.connection_faults import connection_faults
 from ..session import Session
+from .former_addresses import address_faults
 from .stop_signals import find_told_to_stop
 from .write_trial import write_faults
 
@@ -94,7 +95,7 @@ def status(session: Session) -> Status:
     else:
         dates = attached.advice(Survey(cluster, None, certificates, {}, datetime.now(UTC)))
         usual = _after_restore(session, now, (*network.advice, *found.advice, *closed))
-        found = replace(found, advice=(*dates, *usual))
+        found = _with_former_addresses(session, now, certificates, replace(found, advice=(*dates, *usual)))
     found = _with_stop_signals(found, told.result())
     found = _with_write_faults(found, now, faults.result())
     if fall := observed_fall(baselines.result(), now):
@@ -118,6 +119,19 @@ def _with_stop_signals(found: Status, told: Mapping[str, ToldToStop]) -> Status:
     advice = (Coded("told-to-stop", f"{name} {each.seen}: {each.fix}") for name, each in told.items())
     unhealthy = tuple(dict.fromkeys((*told, *found.unhealthy)))
     return replace(found, advice=(*advice, *found.advice), unhealthy=unhealthy)
+
+
+def _with_former_addresses(
+    session: Session, state: ClusterState, certificates: dict[str, NodeCertificates], found: Status
+) -> Status:
+    """For an attached cluster. A former address comes first, because it explains why a member is down."""
+    faults = address_faults(session, state, certificates)
+    failing = [fault.node for fault in faults if fault.failing_url]
+    return replace(
+        found,
+        advice=(*(fault.advice for fault in faults), *found.advice),
+        unhealthy=tuple(dict.fromkeys((*found.unhealthy, *failing))),
+    )
 
 
 def _after_restore(session: Session, now: ClusterState, advice: tuple[Coded, ...]) -> tuple[Coded, ...]:

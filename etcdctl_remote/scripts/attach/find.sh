@@ -1,5 +1,6 @@
 #!/bin/sh
 # Print every process, unit, static pod and container that may be an etcd: a section for each, with lines of `key=base64`.
+# The section `network` has the host's addresses, as plain text.
 # Arguments: $1 the directory of the operator's units; then the manifests to look for.
 # Writes: nothing.
 
@@ -39,7 +40,8 @@ list_services() {
 
 # A file of variables is read by systemd as root, too.
 describe_service() {
-  shown=$(systemctl show -p Id -p MainPID -p User -p WorkingDirectory -p ExecStart -p Environment -p EnvironmentFiles -- "$1") || return 0
+  shown=$(systemctl show -p Id -p MainPID -p User -p WorkingDirectory -p ExecStart -p Environment -p EnvironmentFiles \
+    -p FragmentPath -p DropInPaths -- "$1") || return 0
   section "unit $1"
   printf %s "$shown" | without_secrets | say show
   printf '%s\n' "$shown" | sed -n 's/^EnvironmentFiles=\(.*\) (ignore_errors=.*/\1/p' | while IFS= read -r file; do
@@ -59,6 +61,9 @@ exec 2>/dev/null
 units=$1
 shift
 services=
+section network
+ip -o addr show
+cat /proc/sys/net/ipv[46]/ip_nonlocal_bind
 each_etcd_process describe_process
 for manifest; do
   [ -f "$manifest" ] || continue

@@ -47,6 +47,16 @@ def test_certificates_are_listed_without_keys_links_and_old_copies(tmp_path):
     assert listed.split() == [f"{tmp_path}/app.crt", f"{tmp_path}/node.pem"]
 
 
+@runs("attach/find_etcdctl")
+def test_the_etcdctl_beside_etcd_is_preferred_to_that_in_the_path(tmp_path):
+    beside = tmp_path / "opt"
+    beside.mkdir()
+    program(tmp_path / "etcdctl", ":")
+    assert printed("attach/find_etcdctl", beside, programs=tmp_path).split() == [f"{tmp_path}/etcdctl"]
+    program(beside / "etcdctl", ":")
+    assert printed("attach/find_etcdctl", beside, programs=tmp_path).split() == [f"{beside}/etcdctl"]
+
+
 @runs("attach/find")
 def test_a_stopped_unit_is_found_and_a_stopped_docker_is_not_asked(tmp_path):
     (tmp_path / "store.service").write_text("ExecStart=/opt/etcd --name a\n")

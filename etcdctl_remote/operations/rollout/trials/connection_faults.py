@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
-from ....observed.certificates.causes import certificate_causes
+from ....observed.certificates.causes import certificate_causes, uncertified_addresses
 from ....observed.certificates.on_node import NodeCertificates
 from ....observed.certificates.verdicts import Survey
 from ....observed.diagnosis.member import find_cause
@@ -46,7 +46,7 @@ def connection_faults(
         )
     if held is None or any(host.copy_of for host in now.hosts.values()):
         return ConnectionFaults()
-    causes = wrong_certificates(session, on_disk)
+    causes = dict(uncertified_addresses(session.cluster, now, on_disk)) | wrong_certificates(session, on_disk)
     leaves = not (causes or expired)
     apart = _apart(session, held, now, leaves=leaves)
     found = (*apart, *_blocked(session, held, now, leaves=leaves))

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
+from urllib.parse import urlsplit
 
 from ....errors import Refused
 from ....local.background import started
 from ....observed.certificates.wire import shown
+from ....observed.diagnosis.new_address import lost_address
 from ....observed.ports import as_running
 from ....observed.state import ClusterState, HostState
 from ....pki import chain
@@ -154,7 +156,10 @@ def _connections(want: DesiredState, now: ClusterState, name: str) -> Iterator[t
         there = as_running(want.cluster, host)
         node, ports = there.node(other), there.ports
         if other == name and not there.tls.plain_clients:
-            yield node.bind, ports.client, Kind.SERVER, "its own gateway"
-            yield node.bind, ports.client, Kind.CLIENT, "its own client port"
+            address = node.bind
+            if lost_address(host):  # it still listens on the loopback
+                address = urlsplit(now.installed[name].endpoint).hostname or address
+            yield address, ports.client, Kind.SERVER, "its own gateway"
+            yield address, ports.client, Kind.CLIENT, "its own client port"
         elif other != name and not there.tls.plain_peers:
             yield node.advertised, ports.peer, Kind.PEER, other

@@ -1,0 +1,44 @@
+"""What helps a member of ours whose host has got another address. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...values.codes import Coded
+from ..addresses import addresses_in
+from ..matching import advise_peer_url, member_of, other_port, peer_url
+from ..state import ClusterState, HostState
+
+
+def lost_address(host: HostState) -> str:
+    """Name the address that etcd still listens on, although its host has lost it; empty if there is none.
+
+    Only then does `lib/listens.sh` choose the last client URL instead of the first.
+    """
+    flags = dict(flag.partition("=")[::2] for flag in host.unit.flags or ())
+    first, *others = flags.get("--listen-client-urls", "").split(",")
+    if not host.installed or others[-1:] != [host.installed.endpoint]:
+        return ""
+    return min(addresses_in([first]) - addresses_in(others[-1:]), default="")
+
+
+def describe_lost_address(node: NodeSpec, host: HostState) -> Coded | None:
+    """Such a member still answers on the loopback, and so looks healthy."""
+    lost = lost_address(host)
+    if not (lost and host.health.ok):
+        return None
+    first = f"write the new one into `nodes.{node.name}`, then " if lost == node.address else ""
+    said = f"{node.name} does not have the address {lost}, so clients cannot reach its etcd there"
+    return Coded("new-address", f"{said}: {first}run `readdress`")
+
+
+def outdated_peer_urls(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
+    """Find the serving members that are listed at another address, as they are after an edit of their unit."""
+    for node in cluster.nodes:
+        member = member_of(cluster, state, node)
+        if not member or node.name not in state.serving or other_port(cluster, node, member):
+            continue
+        if peer_url(cluster, node) not in ("", *member.peer_urls):
+            said = f"{node.name}: the member list still has its peer URL {','.join(member.peer_urls)}"
+            yield Coded("new-address", f"{said}: {advise_peer_url(cluster, node, member)}")

@@ -1,0 +1,70 @@
+"""Spell the command with which the owner of a cluster changes a member's stored peer URLs."""
+
+from __future__ import annotations
+
+import json
+import posixpath
+import shlex
+from collections.abc import Sequence
+
+from ... import scripts
+from ...observed.addresses import CLIENT_URLS
+from ...observed.certificates.fitness import bundle
+from ...remote.host import Command, Host
+from ...values import untrusted
+from .connections import AttachedConnections, AttachedMember
+
+
+def update_command(host: Host, connections: AttachedConnections, member_id: int, urls: Sequence[str]) -> str:
+    """It is for this host. Without an etcdctl there, as under kubeadm, curl asks etcd's JSON gateway."""
+    member = connections.members[host.name]
+    etcdctl = _find_etcdctl(host, member)
+    if etcdctl or connections.logs_in or not _has_gateway(member):
+        login = ["--user", "root"] if connections.logs_in else []
+        options = ["--endpoints", _endpoint(member), *_tls(member, "--insecure-skip-tls-verify"), *login]
+        request = ["member", "update", f"{member_id:x}", "--peer-urls", ",".join(urls)]
+        return _with_sudo(member, [etcdctl or "etcdctl", *options, *request])
+    body = json.dumps({"ID": str(member_id), "peerURLs": urls}, separators=(",", ":"))
+    url = f"{_endpoint(member)}/v3/cluster/member/update"
+    return _with_sudo(member, ["curl", "-fsS", *_tls(member, "--insecure"), "-d", body, url])
+
+
+def _find_etcdctl(host: Host, member: AttachedMember) -> str:
+    folder = posixpath.dirname(member.etcd.program) if member.etcd.mounts is None else ""
+    look = Command(scripts.load("attach/find_etcdctl"), (folder,), "look for etcdctl", writes=False)
+    return untrusted.line(host.run(look).text.strip())
+
+
+def _has_gateway(member: AttachedMember) -> bool:
+    """With a config file, some versions have it only on request."""
+    default = "false" if member.etcd.config_file else "true"
+    return member.etcd.flags.get("enable-grpc-gateway", default) == "true"
+
+
+def _endpoint(member: AttachedMember) -> str:
+    """Unlike our own connections, these programs check the names in the member's certificate."""
+    own = member.endpoint.geturl()
+    served = bundle(member.access.server)
+    if not served or member.endpoint.hostname in served[0].names:
+        return own
+    return next(iter(member.etcd.addresses.urls(CLIENT_URLS)), own)
+
+
+def _tls(member: AttachedMember, unverified: str) -> list[str]:
+    """List the options, which etcdctl and curl share. `unverified` is for `auto-tls`, which has no CA."""
+    if member.endpoint.scheme == "http":
+        return []
+    ca = member.etcd.flags.get("trusted-ca-file") or member.etcd.flags.get("cert-file")
+    options = ["--cacert", ca] if ca else [unverified]
+    if files := member.access.client_files:
+        options += ["--cert", files.certificate, "--key", files.key]
+    return options
+
+
+def _with_sudo(member: AttachedMember, words: Sequence[str]) -> str:
+    """Prefer etcd's user to root, because that user may own the program."""
+    files = member.access.client_files
+    user = files.reader if files else member.etcd.user
+    if user in ("0", "root"):
+        return shlex.join(["sudo", *words])
+    return shlex.join(["sudo", "-u", f"#{user}" if user.isdecimal() else user, *words])

@@ -1,0 +1,163 @@
+"""Find what still has a host's former address, in a cluster that we do not manage. Only reads."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+
+from ...desired.inventory.model import ClusterSpec
+from ...observed.addresses import CLIENT_URLS, PEER_URLS, AddressFault, addresses_in
+from ...observed.certificates.attached import wrong_names
+from ...observed.certificates.on_node import NodeCertificates
+from ...observed.certificates.wire import LINK_SECONDS
+from ...observed.diagnosis.start_sources import SourceKind, StartSource, launch
+from ...observed.member_state import Member
+from ...observed.runners import KUBEADM_ETCD, Runner, StaticPod, Unit
+from ...observed.state import ClusterState
+from ...remote.host import Host
+from ...values.codes import Coded
+from .candidates import FoundEtcd
+from .connections import AttachedConnections
+from .locate import read_files
+from .member_update import update_command
+
+
+@dataclass(frozen=True)
+class AddressCheck:
+    """One observation, and the hosts for further questions. A host that has all its member's addresses gets none."""
+
+    cluster: ClusterSpec
+    state: ClusterState
+    certificates: Mapping[str, NodeCertificates]
+    hosts: Mapping[str, Host]
+    connections: AttachedConnections
+
+    def faults(self, host: Host) -> list[AddressFault]:
+        """List them in the order of repair. The rest is judged by the settings, so these must be right first."""
+        etcd = self.connections.members[host.name].etcd
+        former = self._former_addresses(host, etcd)
+        still_set = former & (etcd.addresses.unbindable | etcd.addresses.given(CLIENT_URLS, PEER_URLS))
+        if still_set:
+            return [_in_settings(host, etcd, address) for address in sorted(still_set)]
+        return [
+            *self._in_certificates(host.name, etcd),
+            *self._in_member_list(host.name, etcd, former),
+            *self._in_inventory(host.name, etcd, former),
+        ]
+
+    def _listed(self, name: str) -> Member | None:
+        member_id = self.state.hosts[name].holds
+        return next((member for member in self.state.last_members if member.id == member_id), None)
+
+    def _former_addresses(self, host: Host, etcd: FoundEtcd) -> set[str]:
+        """An address at which SSH reaches the host, or at which the peer port answers, is translated and not gone."""
+        if etcd.addresses.unbindable or not self.state.hosts[host.name].unit.running:
+            return etcd.addresses.unbindable
+        node = self.cluster.node(host.name)
+        member = self._listed(host.name)
+        known_by = {node.advertised, *addresses_in(member.peer_urls if member else ())}
+        doubtful = etcd.addresses.doubtful(known_by) - {node.host}
+        # Some NAT passes no connection from the host itself.
+        source = next((other for other in self.hosts.values() if other is not host), host)
+        return {address for address in doubtful if _is_silent(source, address, self.cluster.ports.peer)}
+
+    def _in_certificates(self, name: str, etcd: FoundEtcd) -> Iterator[AddressFault]:
+        owners = self.certificates[name].owners if name in self.certificates else ()
+        for file in {file.path: file for file in owners if file.lacks}.values():
+            flaw = wrong_names(name, file)
+            advice = Coded("wrong-certificate", f"{name}: {file.path}: {flaw.seen}; {flaw.do}")
+            for_clients = file.path == etcd.flags.get("cert-file")
+            yield AddressFault(name, advice, _client_url(etcd, file.lacks) if for_clients else "")
+
+    def _in_member_list(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[AddressFault]:
+        member = self._listed(name)
+        wanted = etcd.addresses.urls(PEER_URLS)
+        if not (member and wanted and former & addresses_in(member.peer_urls)):
+            return
+        said = (
+            f"{name}: the member list still has its peer URL {','.join(member.peer_urls)}, where no other member can "
+            f"reach it. etcd reads {PEER_URLS} only at its first start"
+        )
+        yield AddressFault(name, Coded("new-address", f"{said}: {self._advise_update(name, member, wanted)}"))
+
+    def _advise_update(self, name: str, member: Member, urls: list[str]) -> str:
+        if member.learner:  # an update would make it a voter, in older versions
+            return f"stop this learner, run `remove-node --name {name}`, and add it again"
+        if not self.state.serving:
+            return "the list can be changed only with a quorum"
+        through = name if name in self.state.serving else min(self.state.serving)
+        return f"run `{update_command(self.hosts[through], self.connections, member.id, urls)}` on {through}"
+
+    def _in_inventory(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[AddressFault]:
+        old = self.cluster.node(name).advertised
+        if old in former:
+            new = min(etcd.addresses.given(PEER_URLS), default="its new address")
+            said = f"{name}: {self.cluster.source.name} still has its former address {old}: replace it with {new}"
+            yield AddressFault(name, Coded("new-address", said), present_url=_client_url(etcd, [new]))
+
+
+def _is_silent(source: Host, address: str, port: int) -> bool:
+    try:
+        source.dial(address, port, LINK_SECONDS).close()
+    except OSError:
+        return True
+    return False
+
+
+def _client_url(etcd: FoundEtcd, addresses: Collection[str]) -> str:
+    """Find a URL for clients that has one of these addresses; empty if none has."""
+    urls = (*etcd.addresses.urls(CLIENT_URLS), *etcd.addresses.urls("listen-client-urls"))
+    return next((url for url in urls if addresses_in([url]).intersection(addresses)), "")
+
+
+def _in_settings(host: Host, etcd: FoundEtcd, old: str) -> AddressFault:
+    files = _files_of_settings(host, etcd)
+    by_file: dict[str, list[str]] = {}
+    for flag in etcd.addresses.settings_with(old):
+        by_file.setdefault(files.get(flag, ""), []).append(flag)
+    places = "; ".join(f"{', '.join(flags)} in {file or etcd.runner}" for file, flags in by_file.items())
+    command = _replacing(etcd, old, by_file)
+    fix = f"run `{command}` on {host.name}" if command else "correct these settings and restart etcd"
+    said = (
+        f"{host.name} does not have the address {old}, but etcd is set to it: {places}. Give the host that address "
+        f"back, or {fix}. Then `status` checks the certificates and the stored peer URL"
+    )
+    return AddressFault(host.name, Coded("new-address", said), _client_url(etcd, [old]))
+
+
+def _files_of_settings(host: Host, etcd: FoundEtcd) -> dict[str, str]:
+    """Find the file that sets each flag. Those of a container or a start script are left out."""
+    if isinstance(etcd.runner, StaticPod) and not etcd.runner.by_kubeadm:
+        return {}  # RKE2 writes its files anew at each start
+    if etcd.config_file:
+        return dict.fromkeys(etcd.flags, etcd.config_file)
+    if isinstance(etcd.runner, StaticPod):
+        manifest = KUBEADM_ETCD.stopped_manifest if etcd.runner.stopped else KUBEADM_ETCD.manifest
+        return dict.fromkeys(etcd.flags, manifest)
+    texts = read_files(host, "0", "whole", etcd.unit_files, secret=True)
+    units = [
+        StartSource(SourceKind.UNIT, path, text.decode(errors="replace")) for path, text in texts.items()
+    ]
+    start = launch(units, ())
+    in_units = {flag: given.source.file for flag, given in {**start.variables, **start.flags}.items()}
+    return {**in_units, **etcd.environment_files}
+
+
+def _replacing(etcd: FoundEtcd, old: str, files: Collection[str]) -> str:
+    """Spell the command that corrects the settings; empty if the new address or a file is uncertain."""
+    new = etcd.addresses.successor(old)
+    would_repeat = set(etcd.addresses.settings_with(old)) & set(etcd.addresses.settings_with(new))
+    if not new or would_repeat or any(shlex.quote(file) != file for file in files):
+        return ""
+    pattern = old.replace(".", "[.]")
+    return _editing(etcd.runner, rf"'s/\b{pattern}\b/{new}/g' {' '.join(files)}")
+
+
+def _editing(runner: Runner, arguments: str) -> str:
+    if isinstance(runner, StaticPod):  # kubelet would also run a copy among the manifests
+        return f"sudo sed -i {arguments}"
+    if isinstance(runner, Unit):
+        restart = f"sudo systemctl daemon-reload && sudo systemctl restart --no-block {runner}"
+        return f"sudo sed -i.old --follow-symlinks {arguments} && {restart}"
+    return ""

@@ -1,0 +1,154 @@
+"""DHCP gives the only member's host another address. The first one is a second address, so SSH is not affected."""
+
+from __future__ import annotations
+
+import re
+from contextlib import contextmanager
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, attached, drive, follow_advice, installers, kubelet
+from tests.cluster.installers import INSTALLERS, installed
+from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
+
+VERSION = "3.6.18"
+LISTENERS = ("listen-client-urls", "listen-peer-urls")
+ADVERTISED = ("advertise-client-urls", "initial-advertise-peer-urls", "initial-cluster")
+EDIT_UNIT = (
+    'sed -i "s/$1/$2/g" /etc/systemd/system/etcd.service; systemctl daemon-reload; systemctl restart etcd'
+)
+IN_UNIT = replace(INSTALLERS["ansible-role"], settings={}, clients="https://{address}:2379")
+
+
+@contextmanager
+def leased(lab):
+    """Yield the lab as it looks with its first address."""
+    (node,) = lab.nodes
+    old = f"{node.address.rpartition('.')[0]}.121"
+    execute(node, 'ip addr add "$1/24" dev eth0', old)
+    try:
+        yield replace(lab, nodes=(replace(node, address=old),))
+    finally:
+        execute(node, 'ip addr del "$1/24" dev eth0 2>/dev/null; :', old)
+
+
+def end_lease(before):
+    (node,) = before.nodes
+    execute(node, 'ip addr del "$1/24" dev eth0', node.address)
+    return node.address
+
+
+def type_commands(lab, *advice):
+    for command in re.findall("`(sudo [^`]+)` on n1", " ".join(advice)):
+        execute(lab.nodes[0], command)
+
+
+def correct_settings(lab, old, flags, file):
+    status = attached.status(lab)
+    assert status["state"] != "healthy"
+    assert f"address {old}, but etcd is set to it: {', '.join(flags)} in {file}." in status["advice"][0]
+    assert file in attached.run(lab, "health", 1).out
+    type_commands(lab, status["advice"][0])
+
+    def serves_at_new_address():
+        (member,) = attached.status(lab)["members"]
+        return member["role"] == "leader" and old not in (member["endpoint"] or old)
+
+    until(serves_at_new_address, "the restart", pause=2.0)
+
+
+def correct_the_rest(lab, old, certificate):
+    new = lab.nodes[0].address
+    health = attached.run(lab, "health", 1 if certificate else 0)
+    assert f"://{new}:2379 is " in health.out
+    assert f"{old}:2380" in health.out + health.err
+    status = attached.status(lab)
+    if certificate:
+        assert f"{certificate}: it lacks {new}" in health.out
+        assert status["state"] == "degraded"
+        certs = drive.run(lab, "certs").out
+        print(certs)
+        assert list(drive.lines_with(certs, "server", "wrong names"))
+        assert f"{old}:2380" in certs
+    type_commands(lab, *status["advice"])
+    assert status["advice"][-1].endswith(f"{old}: replace it with {new}")
+    lab.inventory.write_text(lab.inventory.read_text().replace(old, new))
+    attached.await_healthy(lab)
+    assert f"{new}:2380" in attached.run(lab, "members").out
+    attached.run(lab, "health")
+
+
+@pytest.mark.parametrize(
+    ("installer", "then", "flags", "certificate"),
+    [
+        (INSTALLERS["kubespray"], ":", LISTENERS + ADVERTISED, "/etc/ssl/etcd/ssl/server.pem"),
+        (IN_UNIT, "systemctl restart etcd; :", LISTENERS + ADVERTISED, "/etc/etcd/etcd.pem"),
+        (INSTALLERS["percona"], ":", ADVERTISED, ""),
+    ],
+    ids=["environment-still-running", "unit-crashing", "config-listening-everywhere"],
+)
+def test_the_advice_moves_a_unit(lab_factory, tmp_path, installer, then, flags, certificate):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    with leased(lab) as before, installed(before, replace(installer, version=VERSION), tmp_path):
+        adopting.attach(lab)
+        assert attached.status(lab)["advice"] == []
+        old = end_lease(before)
+        execute(node, then)
+        correct_settings(lab, old, flags, installer.config or "/etc/systemd/system/etcd.service")
+        correct_the_rest(lab, old, certificate)
+        assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "kept"]
+
+
+def test_the_advice_moves_kubeadms_member_without_an_etcdctl(tmp_path):
+    with kubelet.lab(tmp_path) as lab, leased(lab) as before:
+        kubelet.start_stacked(before, VERSION)
+        lab.inventory.unlink(missing_ok=True)
+        adopting.attach(lab)
+        old = end_lease(before)
+        correct_settings(lab, old, LISTENERS + ADVERTISED, "/etc/kubernetes/manifests/etcd.yaml")
+        correct_the_rest(lab, old, "/etc/kubernetes/pki/etcd/server.crt")
+
+
+@pytest.mark.parametrize("by_hand", [False, True], ids=["still-running", "unit-edited"])
+def test_the_advice_moves_a_managed_member(lab_factory, by_hand):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    with leased(lab) as before:
+        drive.edit_node(lab, "n1", f"{{host: {node.address}, address: {before.nodes[0].address}}}")
+        drive.deploy(lab)
+        drive.put(node, "precious", "kept")
+        old = end_lease(before)
+    cause = f"does not have the address {old}"
+    if by_hand:
+        execute(node, EDIT_UNIT, old, node.address)
+        cause = "server.crt lacks that address"
+    else:
+        drive.fails(lab, 4, cause, task="readdress")
+    status = drive.document(lab, "status")
+    assert status["state"] != "healthy"
+    (advice,) = status["advice"]
+    assert cause in advice
+    assert "`nodes.n1`" in advice
+    drive.edit_node(lab, "n1", node.address)
+    assert follow_advice.follow(lab) == (["rotate-certs", "readdress"] if by_hand else ["readdress"])
+    assert drive.get(node, "precious") == "kept"
+
+
+def test_a_translated_address_is_no_fault(lab_factory, tmp_path):
+    lab = lab_factory(1)
+    (node,) = lab.nodes
+    rule = 'iptables -t nat "$1" OUTPUT -d "$2" -j DNAT --to-destination "$3"'
+    with leased(lab) as before, installed(before, replace(INSTALLERS["percona"], version=VERSION), tmp_path):
+        outer = end_lease(before)
+        execute(node, rule, "-A", outer, node.address)
+        try:
+            adopting.attach(lab)
+            assert attached.status(lab)["advice"] == []
+            attached.run(lab, "health")
+        finally:
+            execute(node, rule, "-D", outer, node.address)

@@ -1,0 +1,69 @@
+"""Which of a member's addresses count as former ones. Its host has 10.0.0.9."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.observed.addresses import CLIENT_URLS, PEER_URLS, Addresses, read_network
+
+HOST = ("1: lo    inet 127.0.0.1/8 scope host lo", "2: eth0    inet 10.0.0.9/24 brd 10.0.0.255", "0")
+
+
+def member(flag, address, lines=HOST):
+    return Addresses({flag: f"https://{address}:2379/,https://127.0.0.1:2379"}, read_network(lines))
+
+
+@pytest.mark.parametrize("address", ["10.0.0.9", "0.0.0.0", "[::]", "127.0.1.1", "etcd.example.org", "[x"])  # noqa: S104
+def test_only_an_absent_address_is_unbindable(address):
+    assert member("listen-peer-urls", address).unbindable == set()
+
+
+@pytest.mark.parametrize(
+    ("lines", "found"),
+    [(HOST, {"10.0.0.5"}), ((), set()), ((*HOST, "1"), set())],
+    ids=["absent", "no ip program", "keepalived"],
+)
+def test_an_absent_listener_needs_proof(lines, found):
+    assert member("listen-client-urls", "10.0.0.5", lines).unbindable == found
+
+
+@pytest.mark.parametrize(
+    ("advertised", "stored", "found"),
+    [
+        ("203.0.113.7", "203.0.113.7", set()),
+        ("10.0.0.9", "localhost", set()),
+        ("10.0.0.5", "10.0.0.5", {"10.0.0.5"}),
+        ("10.0.0.9", "192.168.1.5", {"192.168.1.5"}),
+    ],
+    ids=["NAT", "first start of a package", "same subnet", "corrected"],
+)
+def test_a_peer_address_is_doubted_unless_nat_explains_it(advertised, stored, found):
+    assert member(PEER_URLS, advertised).doubtful([stored]) == found
+
+
+@pytest.mark.parametrize(
+    ("advertised", "names", "lacks"),
+    [
+        ("10.0.0.9", {"127.0.0.1", "10.0.0.5"}, ("10.0.0.9",)),
+        ("10.0.0.9", {"10.0.0.9", "10.0.0.5"}, ()),
+        ("10.0.0.9", {"127.0.0.1", "etcd.example.org"}, ()),
+        ("etcd.example.org", {"*.example.org", "10.0.0.5"}, ()),
+    ],
+    ids=["former address", "shared", "clients use a name", "advertises a name"],
+)
+def test_a_certificate_is_wrong_if_it_has_another_address_instead(advertised, names, lacks):
+    assert member(CLIENT_URLS, advertised).uncertified(CLIENT_URLS, names) == lacks
+
+
+@pytest.mark.parametrize(
+    ("has", "new"),
+    [
+        ("10.0.0.9 172.17.0.1", "10.0.0.9"),
+        ("10.0.1.9", "10.0.1.9"),
+        ("10.0.0.8 10.0.0.9", ""),
+        ("8.8.8.8", ""),
+    ],
+)
+def test_the_new_address_is_named_only_if_it_is_certain(has, new):
+    network = read_network([f"2: eth0 inet {address}/24" for address in has.split()])
+    assert Addresses({}, network).successor("10.0.0.5") == new
