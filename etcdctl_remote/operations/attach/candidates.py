@@ -13,6 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import dropwhile
 from pathlib import PurePosixPath
+from typing import Any
 
 import yaml
 
@@ -188,12 +189,24 @@ def _pod(manifest: str, facts: Facts, processes: Sequence[EtcdProcess]) -> Found
     )
     pid = next((process.pid for process in processes if process.flags == flags), 0)
     return FoundEtcd(
-        replace(MANIFESTS[manifest], patience=patience),
+        replace(MANIFESTS[manifest], patience=patience, probes=tuple(_probes(container))),
         flags,
         pid=pid,
         mounts=mounts,
         program=str(container["image"]),
     )
+
+
+def _probes(container: Mapping[str, Any]) -> Iterator[str]:
+    """Describe the probes whose failure stops a container. A probe may give its port by name."""
+    ports = {each.get("name"): each.get("containerPort") for each in container.get("ports") or ()}
+    for kind in filter(container.get, ("startupProbe", "livenessProbe")):
+        if request := container[kind].get("httpGet"):
+            port = ports.get(request.get("port"), request.get("port"))
+            target = untrusted.line(f"{request.get('path', '/')} on port {port}", 100).replace("`", "'")
+            yield f"{kind} ({target})"
+        else:
+            yield kind
 
 
 def _container(heading: str, facts: Facts, processes: Sequence[EtcdProcess]) -> FoundEtcd | None:
