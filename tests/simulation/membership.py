@@ -223,6 +223,8 @@ class MembershipWorld(ClusterWorld):
         if not self.roster:
             return seen
         seen = replace(seen, halting=machine.halting)
+        if seen.written_by:  # a new peer URL changes no ID in a log
+            seen = replace(seen, written_by=(self.cluster, seen.written_by[1]))
         leader = self.entry(self.leader) if self.leader else None
         if seen.endpoint and mine:
             led = leader.id if leader and seen.endpoint.leader else 0
