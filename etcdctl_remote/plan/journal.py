@@ -122,7 +122,7 @@ class Journal:
         self._write("plan", title=plan.title, changes=plan.changes, stages=stages)
 
     def saw(self, runs: Iterable[str]) -> None:
-        """Record that this inventory has what these runs of other folders applied: see `records/inventory_check.py`."""
+        """Record that this inventory has what these runs of other folders applied: see `team/inventory_check.py`."""
         self._write("saw", runs=list(runs))
 
     def __call__(self, event: Event) -> None:
