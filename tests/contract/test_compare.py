@@ -39,6 +39,7 @@ class Member:
     client: tuple[str, ...]
     data: str
     listed: tuple[str, ...] = ()
+    peer_url: str = ""
 
     def ask(self, *words):
         return subprocess.check_output([*self.client, *words], text=True)
