@@ -11,6 +11,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster import drive, follow_advice
+from tests.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -68,6 +69,10 @@ REBOOTED = "systemctl kill -s KILL etcd; systemctl restart --no-block etcd"
 def test_a_member_that_cannot_bind_its_old_address_comes_back(named: Lab, first: str) -> None:
     before = drive.pids(named)
     renumber(named, "n2", then=REBOOTED)
+    # Until the new start has failed, the journal shows only the kill.
+    until(
+        lambda: "cannot assign" in execute(named.node("n2"), "journalctl -u etcd -n 20"), "the failed start"
+    )
     if first == "readdress":
         assert "move n2 to n2.etcd.test" in drive.must(named, "readdress", "-y").err
     else:
