@@ -162,7 +162,7 @@ def start(
     from ..operations.deploy.start_stop import start as operation
 
     asked = ChangeFlags(inventory, output, yes, dry_run)
-    change(START, operation, asked, "every started member is healthy")
+    change(replace(START, during_adoption=True), operation, asked, "every started member is healthy")
 
 
 @command

@@ -145,7 +145,9 @@ def replace_node(context: Context, asked: ChangeFlags, name: str = "", with_: st
     noted = {"name": name, "with": with_}
     done = "the new member is a healthy voter, confirmed by a majority"
     leaving = name if with_ not in ("", name) else ""
-    duties = Duties("replace-node", needs_all_hosts=False, clients=Job(leaving=leaving))
+    duties = Duties(
+        "replace-node", needs_all_hosts=False, clients=Job(leaving=leaving), during_adoption=not leaving
+    )
     change(duties, run, asked, done, noted=noted)
 
 

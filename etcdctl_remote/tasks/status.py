@@ -15,6 +15,7 @@ from ..errors import UsageError
 from ..operations.session.duties import StoreUse, looking
 from .runner.deferred import Deferred
 from .runner.flags import command, helps, inventory_path
+from .runner.last_lines import leave_out
 from .runner.running import look, screen, user_interface
 
 if TYPE_CHECKING:
@@ -67,6 +68,7 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
     if watch:
         return _watch(inventory, output)
     found = look("status", operation, inventory, output)
+    leave_out({line.code for line in found.advice})
     from ..console.views.reports import status_document, status_table
 
     out = screen(output)

@@ -62,7 +62,7 @@ class FetchedBackup:
     foreign: bool = False
     """Whether the operator accepts that it may be another cluster's."""
     minor: int = 0
-    """The minor version of etcd that wrote it. Only read if there is no manifest."""
+    """The minor version of etcd that its members had agreed on; 0 if unknown."""
 
     @property
     def content(self) -> Content | None:
@@ -169,8 +169,10 @@ class Fetcher:
         if raw := found is None and is_database(path):
             complete(path)
         _refuse_damaged(path, found)
-        backup = FetchedBackup(path, copy.name, found, pki, doubt=copy.doubt, raw=raw)
-        return backup if found else replace(backup, members=_listed(path), minor=stored_cluster(path).minor)
+        backup = FetchedBackup(
+            path, copy.name, found, pki, doubt=copy.doubt, raw=raw, minor=stored_cluster(path).minor
+        )
+        return backup if found else replace(backup, members=_listed(path))
 
     def _certificates(self, store: BackupStore, found: Manifest) -> Path:
         """Fetch the certificates. They stay encrypted, but must be decryptable and match any signed checksum."""

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ... import scripts
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...errors import Failed, Refused, in_full
 from ...etcd_files.wal import NAMED, Reading, Tail
@@ -109,14 +109,19 @@ def choose(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]
     return furthest(logs)
 
 
+def version_on(cluster: ClusterSpec, host: HostState) -> Version:
+    """Return the version of our programs on a host; the inventory's if it has none."""
+    installed = version_of(cluster.paths.etcd, host) if host.releases else None
+    return installed or cluster.version
+
+
 def snapshot_step(cluster: ClusterSpec, now: ClusterState, best: Survivor, into: Path) -> SnapshotFromData:
     """Return the step that copies all data of a member into a file on this computer."""
     host = now.hosts[best.node]
-    version = (bool(host.releases) and version_of(cluster.paths.etcd, host)) or cluster.version
     if host.installed is None:
         raise Refused(f"the etcd settings of {best.node} are unknown; nothing was changed", "see `status`")
     places = host.installed.data, host.installed.wal
-    programs = Layout.release(version, cluster.releases)
+    programs = Layout.release(version_on(cluster, host), cluster.releases)
     return SnapshotFromData(best.node, *places, programs, best.last, best.tail, into)
 
 

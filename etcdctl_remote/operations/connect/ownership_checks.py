@@ -15,13 +15,14 @@ from ...errors import NotOurs, answered
 from ...local.installed import page
 from ...observed.host.answer import parse
 from ...observed.observe import Question, command
-from ...observed.state import HostState
+from ...observed.state import ClusterState, HostState
 from ...remote.host import Command, Host
 from ..rollout import lost_certificates
 from ..rollout.checks.identity import look_command, refuse_adoption
 from ..session import ownership
 from ..session.duties import Duties, StoreUse
 from ..session.session import Session
+from ..unfinished.traces import has_traces, trace_paths
 
 SECONDS = 10.0
 """Seconds for a host to report its cluster. A slower host is left to the task, which may be there to fix it."""
@@ -48,13 +49,15 @@ def refuse_others(session: Session, duties: Duties) -> Session:
     if token and _all_ours(session, token):
         return _proven(session)
     seen = _looked(session)
-    if duties.mode == "change" and not duties.adopts:
-        refuse_adoption(seen)
+    if has_traces(cluster, ClusterState(seen)):
+        session = replace(session, found_unfinished=True)
     installed = {
         name: what
         for name, host in seen.items()
         if not duties.adopts and (what := ownership.other_installation_reason(cluster, host))
     }
+    if duties.mode == "change" and not duties.adopts and (installed or not duties.during_adoption):
+        refuse_adoption(seen)
     reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in seen.items()}
     others = {name: what for name, what in reasons.items() if what} | installed
     if held and any(ownership.matches_store(held, host) for host in seen.values()):
@@ -97,11 +100,14 @@ def _proven(session: Session) -> Session:
 
 
 def _all_ours(session: Session, token: str) -> bool:
-    """Whether the hosts that answer in time have our token and our name. This common case needs no whole observation."""
+    """Whether the hosts that answer in time have our token and our name, and nothing unfinished.
+
+    This common case needs no whole observation.
+    """
     cluster = session.cluster
-    ask = Command(
-        scripts.load("observe/owner"), cluster.paths.arguments, "observe", writes=False, timeout=SECONDS
-    )
+    traces = (Layout.PENDING_CHANGE, cluster.paths.restore_note, Layout.release(cluster.version))
+    words = (*cluster.paths.arguments, *traces)
+    ask = Command(scripts.load("observe/owner"), words, "observe", writes=False, timeout=SECONDS)
 
     def ours(host: Host) -> bool:
         seen = parse(host.name, host.run(ask).text)
@@ -116,7 +122,9 @@ def _looked(session: Session) -> Mapping[str, HostState]:
 
     def look(host: Host) -> HostState:
         node = session.cluster.node(host.name)
-        question = Question(node, (session.cluster.paths.identity,), etcdctl=False)
+        question = Question(
+            node, (session.cluster.paths.identity, *trace_paths(session.cluster)), etcdctl=False
+        )
         return parse(host.name, host.run(replace(command(session.cluster, question), timeout=SECONDS)).text)
 
     return answered(session.fleet.spread(session.fleet.hosts, look), "observe")[0]

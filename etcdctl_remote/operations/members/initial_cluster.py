@@ -48,7 +48,7 @@ def updating(
     hosts = {name: host for name, host in now.hosts.items() if name in staying and host.installed}
     steps: list[Step] = []
     for name, host in sorted({**hosts, **joined}.items()):
-        unit = host.paths.get(Layout.UNIT)
+        unit = None if host.old_unit else host.paths.get(Layout.UNIT)
         if unit and unit.text and (text := in_unit(unit.text, wanted)) != unit.text:
             steps.append(unit_step(name, FileSpec(Layout.UNIT, text.encode()), host))
     return Stage("Write the new member list into all units; no restart", tuple(steps))

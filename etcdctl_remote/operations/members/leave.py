@@ -26,7 +26,8 @@ from ...plan.step import Gate, Stage, StageKind, Step
 from ...plan.steps.membership import RemoveMember
 from ...plan.steps.node import StopEtcd
 from ..rollout import membership
-from ..rollout.restart_member import led_by_another
+from ..rollout.old_units import replace_old_unit
+from ..rollout.restart_member import led_by_another, runner_of
 from ..rollout.uninstall import uninstall_steps
 from ..session.ownership import may_change
 from ..session.session import Session
@@ -94,9 +95,9 @@ def from_host(leaver: Leaver, now: ClusterState) -> Iterator[Stage]:
 def once_stopped(leaver: Leaver, host: HostState, title: str, steps: Sequence[Step]) -> Iterator[Stage]:
     """Stop the host's etcd, then run these steps there. Both happen only while it is not in the member list."""
     if not host.unit.idle:
-        yield stopping(leaver, StopEtcd(host.node))
+        yield stopping(leaver, StopEtcd(host.node, runner=runner_of(host)))
     stopped = conditions.every(conditions.none_runs([host.node]), _unlisted(leaver.target.member, host.node))
-    yield Stage(title, tuple(steps), gate=stopped, kind=StageKind.UNINSTALL_REMOVED)
+    yield Stage(title, (*replace_old_unit(host), *steps), gate=stopped, kind=StageKind.UNINSTALL_REMOVED)
 
 
 def stopping(leaver: Leaver, stop: StopEtcd) -> Stage:

@@ -27,6 +27,7 @@ from ..recovery.recover import (
     plan,
     refuse_quorum,
 )
+from ..recovery.release import refuse_newer_data
 from ..rollout.checks.quota import refuse_beyond_quota
 from ..session.consent import Consent
 from ..session.session import Session
@@ -54,6 +55,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     _refuse_minority(cluster, state, choose(cluster, state, logs, ""))
     choice = Choice(logs, furthest(without_odd(session, state, logs)))
     refuse_beyond_quota(cluster, choice.best.node, choice.best.size)
+    refuse_newer_data(cluster, state, choice.best.node, stored_minor=0)
 
     installation = installation.with_release(state, dry_run=consent.dry_run)
     command = revisions.restore_command(cluster.version)

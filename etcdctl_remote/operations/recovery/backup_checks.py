@@ -14,6 +14,10 @@ from ..backups.fetch import FetchedBackup
 
 def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     """Refuse a backup saved by a newer minor version: an older etcd may not understand its data."""
+    if (
+        0 < backup.minor <= cluster.version.minor
+    ):  # during an upgrade, newer members still write the old format
+        return
     if backup.manifest and backup.manifest.too_new_for(cluster.version):
         saved = Version.leading(backup.manifest.version)
         if not allows(cluster, "upgrade"):
@@ -24,8 +28,8 @@ def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
         raise UsageError(
             f"{backup.name} was saved by etcd {saved}, but the inventory asks for {cluster.version}, which may not be "
             "able to read it; nothing was changed",
-            f'if the cluster runs, first run `upgrade --to {saved}`; for blank hosts, set `version: "{saved}"` in the '
-            "inventory. Or choose an older backup from `backup.list`",
+            f'set `version: "{saved}"` in the inventory: the restore installs it. Or choose an older backup from '
+            "`backup.list`",
         )
 
 

@@ -17,6 +17,7 @@ from pathlib import Path
 from ...backups.manifest import Content
 from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
 from ...errors import Problem
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
@@ -27,6 +28,7 @@ from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.node import Remove
 from ...plan.steps.restore import PREPARED, Places, PrepareData, SwapData
 from ...values.secret import Login
+from ..backups.surviving_logs import Survivor, snapshot_step, version_on
 from ..carry_out import take_back
 from ..deploy.start_stop import DEADLINE
 from ..installation.interface import Installation, MemberSettings
@@ -34,11 +36,13 @@ from ..patroni.old_keys import OldKeys
 from ..patroni.pause import Pause
 from ..rollout import pending_change
 from ..rollout.checks.replaced_data import v2_dangers
+from ..rollout.old_units import replace_old_unit, with_our_units
 from ..rollout.restart_member import runner_of, start_steps, stop_all_stages
 from ..rollout.restore_state import RestoreNote, stamp_of
 from ..rollout.stability import settled
 from ..session.session import Session
 from . import other_members, revisions
+from .release import version_notes
 from .verify_members import verify_members
 
 
@@ -129,6 +133,16 @@ def tools(job: Rebuild) -> Iterator[Stage]:
         yield Stage("Prepare the hosts", steps)
 
 
+def take_out(job: Rebuild, state: ClusterState, log: Survivor) -> Step:
+    """Plan to make the snapshot from a member's data.
+
+    Its copy runs alone, so an etcd that is newer than the inventory's would convert it to its own format.
+    """
+    version = min(version_on(job.cluster, state.hosts[log.node]), job.cluster.version)
+    programs = Layout.release(version, job.cluster.releases)
+    return replace(snapshot_step(job.cluster, state, log, job.snapshot), programs=programs)
+
+
 def prepare(job: Rebuild) -> Iterator[Stage]:
     """Plan to restore the snapshot beside the data. That is slow, but disturbs no member."""
     yield from _edit(job)
@@ -175,6 +189,7 @@ def swap(job: Rebuild, suffix: str = "unused") -> Stage:
         places = Places(
             member.data, member.wal, member.config, job.note.stamp, f"{stamp_of(job.at)}-{suffix}"
         )
+        steps += replace_old_unit(job.state.hosts[node])
         steps.append(SwapData(node, places, job.identity(node).decode()))
         steps += job.installation.setup_steps(job.state, node, job.identity(node))
     # The new cluster has the inventory's members, with new ids, so a pending member change no longer applies.
@@ -184,7 +199,8 @@ def swap(job: Rebuild, suffix: str = "unused") -> Stage:
 
 def start(job: Rebuild) -> Iterable[Stage]:
     """Plan to start all members, and to wait until each serves in the new cluster."""
-    steps = start_steps(job.cluster, job.state, job.members, job.installation.session.certs.readable())
+    held = job.installation.session.certs.readable()
+    steps = start_steps(job.cluster, with_our_units(job.state), job.members, held)
     stage = Stage("Start all members together", steps, over(steps), _all_serve(job), DEADLINE)
     return job.installation.start_stages(stage, after_outage=True)
 
@@ -211,6 +227,7 @@ def with_warnings(job: Rebuild, todo: Plan) -> Plan:
     """Add what the plan of every rebuild says."""
     todo = todo.with_notes(other_members.notes(job.installation, job.state))
     todo = todo.with_notes(revisions.implausible_notes(job.state, job.at))
+    todo = todo.with_notes(version_notes(job.cluster, job.state))
     auth = None
     if job.pause:
         todo = todo.with_notes(job.pause.notes())

@@ -41,7 +41,6 @@ from ..backups.surviving_logs import (
     read_logs,
     refuse_mixed,
     same_cluster,
-    snapshot_step,
     without_odd,
 )
 from ..carry_out import carry_out
@@ -55,6 +54,7 @@ from . import other_members, rebuild, resume, revisions
 from .hints import hint_on_failure, undo_hint
 from .other_sides import Side, find_sides, save_sides
 from .rebuild import Rebuild
+from .release import refuse_newer_data
 
 SNAPSHOT = "recovered.db"
 
@@ -89,6 +89,8 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     logs = read_logs(session, state)
     best = best_log(session, state, logs, node)
     refuse_beyond_quota(cluster, best.node, best.size)
+    keys = old_keys.on_host(session, best.node, state.installed[best.node].data)
+    refuse_newer_data(cluster, state, best.node, keys.cluster.minor)
     choice = Choice(logs, best, bool(node), find_sides(session, state, logs, best.node))
 
     at = datetime.now(UTC)
@@ -101,7 +103,7 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
         at=at,
         earlier=earlier,
         origin=best.node,
-        pause=Pause(old_keys.on_host(session, best.node, state.installed[best.node].data), {}, folder),
+        pause=Pause(keys, {}, folder),
     )
     todo = plan(job, choice, loss_note(cluster, state, logs, best, choice.sides))
     carry_out(session, consent, todo, state, lambda ready: execute(ready, todo, job, choice), canary=False)
@@ -157,7 +159,7 @@ def _before_stop(job: Rebuild, choice: Choice) -> tuple[Stage, ...]:
 
 def _after_stop(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
     return (
-        Stage(f"Copy the data of {best.node}", (snapshot_step(job.cluster, job.state, best, job.snapshot),)),
+        Stage(f"Copy the data of {best.node}", (rebuild.take_out(job, job.state, best),)),
         *rebuild.prepare(job),
         rebuild.swap(job),
         *rebuild.start(job),

@@ -32,7 +32,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
 from ...values.codes import Coded
-from ..backups.surviving_logs import Survivor, furthest, read_logs, snapshot_step, without_odd
+from ..backups.surviving_logs import Survivor, furthest, read_logs, without_odd
 from ..carry_out import carry_out
 from ..installation.choice import installation_of
 from ..patroni import old_keys
@@ -241,8 +241,7 @@ def _lost(job: Rebuild) -> str:
 
 
 def _take_out(job: Rebuild, before: ClusterState, log: Survivor) -> Stage:
-    step = snapshot_step(job.cluster, before, log, job.snapshot)
-    return Stage(f"Copy the previous data of {log.node}", (step,))
+    return Stage(f"Copy the previous data of {log.node}", (rebuild.take_out(job, before, log),))
 
 
 def _take_out_furthest(

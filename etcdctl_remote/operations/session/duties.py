@@ -86,8 +86,10 @@ class Duties:
     """Whether the nodes' users in etcd must exist before it plans."""
     during_restore: bool = False
     """Whether it may run while a restore is unfinished: it finishes that, undoes it, or only stops members."""
+    during_adoption: bool = False
+    """Whether it may run while an adoption is unfinished: it brings members back, and knows their old units."""
     adopts: bool = False
-    """Whether hosts may have an etcd of another installation. No other change runs during an adoption."""
+    """Whether hosts may have an etcd of another installation."""
     outdated: bool | None = None
     """Whether `--outdated` was given; None if the task has no such flag."""
     backup: BackupRecord | None = None
@@ -126,7 +128,15 @@ def looking(task: str, mode: Mode = "read", store: StoreUse = StoreUse.OPTIONAL)
 def rebuilding(task: str, *, outdated: bool, backup: BackupRecord | None = None) -> Duties:
     """Describe a task that gives all members other data."""
     job = Job(sets_auth=True, rebuilds=True)
-    return Duties(task, clients=job, needs_users=False, during_restore=True, outdated=outdated, backup=backup)
+    return Duties(
+        task,
+        clients=job,
+        needs_users=False,
+        during_restore=True,
+        during_adoption=True,
+        outdated=outdated,
+        backup=backup,
+    )
 
 
 def refuse_attached(cluster: ClusterSpec, task: str) -> None:

@@ -65,6 +65,8 @@ class Session:
     """Connects to the hosts of the clients, once; also returns why the others are unreachable. They are never locked."""
     records: Records = field(default_factory=Records)
     """What earlier runs had left on the hosts when this one began."""
+    found_unfinished: bool = False
+    """Whether a host showed a trace of an unfinished change when this run began."""
     access: StoreAccess = field(default_factory=StoreAccess)
     contact: Contact = field(default_factory=Contact)
     guards: Guards = field(default_factory=Guards)

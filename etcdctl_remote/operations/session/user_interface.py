@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from ...values.codes import Coded
 from ...values.secret import Secret
 
 if TYPE_CHECKING:
@@ -26,3 +27,5 @@ class UserInterface:
     """Whether to measure what applications see while a plan disturbs members."""
     warn: Callable[[str], None] = lambda line: None
     """Shows a warning, also where cron has asked for silence."""
+    unfinished: Callable[[Sequence[Coded]], None] | None = None
+    """Takes the changes that are unfinished when the session ends; None if nobody would see them."""

@@ -96,6 +96,22 @@ class TakeOver:
 
 
 @dataclass(frozen=True)
+class ReplaceOldUnit:
+    """Replace the old unit of a stopped member by ours, and start nothing."""
+
+    host: str
+    unit: str
+    diff: str = ""
+
+    def __str__(self) -> str:
+        return f"move the old {self.unit} aside, and put our unit in its place"
+
+    def run(self, host: Host, progress: Progress) -> None:
+        words = (Layout.ADOPTION, Layout.UNIT)
+        host.run(Command(scripts.load("adoption/replace_unit"), words, about=str(self), timeout=300))
+
+
+@dataclass(frozen=True)
 class GiveBack:
     """Put the old unit back, and restart the member. Only a gated stage may carry it."""
 

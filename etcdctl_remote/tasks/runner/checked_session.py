@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
+from contextlib import ExitStack, closing, contextmanager, nullcontext
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -23,16 +23,20 @@ from ...operations.session.duties import Duties, Mode, StoreUse
 from ...operations.session.session import Session
 from ...operations.session.user_interface import UserInterface
 from ...operations.team.store_check import judged, read_records
+from ...operations.unfinished.at_end import reporting_unfinished
 from ...plan.journal import operator
 from ...remote.fleet import Fleet
 from ...remote.lock import hold, hold_most
 
 
-def checked(session: Session, path: Path, duties: Duties) -> AbstractContextManager[Session]:
+@contextmanager
+def checked(session: Session, path: Path, duties: Duties) -> Iterator[Session]:
     """Make a connected session ready for its task."""
     cluster = session.cluster
     session = replace(session, guards=replace(session.guards, unedited=lambda: _refuse_edited(path, cluster)))
-    return _managed(session, duties) if cluster.managed else _attached(session, duties)
+    prepare = _managed if cluster.managed else _attached
+    with prepare(session, duties) as ready, reporting_unfinished(ready):
+        yield ready
 
 
 @contextmanager

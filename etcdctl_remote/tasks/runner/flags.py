@@ -22,6 +22,7 @@ from ...console.terminal.std_streams import ensure_streams
 from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError, unwrapped
 from ...values.secret import redacted
 from .inventory_choice import ENVIRONMENT, inventory_path
+from .last_lines import ending_with_unfinished
 from .printed_commands import commands, naming
 from .signals import terminable
 
@@ -161,7 +162,12 @@ def command(body: Body) -> ShortFlagTask:
         ensure_streams()
         output = str(arguments.get("output", "text"))
         changes = "dry_run" in arguments and not (arguments["dry_run"] or context.config.run.dry)
-        with terminable(), naming(arguments.get("inventory", "")), reported(output, changes=changes):
+        with (
+            terminable(),
+            naming(arguments.get("inventory", "")),
+            ending_with_unfinished(),
+            reported(output, changes=changes),
+        ):
             refuse_flags(arguments)
             choose_output(output)
             if context.config.run.dry:

@@ -101,11 +101,13 @@ def offline(
 ) -> Iterator[tuple[ClusterSpec, Keyring]]:
     """Work with the certificates beside an inventory: the journal is kept, no host is asked."""
     from ...operations.connect import git_secrets
+    from ...operations.unfinished.in_store import report_from_store
 
     with recorded(path, task, arguments, ui) as (cluster, _):
         if not arguments.get("dry_run"):
             git_secrets.guard(cluster, ui)
         yield cluster, Keyring(cluster.pki.ca_key, ui.password)
+        report_from_store(cluster, ui)
 
 
 @contextmanager

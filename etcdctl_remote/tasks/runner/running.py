@@ -19,6 +19,7 @@ from ...operations.session.duties import Duties, StoreUse, looking
 from ...operations.session.user_interface import UserInterface
 from .deferred import Deferred
 from .flags import ShortFlagTask, command, inventory_path
+from .last_lines import remember_unfinished
 from .printed_commands import commands
 
 if TYPE_CHECKING:
@@ -151,7 +152,7 @@ def change(
         numbers = StageNumbers(listen)
         ui = replace(user_interface(out, broadcast(numbers, seen)), canary=asked.canary)
         if quiet:
-            ui = replace(ui, tell=lambda line: None)
+            ui = replace(ui, tell=lambda line: None, unfinished=None)
         duties = replace(duties, mode="read") if asked.dry_run else duties
         arguments = {**asked.noted, **(noted or {})}
         with session(path, duties, ui=ui, arguments=arguments, needs=[operation, _perform]) as opened:
@@ -239,7 +240,11 @@ def user_interface(out: Output, listen: Listener | None = None) -> UserInterface
     asker = TerminalAsker(out)
     password = asker.password if asker.present else None
     return UserInterface(
-        tell=out.note, warn=out.warn, password=password, listen=listen or (lambda event: None)
+        tell=out.note,
+        warn=out.warn,
+        password=password,
+        listen=listen or (lambda event: None),
+        unfinished=remember_unfinished,
     )
 
 

@@ -56,6 +56,7 @@ HARMLESS = {
     "PutBack": "looks itself that no etcd has the data",
     "TrialStart": "in a unit, a directory and on ports of its own",
     "TryNextStart": "in a unit, a directory and a network of its own",
+    "ReplaceOldUnit": "planned behind the stop of the host's member only",
     "RemoveCopies": "of files that no process has open",
     "Remove": "planned behind the stop of who has the files only",
     "SaveSnapshot": "reads",

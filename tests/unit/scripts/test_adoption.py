@@ -33,7 +33,9 @@ def tree(folder):
     }
 
 
-@runs("adoption/record", "adoption/take_over", "adoption/give_back", "adoption/forget")
+@runs(
+    "adoption/record", "adoption/take_over", "adoption/replace_unit", "adoption/give_back", "adoption/forget"
+)
 @pytest.mark.parametrize("old", ["etcd.service", "etcd3.service"])
 def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs(host, tmp_path, old):
     host.add("systemctl", '[ "$1" != is-enabled ] || echo enabled')
@@ -58,6 +60,10 @@ def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs
     assert ("systemctl disable --quiet --now -- " + old in host.calls) == (old != "etcd.service")
     twice("give_back", unit)
     assert host.calls[-1] == f"systemctl restart --no-block -- {old}"
+    twice("replace_unit", unit, swapped=elsewhere)
+    assert tree(root / "units") == {old: "/dev/null", "etcd.service": OURS}
+    assert host.calls[-1] == "systemctl daemon-reload"
+    twice("give_back", unit)
     twice("forget", "/opt/etcd", *programs)
     assert tree(root) == before
 

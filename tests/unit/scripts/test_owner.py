@@ -14,8 +14,13 @@ def ask(host, tmp_path):
     (tmp_path / "unit").write_text(unit)
     (tmp_path / "member").write_bytes(Identity("demo", "a", "b", "n1").encode())
     host.path = str(host.folder)  # it needs no program
-    layout = ("", tmp_path, "", "", Layout.CURRENT, "member", tmp_path / "unit", "", tmp_path)
-    return lambda: parse("n1", host.run("observe/owner", *layout)[1])
+    (tmp_path / "release").mkdir()
+    (tmp_path / "release/etcd").touch()
+    (tmp_path / "etcd").symlink_to("release/etcd")
+    (tmp_path / "restore").write_text("20260101T000000 restore done\n")
+    layout = (tmp_path, tmp_path, "", "", Layout.CURRENT, "member", tmp_path / "unit", "", tmp_path)
+    traces = (tmp_path / "member-change", tmp_path / "restore", tmp_path / "release")
+    return lambda: parse("n1", host.run("observe/owner", *layout, *traces)[1])
 
 
 @runs("observe/owner")
@@ -32,7 +37,9 @@ def test_an_incomplete_installation_shows_nothing(ask, tmp_path, missing):
 
 
 @runs("observe/owner")
-def test_an_unfinished_adoption_shows_nothing(ask, tmp_path):
+@pytest.mark.parametrize("trace", ["adoption/staged.service", "member-change", "restore", "etcd"])
+def test_an_unfinished_change_shows_nothing(ask, tmp_path, trace):
     (tmp_path / "adoption").mkdir()
-    (tmp_path / "adoption/staged.service").touch()
+    (tmp_path / trace).unlink(missing_ok=True)
+    (tmp_path / trace).write_text("20260101T000000 restore undone=1f\n")
     assert ask().token is None

@@ -9,11 +9,12 @@ from functools import partial
 
 from ....desired.inventory import editing
 from ....desired.inventory.model import ClusterSpec, NodeSpec
+from ....desired.layout import Layout
 from ....errors import NotOurs, Problem, UsageError, answered, gather
 from ....etcd_api.gateway import ERRORS, Denied
 from ....observed.diagnosis.first_identity import started_alone
 from ....observed.member import answers
-from ....observed.state import ClusterState
+from ....observed.state import ClusterState, HostState
 from ....plan.steps.data import ASIDE
 from ....plan.steps.restore import PREPARED
 from ....remote.fleet import Fleet
@@ -37,7 +38,8 @@ def attached(session: Session) -> Session:
     restores = read_restores(session)
     ids = {*restores.ids, *_ids_of_empty_members(session, restores.unfinished)}
     cluster = replace(session.cluster, restored_ids=frozenset(ids))
-    return with_members(*find_members(replace(session, cluster=cluster)))
+    session = replace(session, cluster=cluster, found_unfinished=restores.unfinished is not None)
+    return with_members(*find_members(session))
 
 
 def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> set[int]:
@@ -70,22 +72,26 @@ def follow_cluster_id(session: Session) -> None:
 def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
     """Also return the session without the hosts that have no member."""
     cluster = session.cluster
+    changing: list[str] = []
 
     def find(host: Host) -> AttachedMember:
         member = locate(cluster, host)
-        _require_own_data(cluster, member, host)
+        if Layout.PENDING_CHANGE in _read_own_host(cluster, member, host).paths:
+            changing.append(host.name)
         return AttachedMember(member.etcd, member.endpoint, borrow(host, member, cluster.attach))
 
     members, problems = answered(session.fleet.spread(session.fleet.hosts, find), "look for etcd")
     if problems and not members:
         raise gather(problems, "look for etcd")
+    if changing:
+        session = replace(session, found_unfinished=True)
     return session.without(problems), members
 
 
-def _require_own_data(cluster: ClusterSpec, member: Located, host: Host) -> None:
+def _read_own_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
     """Raises NotOurs if the host has another cluster's data, with the cause where that shows."""
     try:
-        read_host(cluster, member, host)
+        return read_host(cluster, member, host)
     except NotOurs as problem:
         if not started_alone(read_host(replace(cluster, cluster_id=None), member, host)):
             raise

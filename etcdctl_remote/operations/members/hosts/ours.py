@@ -161,6 +161,7 @@ def _once_cleared(change: Replacement, now: ClusterState) -> ClusterState:
         host,
         unit=UnitState(),
         installed=None,
+        old_unit="",
         paths={path: state for path, state in host.paths.items() if path not in gone},
         data=Data.ABSENT if host.data in OURS else host.data,
         wal=Data.ABSENT if host.wal in OURS else host.wal,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ....desired.etcd import versions
-from ....desired.inventory.model import Version
+from ....desired.inventory.model import ClusterSpec, Version
 from ....desired.layout import Layout
 from ....observed.diagnosis.advice import advise_one_version
 from ....observed.state import ClusterState, Data, HostState
@@ -14,29 +14,42 @@ from ....values.codes import reports
 from ..desired_state import DesiredState
 
 
+def member_versions(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
+    """Return the version of each member that has its data, where it is known."""
+    members = (host for host in state.hosts.values() if host.data is Data.MEMBER)
+    return {host.node: version for host in members if (version := version_of(cluster.paths.etcd, host))}
+
+
 @reports("other-version")
-def other_release(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def other_release(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find members with another version, even one installed by hand: an older etcd cannot read a newer one's data."""
-    link, wanted = want.cluster.paths.etcd, str(want.cluster.version)
-    odd = unreleased(want, now)
-    members = {n: host for n, host in now.hosts.items() if host.data is Data.MEMBER and n not in odd}
-    releases = {name: release_of(link, host) for name, host in members.items()}
-    known = sorted({release for release in releases.values() if release})
-    seen = {}
-    for name, release in releases.items():
-        if release == "":
-            seen[name] = (
-                f"the version is unknown: etcd does not respond, and etcdctl-remote did not install {link}. Run "
-                f"`{link} --version`, set that version in the inventory, and move the file away. The next deploy "
-                "creates a link in its place"
-            )
-        elif release not in (None, wanted):
-            fix = f"set version {release} in the inventory, then run {_task(release, wanted)}"
-            if len(known) > 1:
-                fix = advise_one_version([*map(Version.parse, known)], want.cluster.version)
-                fix = f"members run {' and '.join(known)}; {fix}"
-            seen[name] = f"runs etcd {release}, but the inventory asks for {wanted}: {fix}"
-    return seen
+    wanted = desired.cluster.version
+    running = member_versions(desired.cluster, state)
+    known = sorted(set(running.values()))
+
+    def advise(version: Version) -> str:
+        if len(known) > 1:
+            return f"members run {' and '.join(map(str, known))}; {advise_one_version(known, wanted)}"
+        return f"set version {version} in the inventory, then run {_task(version, wanted)}"
+
+    return {
+        name: f"runs etcd {version}, but the inventory asks for {wanted}: {advise(version)}"
+        for name, version in running.items()
+        if version != wanted
+    }
+
+
+@reports("other-version")
+def unknown_release(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+    """Find stopped members whose program someone else has installed."""
+    link = desired.cluster.paths.etcd
+    advice = (
+        f"the version is unknown: etcd does not respond, and etcdctl-remote did not install {link}. Run "
+        f"`{link} --version`, set that version in the inventory, and move the file away. The next deploy "
+        "creates a link in its place"
+    )
+    members = (host for host in state.hosts.values() if host.data is Data.MEMBER)
+    return {host.node: advice for host in members if release_of(link, host) == ""}
 
 
 @reports("other-version")
@@ -97,11 +110,10 @@ def unreleased_advice(link: str, odd: str) -> str:
     )
 
 
-def _task(runs: str, wanted: str) -> str:
+def _task(running: Version, wanted: Version) -> str:
     """Name the task that leads from one release to another."""
-    there, here = Version.parse(wanted), Version.parse(runs)
-    if there < here:
-        return f"`downgrade --to {there if there.line == here.line else there.line}`"
+    if wanted < running:
+        return f"`downgrade --to {wanted if wanted.line == running.line else wanted.line}`"
     return f"`upgrade --to {wanted}`"
 
 

@@ -30,7 +30,7 @@ from .identity import (
 from .member_list import differences, interrupted, unexplained
 from .misplaced_data import misplaced
 from .quota import quota_too_small
-from .release import during_downgrade, other_minor, other_release, unreleased
+from .release import during_downgrade, other_minor, other_release, unknown_release, unreleased
 from .tls import loses_tls, new_without_tls, tls_differs, tls_differs_everywhere, two_schemes
 
 Check = Callable[[DesiredState, ClusterState], Mapping[str, str]]
@@ -64,7 +64,7 @@ def refuse_unsafe(want: DesiredState, now: ClusterState, *, any_release: bool = 
         tls_differs,
         two_schemes,
         unreleased,
-        *(() if any_release else (other_release,)),
+        *(() if any_release else (unknown_release, other_release)),
         differences if any_release else unexplained,
     )
     _refuse(f"deploy to {want.cluster.name} would be unsafe", checks, want, now)
@@ -94,10 +94,13 @@ def refuse_wiped(want: DesiredState, now: ClusterState) -> None:
 
 
 def refuse_unrestorable(want: DesiredState, now: ClusterState) -> None:
-    """Refuse hosts where a restore would touch another cluster's files. Our own data may be lost or damaged."""
+    """Refuse hosts where a restore would touch another cluster's files.
+
+    Our own data may be lost or damaged. The hosts' versions may differ, because all get the inventory's.
+    """
     refuse_unreachable(now)
     lost_certificates.refuse_lost(want, now)
-    checks = (foreign_process, foreign_to_restore, misplaced, *host_setup.SETUP, unreleased, other_release)
+    checks = (foreign_process, foreign_to_restore, misplaced, *host_setup.SETUP, unreleased, unknown_release)
     _refuse(f"{want.cluster.name} cannot be restored onto these hosts", (*checks, loses_tls), want, now)
 
 

@@ -1,0 +1,38 @@
+"""A rebuild gives every host the inventory's version of etcd, whichever it ran before.
+
+During an upgrade that is the old version, and the data keeps its format until the last member has restarted. During a
+downgrade it is the newer version, which reads both formats. So only the data decides whether a rebuild is possible.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...desired.inventory.abilities import allows
+from ...desired.inventory.model import ClusterSpec, Version
+from ...errors import Refused, unchanged
+from ...observed.state import ClusterState
+from ...values.codes import Coded
+from ..rollout.checks.release import member_versions
+
+
+def version_notes(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
+    """Name the members whose version changes."""
+    if others := _other_versions(cluster, state):
+        seen = ", ".join(f"{node} has etcd {version}" for node, version in others.items())
+        yield Coded("other-version", f"all members will run the inventory's etcd {cluster.version}; {seen}")
+
+
+def refuse_newer_data(cluster: ClusterSpec, state: ClusterState, node: str, stored_minor: int) -> None:
+    """Refuse a member's data that the inventory's version cannot read. `stored_minor` is 0 if it is unknown."""
+    version = _other_versions(cluster, state).get(node)
+    if version and (stored_minor or version.minor) > cluster.version.minor:
+        seen = f"{node} has data of etcd {version.line}, but the inventory asks for {cluster.version}"
+        fix = f'set `version: "{version}"` in the inventory, then run the task again'
+        raise unchanged(Refused(Coded("other-version", seen), fix, rerun=True))
+
+
+def _other_versions(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
+    """The members of an attached cluster keep their owner's versions."""
+    versions = member_versions(cluster, state) if allows(cluster, "upgrade") else {}
+    return {node: version for node, version in versions.items() if version != cluster.version}

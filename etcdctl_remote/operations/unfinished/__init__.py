@@ -1,0 +1,1 @@
+"""What can be half done in a cluster. Every task reports it in its last lines."""

@@ -1,0 +1,76 @@
+"""The one list of the changes that can be half done, each with the command that finishes it.
+
+None of them may block the way back from a disaster: `start`, `restore` and `recover` run during all of them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...desired.inventory.abilities import allows
+from ...observed.diagnosis.advice import advise_one_version, downgrade_notes
+from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.member.matching import member_of
+from ...observed.state import ClusterState
+from ...values.codes import Coded, coded
+from ..installation.choice import installation_of
+from ..patroni.resume import still_paused
+from ..rollout import pending_change, restore_state
+from ..rollout.checks.identity import CONTINUE, describe_adoption
+from ..rollout.checks.release import member_versions
+from ..session.session import Session
+from .in_store import ca_replacement
+
+
+def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
+    """List them, the most urgent first. `state` needs `trace_paths` observed."""
+    return [
+        *_restore(session, state),
+        *(still_paused(session) if state.has_quorum else ()),
+        *_adoption(state),
+        *_member_changes(session, state),
+        *_version_change(session, state),
+        *ca_replacement(session.certs.readable()),
+    ]
+
+
+def _restore(session: Session, state: ClusterState) -> Iterator[Coded]:
+    if note := installation_of(session).unfinished(state):
+        advice = restore_state.advice(session.cluster, note)
+        yield Coded("restore-unfinished", f"{note} has not finished: {advice}")
+
+
+def _adoption(state: ClusterState) -> Iterator[Coded]:
+    if adoption := describe_adoption(state.hosts):
+        yield Coded("adoption-unfinished", f"{adoption}: {_when(state)}{CONTINUE}")
+
+
+def _member_changes(session: Session, state: ClusterState) -> Iterator[Coded]:
+    """A removal and a replacement leave a note. An addition leaves a learner."""
+    cluster = session.cluster
+    noted = pending_change.advice(cluster, state)
+    yield from noted.values()
+    for node in cluster.nodes:
+        member = member_of(cluster, state, node)
+        if member and member.learner and node.name not in noted:
+            advice = wording_of(cluster, state).say(Remedy.PROMOTE, node.name)
+            yield Coded("learner", f"{node.name} is still joining: {advice}")
+
+
+def _version_change(session: Session, state: ClusterState) -> Iterator[Coded]:
+    cluster = session.cluster
+    if not allows(cluster, "upgrade"):
+        return
+    versions = member_versions(cluster, state)
+    if downgrades := list(downgrade_notes(state)):
+        yield from coded("downgrade-unfinished", downgrades)
+    elif len(set(versions.values())) > 1:
+        seen = ", ".join(f"{version} on {node}" for node, version in sorted(versions.items()))
+        advice = advise_one_version(versions.values(), cluster.version)
+        yield Coded("mixed-versions", f"a change of etcd's version ({seen}): {_when(state)}{advice}")
+
+
+def _when(state: ClusterState) -> str:
+    """A rolling change cannot continue before the repair of a member."""
+    healthy = not state.unreachable and state.serving.keys() == state.hosts.keys()
+    return "" if healthy else "once all members are healthy again, "

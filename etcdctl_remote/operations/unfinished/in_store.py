@@ -1,0 +1,31 @@
+"""The one unfinished change that the certificate store records, so that a task knows it without any host."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Problem
+from ...pki.generation import Generation, State
+from ...pki.rotation import title, waits
+from ...pki.store import Store
+from ...values.codes import Coded, coded
+from ..session.user_interface import UserInterface
+
+
+def ca_replacement(held: Generation | None) -> Iterator[Coded]:
+    if held and held.rotation and held.rotation.state is State.NEW_LEAVES:
+        yield Coded(
+            "ca-replacement-unfinished",
+            f"a CA is being replaced ({title(State.NEW_LEAVES)}), and the old CA is still trusted. When every "
+            "client has a certificate from the new CA, run `rotate-certs --ca`",
+        )
+    else:
+        yield from coded("ca-replacement-unfinished", waits(held))
+
+
+def report_from_store(cluster: ClusterSpec, ui: UserInterface) -> None:
+    if ui.unfinished:
+        with suppress(Problem):
+            ui.unfinished(list(ca_replacement(Store.beside(cluster).load())))

@@ -1,0 +1,28 @@
+"""What a change leaves on the hosts until it has finished. Pure.
+
+A task looks for unfinished changes only after it has seen such a trace, so the common case costs no round trip.
+"""
+
+from __future__ import annotations
+
+from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
+from ...observed.state import ClusterState
+from ...plan.version_conditions import going_back
+from ..rollout import restore_state
+from ..rollout.checks.release import member_versions
+
+
+def trace_paths(cluster: ClusterSpec) -> tuple[str, ...]:
+    """Return the paths that an observation needs to show all traces."""
+    return cluster.paths.restore_note, Layout.PENDING_CHANGE, cluster.paths.etcd
+
+
+def has_traces(cluster: ClusterSpec, state: ClusterState) -> bool:
+    return bool(
+        restore_state.unfinished(cluster, state)
+        or any(host.old_unit or Layout.PENDING_CHANGE in host.paths for host in state.hosts.values())
+        or any(member.learner for member in state.members)
+        or len(set(member_versions(cluster, state).values())) > 1
+        or going_back(state)
+    )

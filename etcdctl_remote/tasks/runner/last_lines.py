@@ -1,0 +1,35 @@
+"""The unfinished changes that a task reports after its result or its error."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
+
+from ...values.codes import Coded
+from .printed_commands import commands
+
+_UNFINISHED: ContextVar[Sequence[Coded]] = ContextVar("unfinished", default=())
+
+
+def remember_unfinished(changes: Sequence[Coded]) -> None:
+    """If a task opens several sessions, the last one counts."""
+    _UNFINISHED.set(changes)
+
+
+def leave_out(codes: Collection[str]) -> None:
+    """Forget the changes that the task's result already ends with."""
+    remember_unfinished([change for change in _UNFINISHED.get() if change.code not in codes])
+
+
+@contextmanager
+def ending_with_unfinished() -> Iterator[None]:
+    """They go to standard error, so a pipe and the JSON document stay as they are."""
+    remember_unfinished(())
+    try:
+        yield
+    finally:
+        for change in _UNFINISHED.get():
+            from ...console.terminal.output import Output
+
+            Output(commands=commands()).note(f"unfinished: {change}", "yellow")

@@ -1,0 +1,81 @@
+"""Members lose their data while another change is half done. That change never blocks the way back."""
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, drive, invariants
+from tests.cluster.installers import INSTALLERS, installed
+from tests.cluster.killing import CUT, KILLED
+
+pytestmark = pytest.mark.cluster
+
+OLD = "3.5.37"
+NEW = "3.6.18"
+
+
+def lose_data(node, data="/var/lib/etcd", unit="etcd.service"):
+    execute(node, 'systemctl stop "$2"; rm -rf "$1"/member', data, unit)
+
+
+def last_line(done):
+    return done.err.strip().rpartition("\n")[2]
+
+
+@pytest.mark.preinstalled
+def test_a_paused_upgrade_and_a_paused_ca_replacement_block_neither_recover_nor_restore(lab_factory, release):
+    release(NEW)
+    lab = lab_factory(4, version=OLD)
+    confirm = ("--confirm", lab.name)
+    drive.deploy(lab)
+    paused = drive.must(lab, "upgrade", "--to", NEW, "--pause", *confirm)
+    drive.put(lab.nodes[0], "during", "the upgrade")
+    health = drive.must(lab, "health")
+    releases = invariants.running_releases(lab)
+    *older, upgraded = sorted(releases, key=releases.get)
+    for name in older[:2]:
+        lose_data(lab.node(name))
+
+    recovered = drive.must(lab, "recover", "--node", upgraded, *confirm)
+    assert f"{upgraded} has etcd {NEW}" in recovered.err
+    assert "unfinished:" not in recovered.err
+    assert set(invariants.running_releases(lab).values()) == {OLD}
+    assert drive.get(lab.nodes[0], "during") == "the upgrade"
+    for done in (paused, health):
+        assert last_line(done).startswith("unfinished: a change of etcd's version"), done
+
+    drive.must(lab, "rotate-certs", "--ca", "--pause-before-drop", *confirm)
+    drive.must(lab, "upgrade", "--to", NEW, "--pause", *confirm)
+    snapshot = min((lab.inventory.parent / "snapshots" / lab.name).glob("*.db"))
+    restored = drive.must(lab, "restore", "--from", str(snapshot), *confirm)
+    assert last_line(restored).startswith("unfinished: a CA is being replaced"), restored
+    assert set(invariants.running_releases(lab).values()) == {OLD}
+    assert drive.get(lab.nodes[0], "during") == ""
+    drive.assert_converged(lab)
+
+
+def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab3, tmp_path):
+    installer = INSTALLERS["how-to"]
+    confirm = ("--confirm", lab3.name)
+    with installed(lab3, installer, tmp_path):
+        adopting.written(lab3)
+        take_over = f"move the old {installer.unit} aside, and restart etcd from our unit"
+        assert drive.run(lab3, "all", take_over, "after", "adopt", "-y", program=CUT).code == KILLED
+        drive.must(lab3, "etcdctl", "-c", "put during adoption")
+        managers = adopting.managers(lab3, installer)
+        replaced, survivor = (node for node, who in zip(lab3.nodes, managers, strict=True) if who == "theirs")
+
+        execute(replaced, 'systemctl stop "$1"', installer.unit)
+        started = drive.must(lab3, "start", "-y")
+        assert last_line(started).startswith("unfinished: an adoption"), started
+
+        lose_data(replaced, installer.data, installer.unit)
+        drive.must(lab3, "replace-node", "--name", replaced.name, *confirm)
+        assert sorted(adopting.managers(lab3, installer)) == ["ours", "ours", "theirs"]
+
+        for node in lab3.nodes:
+            if node != survivor:
+                lose_data(node, installer.data)
+        assert "unfinished:" not in drive.must(lab3, "recover", *confirm).err
+        assert adopting.managers(lab3, installer) == ["ours"] * 3
+        assert "adoption" in drive.must(lab3, "etcdctl", "-c", "get during").out
+        drive.assert_converged(lab3)
