@@ -385,6 +385,8 @@ def test_backup_from_a_newer_minor_version_is_refused(tmp_path: Path) -> None:
     for version in ("3.5.33", "3.6.0", "3.6.15"):
         refuse_newer(cluster, replace(BACKUP, manifest=replace(manifest(), version=version)))
     refuse_newer(cluster, BACKUP)
+    during_upgrade = replace(BACKUP, manifest=replace(manifest(), version="3.7.0"), minor=6)
+    refuse_newer(cluster, during_upgrade)
     with pytest.raises(UsageError, match=r"saved by etcd 3\.7\.0, but the inventory asks for 3\.6\.14"):
         refuse_newer(cluster, replace(BACKUP, manifest=replace(manifest(), version="3.7.0")))
 

@@ -1,0 +1,119 @@
+"""What a task says at its end about changes that are half done, and that none of them blocks a rebuild."""
+
+from contextlib import nullcontext
+from dataclasses import dataclass, replace
+
+import pytest
+
+from etcdctl_remote.desired.inventory import editing
+from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.etcd_files.stored_cluster import StoredCluster
+from etcdctl_remote.operations.patroni import old_keys
+from etcdctl_remote.operations.unfinished import at_end
+from etcdctl_remote.operations.unfinished.changes import unfinished_changes
+from etcdctl_remote.operations.unfinished.traces import has_traces
+from etcdctl_remote.plan.steps.recover import SnapshotFromData
+from tests.simulation.rebuilds import Operator, new_operator
+from tests.simulation.releases import ReleaseWorld, reload_inventory
+from tests.simulation.snapshots import SnapshotWorld
+from tests.unit.operations.releases.upgrades import NEW, OLD, downgrade, kill_after_step, upgrade
+
+
+@dataclass
+class World(SnapshotWorld, ReleaseWorld):
+    """Members of several releases, whose data can be replaced."""
+
+
+@pytest.fixture
+def operator(tmp_path, monkeypatch):
+    (tmp_path / "operator").mkdir()
+    return new_operator("ours", tmp_path / "operator", monkeypatch)
+
+
+@pytest.fixture
+def after_disaster(operator, monkeypatch):
+    def lose_all_but(deployment, survivor):
+        world = World(**vars(deployment.world) | {"snapshots": operator.world.snapshots})
+        for name in world.machines.keys() - {survivor}:
+            world.stop(name)
+            world.machines[name].log = None
+        stored = old_keys.OldKeys(revision=2, cluster=StoredCluster(minor=int(world.agreed[2:])))
+        monkeypatch.setattr(old_keys, "on_host", lambda *given: stored)
+        return replace(operator, deployment=replace(reload_inventory(deployment), world=world))
+
+    return lose_all_but
+
+
+def listed(deployment):
+    state = deployment.world.observe()
+    return {change.code: change for change in unfinished_changes(deployment.session(), state)}
+
+
+def test_a_paused_upgrade_is_listed_until_it_is_finished(deploy_release):
+    deployment = deploy_release(str(OLD))
+    upgrade(deployment, NEW, pause=True)
+    assert has_traces(deployment.cluster, deployment.world.observe())
+    assert f"): `upgrade --to {NEW}`" in listed(deployment)["mixed-versions"]
+    deployment.world.stop("n1")
+    assert "once all members are healthy again" in listed(deployment)["mixed-versions"]
+    deployment.world.start("n1")
+    upgrade(deployment, NEW)
+    assert not listed(deployment)
+    assert not has_traces(deployment.cluster, deployment.world.observe())
+
+
+def test_a_killed_downgrade_is_listed_as_one(deploy_release):
+    deployment = deploy_release(str(NEW))
+    kill_after_step(deployment, "n2", lambda: downgrade(deployment, OLD.line))
+    assert list(listed(deployment)) == ["downgrade-unfinished"]
+
+
+def test_a_paused_ca_replacement_says_that_the_old_ca_is_trusted(make_deployment):
+    deployment = make_deployment()
+    deployment.replace_ca(pause="before-drop")
+    assert "the old CA is still trusted" in listed(deployment)["ca-replacement-unfinished"]
+    deployment.replace_ca()
+    assert not listed(deployment)
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_a_restore_is_reported_if_it_was_seen_at_login_or_the_task_fails(operator, fails):
+    operator.kill_before("Start", Operator.restore)
+    reported = []
+    session = operator.session()
+    session = replace(session, ui=replace(session.ui, unfinished=reported.extend), found_unfinished=not fails)
+    with pytest.raises(Failed) if fails else nullcontext(), at_end.reporting_unfinished(session):
+        if fails:
+            raise Failed("n1 does not start")
+    assert [change.code for change in reported] == ["restore-unfinished"]
+
+
+@pytest.mark.parametrize("task", [Operator.recover, Operator.restore])
+@pytest.mark.parametrize("survivor_runs", [OLD, NEW], ids=str)
+def test_a_rebuild_during_an_upgrade_ends_on_the_old_version(
+    deploy_release, after_disaster, task, survivor_runs
+):
+    deployment = deploy_release(str(OLD), size=4)
+    upgrade(deployment, NEW, pause=True)
+    survivor = next(name for name, version in deployment.world.runs.items() if version == survivor_runs)
+    operator = after_disaster(deployment, survivor)
+    plan = task(operator)
+    operator.assert_serves("first")
+    assert set(operator.world.runs.values()) == {OLD}
+    assert all(step.programs.endswith(str(OLD)) for step in plan.steps if isinstance(step, SnapshotFromData))
+    assert not listed(operator.deployment)
+
+
+def test_data_of_a_newer_version_is_recovered_once_the_inventory_has_that_version(
+    deploy_release, after_disaster
+):
+    deployment = deploy_release(str(OLD))
+    upgrade(deployment, NEW)
+    editing.set_version(deployment.cluster.source, OLD)
+    operator = after_disaster(deployment, "n1")
+    with pytest.raises(Refused, match=f'set `version: "{NEW}"`'):
+        operator.recover()
+    editing.set_version(deployment.cluster.source, NEW)
+    reload_inventory(operator.deployment)
+    operator.recover()
+    operator.assert_serves("first")
