@@ -97,6 +97,11 @@ METHODS: Mapping[str, Method] = {
     "/v3/lease/grant": Method("Lease/LeaseGrant", {"TTL": (1, int), "ID": (2, int)}),
     "/v3/lease/revoke": Method("Lease/LeaseRevoke", {"ID": (1, int)}),
     "/v3/lease/keepalive": Method("Lease/LeaseKeepAlive", {"ID": (1, int)}, {"TTL": (3, int)}, streams=True),
+    "/v3/lease/timetolive": Method(
+        "Lease/LeaseTimeToLive",
+        {"ID": (1, int)},
+        {"header": (1, {"raft_term": (4, int)}), "TTL": (3, int), "grantedTTL": (4, int)},
+    ),
     "/v3/auth/authenticate": Method("Auth/Authenticate", _LOGIN, {"token": (2, str)}),
     "/v3/auth/status": Method("Auth/AuthStatus", answer={"enabled": (2, bool)}),
     "/v3/auth/enable": Method("Auth/AuthEnable"),

@@ -12,7 +12,7 @@ from ..observed.state import ClusterState
 from ..plan.confirmed import ConfirmedPlan
 from ..plan.permit import refuse_closed_gates
 from ..plan.starts import unsafe_start
-from ..plan.step import Plan, Step
+from ..plan.step import Plan, Stage, Step
 from .rollout.canary import with_canary
 from .rollout.checks.replaced_data import refuse_unlinked_log
 from .rollout.trials.peer_links import refuse_unreachable_peers
@@ -103,6 +103,16 @@ def announced(session: Session, *kinds: type[Step]) -> Session:
             session.guards, confirmed=agreed and replace(agreed, announced=(*agreed.announced, *kinds))
         ),
     )
+
+
+def before_each_stage(session: Session, prepare: Callable[[Stage], None]) -> Session:
+    """Return a session that calls `prepare` before each stage, and then whatever it called there so far."""
+
+    def before_stage(stage: Stage) -> None:
+        prepare(stage)
+        session.guards.before_stage(stage)
+
+    return replace(session, guards=replace(session.guards, before_stage=before_stage))
 
 
 def take_back(session: Session, undo: Plan) -> None:

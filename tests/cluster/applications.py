@@ -160,6 +160,12 @@ def patroni_paused(node):
     execute(node, "patronictl -c /etc/sql resume --wait")
 
 
+def enable_failsafe_mode(node):
+    """As the guide recommends: no task can pause Patroni once the quorum is lost."""
+    execute(node, 'curl -sf -X PATCH -d "$1" 127.0.0.1:8008/config', '{"failsafe_mode": true}')
+    until(lambda: "pg1" in execute(node, "curl -s 127.0.0.1:8008/failsafe; :"), "Patroni's failsafe mode")
+
+
 def writes(node):
     return [float(line) for line in execute(node, "cat /var/lib/postgresql/written 2>/dev/null; :").split()]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from ...etcd_api.gateway import MemberApi
 from ...values import untrusted
@@ -41,6 +41,11 @@ class PatroniScope:
         return document(self.value(CONFIG))
 
     @property
+    def configured(self) -> bool:
+        """Whether it has a configuration, which may be empty."""
+        return CONFIG in self.keys
+
+    @property
     def members(self) -> dict[bytes, dict[str, Any]]:
         """What each running Patroni says of itself, by its name."""
         names = (name for name in self.keys if name.startswith(MEMBERS))
@@ -51,6 +56,22 @@ class PatroniScope:
     def paused(self) -> bool:
         return str(self.config.get("pause")).lower() in ("on", "true", "yes", "1")
 
+    @property
+    def primaries(self) -> list[bytes]:
+        """The members that report the role of a leader."""
+        roles = ("standby_leader",) if self.config.get("standby_cluster") else ("primary", "master")
+        return [name for name, report in self.members.items() if report.get("role") in roles]
+
+    @property
+    def led(self) -> bool:
+        """Whether the holder of the leader key, and no other member, has the role of a leader."""
+        return self.primaries == [self.value(LEADER)]
+
+    @property
+    def cycle(self) -> int:
+        """The seconds within which each Patroni that reaches etcd has reported."""
+        return self.seconds("loop_wait") + self.seconds("retry_timeout")
+
     def seconds(self, setting: str) -> int:
         """Return one of the three times in its configuration."""
         try:
@@ -60,6 +81,19 @@ class PatroniScope:
 
 
 Scopes = Mapping[bytes, PatroniScope]
+
+
+class Position(NamedTuple):
+    """How far a PostgreSQL server is. What it does not report is 0."""
+
+    timeline: int
+    wal: int
+
+
+def position(report: Mapping[str, Any]) -> Position:
+    """Read the position from a member's key."""
+    values = (report.get("timeline"), report.get("xlog_location"))
+    return Position(*(value if isinstance(value, int) else 0 for value in values))
 
 
 def document(value: bytes) -> dict[str, Any]:

@@ -9,7 +9,7 @@ from ...errors import Failed, Problem, Refused
 from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..auth import tokens
-from ..carry_out import Operation, Sequel, announced
+from ..carry_out import Operation, Sequel, announced, before_each_stage
 from ..patroni import patroni
 from ..session.consent import Consent
 from ..session.duties import Job
@@ -27,9 +27,7 @@ def with_clients(operation: Operation, job: Job) -> Operation:
     def run(session: Session, consent: Consent) -> Plan:
         move = EndpointChange(session)
         sequel = Sequel(consent, lambda own: move.forecast(own).then(_forecast(session, job, own)))
-        own = operation(
-            replace(session, guards=replace(session.guards, before_stage=move.before_stage)), sequel.consent
-        )
+        own = operation(before_each_stage(session, move.before_stage), sequel.consent)
         planned, unlisted = sequel.part(own), STEPS if sequel.asked else ()
         if consent.dry_run or not (_concerned(session) if sequel.asked else planned):
             return sequel.after(own)

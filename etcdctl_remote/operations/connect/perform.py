@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from ...errors import Failed
 from ...plan.step import Plan
 from ..auth import node_users
 from ..backups.with_schedule import with_schedule
@@ -14,7 +13,7 @@ from ..clients.with_clients import with_clients
 from ..installation.attached.record import read_restores
 from ..installation.attached.session import follow_cluster_id
 from ..patroni import patroni
-from ..patroni.resume import resume
+from ..patroni.with_patroni import with_patroni
 from ..rollout.restore_state import note_at_login, refuse_task
 from ..session.consent import Consent
 from ..session.duties import Duties
@@ -29,19 +28,18 @@ def perform(session: Session, consent: Consent, duties: Duties, operation: Opera
     refuse_task(session.cluster, note, duties)
     if managed:
         operation = partial(_with_our_duties, duties, operation)
-    new_data_serves = duties.rebuilds or (note and not note.done)
-    if consent.dry_run or not new_data_serves:
-        return operation(session, consent)
-    try:
-        todo = operation(session, consent)
-    except Failed:
-        # A majority may serve, and PostgreSQL must not wait for the repair of one member or client.
-        for warning in resume(session, Plan("")).notes:
-            session.ui.warn(warning)
-        raise
-    if not managed:
+    new_data_serves = duties.rebuilds or bool(note and not note.done)
+    if new_data_serves and not managed:
+        operation = partial(_with_new_cluster_id, operation)
+    operation = with_patroni(operation, revives=new_data_serves or duties.task == "start")
+    return operation(session, consent)
+
+
+def _with_new_cluster_id(operation: Operation, session: Session, consent: Consent) -> Plan:
+    todo = operation(session, consent)
+    if not consent.dry_run:
         follow_cluster_id(session)
-    return todo.then(resume(session, todo))
+    return todo
 
 
 def _with_our_duties(duties: Duties, operation: Operation, session: Session, consent: Consent) -> Plan:

@@ -1,1 +1,1 @@
-"""Keep PostgreSQL's primary while etcd changes: find Patroni, pause it in restored data, and resume it."""
+"""Keep PostgreSQL's primary while etcd changes. Start with `with_patroni.py`."""

@@ -40,8 +40,11 @@ PAUSE_FOR_3_4 = (
 )
 
 
-def ask(session: Session, question: Callable[[MemberApi], Answer]) -> Answer:
-    """Ask the members that served when they were last seen, until one answers; Failed if none does."""
+def ask(session: Session, question: Callable[[MemberApi], Answer], *, again: bool = True) -> Answer:
+    """Ask the members that served when they were last seen, until one answers; Failed if none does.
+
+    With `again`, they are asked for some seconds.
+    """
     errors = {}
 
     def first_answer() -> list[Answer]:
@@ -53,7 +56,7 @@ def ask(session: Session, question: Callable[[MemberApi], Answer]) -> Answer:
                 errors[node] = in_full(node, error)
         return []
 
-    if found := look_again(first_answer, lambda found: errors and not found, SHORT_SETTLE):
+    if found := look_again(first_answer, lambda found: again and errors and not found, SHORT_SETTLE):
         return found[0]
     raise Failed("etcd's keys cannot be read to look for Patroni", "see `health`", errors)
 

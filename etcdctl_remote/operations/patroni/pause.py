@@ -6,7 +6,6 @@ A paused Patroni neither promotes nor demotes, and only a running primary takes 
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
@@ -19,7 +18,7 @@ from ...values import untrusted
 from ..session.session import Session
 from . import old_keys, patroni
 from .old_keys import OldKeys
-from .resume import OUR_PAUSE, RECORD, paused_by_us
+from .record import PauseRecord, config_key, paused_by_us
 
 
 @dataclass(frozen=True)
@@ -51,12 +50,12 @@ class Pause:
         """List the changes to the snapshot. It is read again: the plan may have seen only a host's database file."""
         old = old_keys.in_file(snapshot)
         known = self.old if old.revision is None else old
-        for scope, members in replace(self, old=known, today=self.read_again() or self.today)._kept():
+        for scope, record in replace(self, old=known, today=self.read_again() or self.today)._kept():
             refuse_full(self.folder, 2 * snapshot.stat().st_size)
             values = {name: scope.value(name) for name in LASTING if name in scope.keys}
-            if members is not None:
-                values[CONFIG] = json.dumps({**scope.config, "pause": OUR_PAUSE}).encode()
-                yield request("put", RECORD + scope.prefix, b"\n".join(sorted(members)))
+            if record:
+                values[CONFIG] = config_key(scope, paused=True).value
+                yield from (request("put", key, value) for key, value in record.as_keys(scope.prefix).items())
             # Not as ranges: etcdctl 3.6 waits two seconds before it deletes one.
             keys = selection(scope.prefix)
             yield from (request("del --prefix", prefix) for prefix in keys.prefixes)
@@ -66,30 +65,30 @@ class Pause:
     def notes(self) -> Iterator[str]:
         """Say which keys with a lease come back, and what becomes of each scope."""
         yield from self.old.notes(with_patroni=False)
-        for scope, members in self._kept():
+        for scope, record in self._kept():
             kept = scope is self.today.get(scope.prefix)
             said = f"{scope} {'keeps its present' if kept else 'gets the restored'} configuration, and no old leader key"
-            if members is not None:
+            if record:
                 yield (
                     f"{said}. It is paused until its primary has taken that key again; a primary that has demoted "
                     "itself is promoted again, so Patroni must run on the last primary's host. If this run ends before "
-                    "that, check `patronictl list`, then run `patronictl resume`"
+                    "that, run `start`"
                 )
             else:
                 yield f"{said}. It stays paused, until you run `patronictl resume`" if scope.paused else said
 
-    def _kept(self) -> Iterator[tuple[PatroniScope, set[bytes] | None]]:
-        """Yield the keys of each scope in the new data, and all members that are known; None if it is not to be paused."""
+    def _kept(self) -> Iterator[tuple[PatroniScope, PauseRecord | None]]:
+        """Yield the keys of each scope in the new data, and the record of its pause; None if it is not to be paused."""
         for prefix in sorted({*self.old.scopes, *self.today}):
             old, today = (
                 each.get(prefix, PatroniScope(prefix, {})) for each in (self.old.scopes, self.today)
             )
             # An old `sync` calls a replica synchronous that may lag by now.
             restored = PatroniScope(prefix, {name: key for name, key in old.keys.items() if name != SYNC})
-            scope = today if today.config else restored
-            may_run = today.members or not today.config
-            pause = paused_by_us(scope) or (scope.config and not scope.paused and may_run)
-            yield scope, {*old.members, *today.members} if pause else None
+            scope = today if today.configured else restored
+            may_run = today.members or not today.configured
+            pause = paused_by_us(scope) or (scope.configured and not scope.paused and may_run)
+            yield scope, PauseRecord.of(today, old) if pause else None
 
 
 def changed_leaders(old: OldKeys, later: OldKeys) -> Iterator[str]:

@@ -61,8 +61,9 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
     _refuse_unfit(cluster, backup)
     installation.refuse_unrestorable(state)
     earlier = resume.interrupted_run(installation, state)
-    if earlier and earlier.source == backup.checksum and resume.is_in_place(session, earlier, state):
-        return resume.finish(session, consent, earlier)
+    begun = earlier or resume.awaiting_patroni(installation, state)
+    if begun and begun.source == backup.checksum and resume.is_in_place(session, begun, state):
+        return resume.finish(session, consent, begun)
     other_members.refuse_running(installation, state)
 
     installation = installation.with_release(state, dry_run=consent.dry_run)

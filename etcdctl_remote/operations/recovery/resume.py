@@ -15,6 +15,7 @@ from ...plan.step import Plan
 from ..backups.surviving_logs import Survivor, read_logs, refuse_unread
 from ..deploy.start_stop import start
 from ..installation.interface import Installation
+from ..patroni.resume import still_paused
 from ..rollout.restore_state import MovedAside, RestoreNote, is_back, mixed
 from ..session.consent import Consent
 from ..session.session import Session
@@ -39,6 +40,13 @@ def is_in_place(session: Session, note: RestoreNote, state: ClusterState) -> boo
         for host in state.hosts.values()
     )
     return swapped and had_leader(session, state)
+
+
+def awaiting_patroni(installation: Installation, state: ClusterState) -> RestoreNote | None:
+    """Return the note of a recent run that has done everything but end Patroni's pause."""
+    note = installation.read_note(state)
+    is_recent = note and note.done and datetime.now(UTC) < note.began + IN_USE
+    return note if is_recent and any(still_paused(installation.session)) else None
 
 
 def had_leader(session: Session, state: ClusterState) -> bool:

@@ -123,7 +123,7 @@ def _restore_note(session: Session, state: ClusterState) -> RestoreNote | None:
 
 
 def _after_restore(session: Session, state: ClusterState, note: RestoreNote | None) -> Iterator[Coded]:
-    """Report an unfinished rebuild, and a Patroni that a rebuild has left paused."""
+    """Report an unfinished rebuild, and a Patroni that a task has left paused."""
     if note and not note.done:
         yield Coded(
             "restore-unfinished", f"{note} has not finished: {restore_state.advice(session.cluster, note)}"
@@ -131,7 +131,8 @@ def _after_restore(session: Session, state: ClusterState, note: RestoreNote | No
     held = session.certs.readable()
     first_id = held and held.formed and held.formed.cluster_id in state.cluster_ids
     rebuilt = session.cluster.restored_ids or (held and (note or not first_id))
-    if rebuilt and not state.denied:
+    restarts_cost_quorum = len(state.voters) <= 2
+    if (rebuilt or restarts_cost_quorum) and not state.denied:
         from ..patroni.resume import still_paused  # noqa: PLC0415 (slow to load)
 
         yield from still_paused(session)

@@ -73,7 +73,8 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             drive.name_only(lab, "n1", "n2", "n3", "n4", "n5")
             task("replace-node", "--name", "n3", "--with", "n5", "-y")
             members = [lab.node(name) for name in ("n1", "n2", "n4", "n5")]
-        task("restore", "--from", "latest", *confirm)
+        drive.assert_line(task("restore", "--from", "latest", *confirm), "is paused before the outage")
+        applications.enable_failsafe_mode(host)
         task("recover", *confirm, before=lambda: [lose_data(node) for node in members[-2:]])
         if newest:
             task("rotate-certs", "--passwords", "-y")

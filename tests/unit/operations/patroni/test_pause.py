@@ -6,7 +6,7 @@ import pytest
 
 from etcdctl_remote.operations.patroni.old_keys import OldKeys
 from etcdctl_remote.operations.patroni.pause import Pause
-from etcdctl_remote.operations.patroni.resume import RECORD
+from etcdctl_remote.operations.patroni.record import RECORD
 from etcdctl_remote.plan.steps.edit_snapshot import request
 from tests.unit.operations.patroni.patroni_keys import PREFIX, member, scopes
 

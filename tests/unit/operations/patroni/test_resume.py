@@ -6,25 +6,29 @@ import json
 
 import pytest
 
-from etcdctl_remote.operations.patroni.resume import next_write
+from etcdctl_remote.operations.patroni.last_primary import describe
+from etcdctl_remote.operations.patroni.record import PauseRecord
+from etcdctl_remote.operations.patroni.resume import failover_request
 from tests.unit.operations.patroni.patroni_keys import PREFIX, member, scopes
 
 STREAMING = member(replication_state="streaming")
 STANDBY = {"standby_cluster": {"host": "far"}}
+NO_PRIMARY = PauseRecord([b"a", b"b"])
+B_LED = PauseRecord([b"a", b"b"], b"b", timeline=2)
 
 
-def written(members, waited=21, **named):
-    key = next_write(scopes(members, **named)[PREFIX], [b"a", b"b"], waited)
+def written(members, waited=21, record=NO_PRIMARY, **named):
+    key = failover_request(scopes(members, **named)[PREFIX], record, waited)
     return key and (key.key.removeprefix(PREFIX).decode(), json.loads(key.value))
 
 
 @pytest.mark.parametrize(("role", "config"), [("primary", {}), ("master", {}), ("standby_leader", STANDBY)])
 def test_the_pause_ends_once_the_primary_leads(role, config):
-    assert written({"a": member(role)}, 0, leader="a", config={**config, "pause": "on"}) == ("config", config)
+    assert scopes({"a": member(role)}, leader="a", config=config)[PREFIX].led
 
 
 def test_an_old_configuration_does_not_turn_a_primary_into_a_standby():
-    assert written({"a": member("primary"), "b": STREAMING}, leader="a", config=STANDBY) is None
+    assert not scopes({"a": member("primary"), "b": STREAMING}, leader="a", config=STANDBY)[PREFIX].led
 
 
 @pytest.mark.parametrize("other", [STREAMING, member(wal=99), member(timeline=1, wal=900)])
@@ -55,13 +59,40 @@ def test_replica_of_an_absent_primary_is_not_promoted(recorded):
 
 
 def test_only_a_single_member_is_promoted_without_its_timeline():
-    assert next_write(scopes({"a": member(timeline=None)})[PREFIX], [b"a"], 21).value == b'{"member": "a"}'
+    assert (
+        failover_request(scopes({"a": member(timeline=None)})[PREFIX], PauseRecord([b"a"]), 21).value
+        == b'{"member": "a"}'
+    )
     assert written({"a": member(timeline=None), "b": member()}) is None
 
 
 def test_no_member_is_promoted_if_none_was_known():
-    assert next_write(scopes({"b": member()})[PREFIX], [], 21) is None
+    assert failover_request(scopes({"b": member()})[PREFIX], PauseRecord([]), 21) is None
 
 
 def test_the_pause_stays_while_there_are_two_primaries():
-    assert written({"a": member("primary", timeline=1), "b": member("primary")}, leader="a") is None
+    assert not scopes({"a": member("primary", timeline=1), "b": member("primary")}, leader="a")[PREFIX].led
+
+
+def test_the_recorded_primary_wins_a_tie_only_on_its_own_timeline():
+    assert written({"a": member(), "b": member()}, record=B_LED) == ("failover", {"member": "b"})
+    assert written({"a": member(timeline=3), "b": member(timeline=3)}, record=B_LED) is None
+
+
+def test_newer_wal_counts_more_than_the_record():
+    assert written({"a": member(timeline=3), "b": member()}, record=B_LED) == ("failover", {"member": "a"})
+
+
+@pytest.mark.parametrize(
+    ("members", "reason", "primary"),
+    [
+        ({"a": member(wal=1), "b": member()}, "takes no writes", "--candidate b`"),
+        ({"a": member()}, "b did not report", "names is b."),
+        ({"a": member(), "b": member(wal=None)}, "on b reports no WAL", "names is b."),
+        ({"a": member("primary"), "b": member("primary")}, "a, b all run as primaries", "names is b."),
+        ({"b": member(timeline=3)}, "a did not report", "the server that began timeline 3"),
+    ],
+)
+def test_the_advice_gives_the_reason_and_the_last_primary(members, reason, primary):
+    advice = describe(scopes(members)[PREFIX], B_LED)
+    assert [words for words in (reason, primary, "`start`") if words not in advice] == []

@@ -1,0 +1,118 @@
+"""Decide which server of a paused scope was the last primary, or say why that is in doubt. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from ...observed.clients.patroni import LEADER, STATUS, SYNC, PatroniScope, document, position
+from ...values import untrusted
+from .record import PauseRecord
+
+
+@dataclass(frozen=True)
+class Candidate:
+    """The member that can lead without a loss of commits, or else the reason why none is asked to."""
+
+    name: bytes = b""
+    doubt: str = ""
+
+
+def listed(members: Iterable[bytes]) -> str:
+    """Name members in a message."""
+    return ", ".join(map(untrusted.key, sorted(members)))
+
+
+def candidate(scope: PatroniScope, record: PauseRecord) -> Candidate:
+    """Find the member to give the leader key to, once all have reported."""
+    if absent := listed(set(record.members) - scope.members.keys()):
+        return Candidate(
+            doubt=f"{absent} did not report to etcd (Patroni reads new endpoints only when it starts)"
+        )
+    if scope.primaries[1:]:
+        return Candidate(doubt=f"{listed(scope.primaries)} all run as primaries")
+    if not record.members:
+        return Candidate(doubt="the restored data lists no members, so the primary may be absent")
+    if scope.config.get("standby_cluster"):
+        return Candidate(scope.primaries[0]) if scope.primaries else Candidate(doubt="no standby leader runs")
+    if scope.primaries:
+        return Candidate(
+            doubt=f"{listed(scope.primaries)} runs as the primary, but has not taken the leader key"
+        )
+    if silent := listed(name for name in scope.members if not _comparable(scope, name)):
+        return Candidate(doubt=f"PostgreSQL on {silent} reports no WAL position, and may be stopped")
+    return _among_replicas(scope, record)
+
+
+def _comparable(scope: PatroniScope, name: bytes) -> bool:
+    """Whether a replica reports its position. An only member needs no timeline: it may allow no replication to read it."""
+    report = scope.members[name]
+    reached = position(report)
+    return bool(
+        report.get("role") == "replica" and reached.wal and (reached.timeline or len(scope.members) == 1)
+    )
+
+
+def _among_replicas(scope: PatroniScope, record: PauseRecord) -> Candidate:
+    """Choose the one member that has all the WAL and gets it from no other."""
+    members = scope.members
+    newest = max(map(position, members.values()))
+    furthest = [name for name, report in members.items() if position(report) == newest]
+    recorded_wal = document(scope.value(STATUS)).get("optime")
+    if isinstance(recorded_wal, int) and newest.wal < recorded_wal:
+        return Candidate(
+            doubt=f"every member lacks at least {recorded_wal - newest.wal} bytes of the last leader's WAL"
+        )
+    sources = [name for name in furthest if _may_have_led(scope, name)]
+    if not sources:
+        return Candidate(doubt=f"the newest WAL is on {listed(furthest)}, but came from another server")
+    if len(sources) == 1:
+        return Candidate(sources[0])
+    # Patroni 3.0.2 does not report who streams, so a replica that has caught up looks like its source.
+    if record.primary in sources and record.timeline == newest.timeline:
+        return Candidate(record.primary)
+    return Candidate(
+        doubt=f"{listed(sources)} have the same WAL position, and nothing shows which of them led"
+    )
+
+
+def _may_have_led(scope: PatroniScope, name: bytes) -> bool:
+    """Whether a member streams from no other, and in synchronous mode is the recorded leader."""
+    leader = document(scope.value(SYNC)).get("leader")
+    streams = scope.members[name].get("replication_state") == "streaming"
+    return not streams and leader in (None, name.decode(errors="replace"))
+
+
+def describe(scope: PatroniScope, record: PauseRecord) -> str:
+    """Name the last primary, say what keeps it from leading, and give the commands that end the pause."""
+    if scope.led:
+        return (
+            f"{untrusted.key(scope.value(LEADER))} is the primary. Run `start`, which ends the pause as soon as that "
+            "server's Patroni reaches etcd"
+        )
+    choice = candidate(scope, record)
+    if name := untrusted.key(choice.name):
+        return (
+            f"the last primary, {name}, does not lead, so PostgreSQL takes no writes. Run `start`, which promotes it and "
+            f"ends the pause; or `patronictl failover --candidate {name}`, then `patronictl resume`"
+        )
+    return (
+        f"{choice.doubt}, so no member is promoted. {_last_known(scope, record)}. Once `patronictl list` shows every "
+        "member running (`patronictl restart SCOPE MEMBER` starts one), run `start`, which ends the pause. To choose the "
+        "primary yourself, and lose any commits that it lacks, run `patronictl failover --candidate MEMBER`, then "
+        "`patronictl resume`"
+    )
+
+
+def _last_known(scope: PatroniScope, record: PauseRecord) -> str:
+    """The record may come from an old backup. Its primary must not be recommended after a later promotion."""
+    if not record.primary:
+        return "The data in etcd does not name the last primary: see Patroni's logs"
+    name = untrusted.key(record.primary)
+    timeline = max((position(report).timeline for report in scope.members.values()), default=0)
+    if 0 < record.timeline < timeline:
+        return (
+            f"{name} led on timeline {record.timeline}, but the last primary is the server that began timeline "
+            f"{timeline}: see Patroni's logs"
+        )
+    return f"The last primary that etcd's data names is {name}"

@@ -1,0 +1,35 @@
+"""Notice that Patroni's leader reaches etcd. Its keys do not show that: etcd extends all leases when it starts."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from ...etcd_api.gateway import MemberApi
+from ...observed.clients.patroni import LEADER, PatroniScope
+from ...observed.data import keys
+
+
+@dataclass
+class LeaderLeases:
+    """Remembers when each lease would have expired."""
+
+    clock: Callable[[], float] = time.monotonic
+    _expiries: dict[tuple[int, int], float] = field(default_factory=dict)
+    """By lease and raft term, because an election extends all leases too."""
+
+    def renewed(self, etcd: MemberApi, scope: PatroniScope) -> bool:
+        """Whether the lease of the leader key was renewed since the first call. Raises `gateway.ERRORS`."""
+        leaders = etcd.ask("/v3/kv/range", {"key": keys.text(scope.prefix + LEADER)}).get("kvs")
+        if not leaders:
+            return False
+        lease = leaders[0].get("lease", 0)
+        asked_at = self.clock()
+        answer = etcd.ask("/v3/lease/timetolive", {"ID": lease})
+        seconds: int = answer.get("TTL", 0)
+        if not 0 < seconds <= answer.get("grantedTTL", 0):  # it has expired, or etcd has just extended it
+            return False
+        term = answer.get("header", {}).get("raft_term", 0)
+        latest_expiry = self.clock() + seconds + 1  # etcd rounds down
+        return asked_at + seconds > self._expiries.setdefault((lease, term), latest_expiry)

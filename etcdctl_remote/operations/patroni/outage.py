@@ -1,0 +1,158 @@
+"""Pause Patroni before a planned outage of etcd, so that its primary keeps taking writes.
+
+Dangers, and what is done about them:
+
+- The outage may be a repair. Whatever fails here is a warning, and the wait is short.
+- Patroni's configuration may be edited at the same time. The pause is set by compare-and-swap.
+- A pause would stop a failover that is under way. A scope without a leading primary is left alone.
+- A paused Patroni does not start PostgreSQL when its host boots. So there is no pause for a reboot, nor for a stop
+  without a start.
+- The run may be killed. The pause has our mark, and its record is written first: see `record.py`.
+"""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+
+from ...errors import Failed
+from ...etcd_api.gateway import MemberApi
+from ...observed.clients import patroni
+from ...observed.clients.patroni import PatroniScope, Scopes
+from ...plan.events import Waiting
+from ...plan.permit import Permit, disturbance
+from ...plan.quorum_gate import TEMPORARY, Risk
+from ...plan.starts import starting
+from ...plan.step import Fact, Plan, Stage
+from ...plan.steps.adoption import GiveBack
+from ...plan.steps.auth import ChangeAuth
+from ...plan.steps.keys import write_unchanged
+from ...plan.steps.reboot import Reboot
+from ..session.progress import StageReporter
+from ..session.session import Session
+from .last_primary import listed
+from .patroni import ask, serving
+from .record import config_key, paused_by_us, write_record
+
+PATIENCE = 30.0
+"""The most seconds to wait until Patroni's members confirm. A change of the configuration wakes them at once."""
+INTERVAL = 0.3
+_PAUSED = (
+    "is paused before the outage, so its primary keeps taking writes, but it does not fail over until this task ends. "
+    "If the task is interrupted, `start` ends the pause"
+)
+_BY_HAND = "run `patronictl pause --wait` before this task, and `patronictl resume` after it"
+
+
+def begins_outage(stage: Stage) -> bool:
+    """Whether a stage takes so many members out of service that there is no quorum."""
+    accepted = isinstance(stage.gate, Permit) and Risk.OUTAGE in stage.gate.accepted
+    return accepted and any(map(disturbance, stage.steps))
+
+
+def has_temporary_outage(plan: Plan) -> bool:
+    """Whether a plan takes the quorum away, and brings it back."""
+    intents = filter(None, map(disturbance, plan.steps))
+    comes_back = bool(starting(plan.steps)) or any(intent.act in TEMPORARY for intent in intents)
+    return comes_back and any(map(begins_outage, plan.stages))
+
+
+def _why_no_pause(plan: Plan) -> str:
+    kinds = set(map(type, plan.steps))
+    if Reboot in kinds:
+        return f"it would then not start PostgreSQL on a rebooted host. If PostgreSQL runs on other hosts, {_BY_HAND}"
+    if kinds >= {GiveBack, ChangeAuth}:
+        return f"this task deletes the user that would end the pause. So {_BY_HAND}"
+    return ""
+
+
+@dataclass
+class PlannedOutage:
+    """Patroni's pause in one run."""
+
+    session: Session
+    notes: tuple[str, ...] = ()
+    may_have_paused: bool = False
+    """Also true after a write that got no answer."""
+    _due: bool = False
+    _scopes: Scopes | None = None
+    """None if they could not be read for the plan. `adopt` has no certificates yet at that time."""
+
+    def forecast(self, plan: Plan) -> Plan:
+        """Decide whether the plan needs a pause, and return it with the notes that say so."""
+        if not (has_temporary_outage(plan) and serving(self.session)):
+            return plan
+        names = ["a Patroni that uses this cluster"]
+        with suppress(Failed):
+            self._scopes = ask(self.session, patroni.read, again=False)
+            names = [str(scope) for scope in self._scopes.values() if _needs_pause(scope)]
+        if reason := _why_no_pause(plan):
+            self.notes = tuple(
+                f"{name} may demote its primary. It is not paused, because {reason}" for name in names
+            )
+        else:
+            self.notes = tuple(Fact(f"{name} {_PAUSED}") for name in names)
+            self._due = True
+        return plan.with_notes(self.notes)
+
+    def before_stage(self, stage: Stage) -> None:
+        """Pause Patroni if the outage begins with this stage."""
+        if not (self._due and begins_outage(stage)):
+            return
+        self._due = False
+        try:
+            obstacle = self._pause()
+        except Failed as problem:
+            obstacle = (
+                "; ".join(f"{node}: {why}" for node, why in problem.hosts.items()) or "no member serves"
+            )
+        if obstacle:
+            self.session.ui.warn(
+                f"Patroni, if you use it, may demote its primary, because its pause is not confirmed ({obstacle}). The "
+                "task continues"
+            )
+
+    def _pause(self) -> str:
+        """Return what was still missing at the deadline."""
+        if self._scopes == {}:
+            return ""
+        scopes = ask(self.session, partial(patroni.read, among=self._scopes), again=False)
+        if not any(
+            _needs_pause(scope) or _unconfirmed(scope) or paused_by_us(scope) for scope in scopes.values()
+        ):
+            return ""
+        deadline = time.monotonic() + min(PATIENCE, max(scope.cycle for scope in scopes.values()))
+        with StageReporter(self.session, 1).stage("pause Patroni"):
+            while True:
+                missing = ask(self.session, partial(self._advance, scopes), again=False)
+                if not missing or time.monotonic() > deadline:
+                    return missing
+                self.session.announce(Waiting(missing))
+                time.sleep(INTERVAL)
+
+    def _advance(self, scopes: Scopes, etcd: MemberApi) -> str:
+        """Pause each scope that is not paused yet, and say who has yet to confirm."""
+        missing = []
+        for scope in patroni.read(etcd, scopes).values():
+            self.may_have_paused |= paused_by_us(scope)
+            if _needs_pause(scope):
+                write_record(etcd, scope)
+                self.may_have_paused = True
+                write_unchanged(etcd, [config_key(scope, paused=True)])
+                missing.append(f"{scope} is not paused yet")
+            elif members := _unconfirmed(scope):
+                missing.append(f"{scope}: no answer from {listed(members)}")
+        return "; ".join(missing)
+
+
+def _needs_pause(scope: PatroniScope) -> bool:
+    return scope.configured and scope.led and not scope.paused
+
+
+def _unconfirmed(scope: PatroniScope) -> list[bytes]:
+    """Name the members of a paused scope that do not report the pause yet."""
+    return [
+        name for name, report in scope.members.items() if scope.paused and report.get("pause") is not True
+    ]

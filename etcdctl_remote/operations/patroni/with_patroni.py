@@ -1,0 +1,60 @@
+"""Patroni's part of every change: pause it before an outage (`outage.py`), and resume it at the end (`resume.py`)."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...errors import Failed, Problem
+from ...plan.step import Plan
+from ...plan.steps.edit_snapshot import EditSnapshot
+from ..carry_out import Operation, before_each_stage
+from ..session.consent import Consent
+from ..session.session import Session
+from .outage import PlannedOutage
+from .resume import MAY_BE_PAUSED, resume, resume_led
+
+
+def with_patroni(operation: Operation, *, revives: bool) -> Operation:
+    """Return the operation, with Patroni paused during an outage in its plan.
+
+    A task that `revives` the cluster, or that has set a pause, fails unless all our pauses end. Any other may be the rerun
+    of a killed one, so it ends those where the primary leads.
+    """
+
+    def run(session: Session, consent: Consent) -> Plan:
+        outage = PlannedOutage(session)
+        if consent.dry_run:
+            return outage.forecast(operation(session, consent))
+        announcing = replace(consent, extend=lambda plan: consent.extend(outage.forecast(plan)))
+        pausing = before_each_stage(session, outage.before_stage)
+        try:
+            todo = operation(pausing, announcing).with_notes(outage.notes)
+        except Problem as problem:
+            # A majority may serve, and PostgreSQL must not wait for the repair of one member or client.
+            if outage.may_have_paused or (revives and isinstance(problem, Failed)):
+                for warning in _resume(session, expected=outage.may_have_paused).notes:
+                    session.ui.warn(warning)
+            raise
+        except KeyboardInterrupt:
+            if outage.may_have_paused:
+                session.ui.warn(MAY_BE_PAUSED)
+            raise
+        expected = outage.may_have_paused or any(isinstance(step, EditSnapshot) for step in todo.steps)
+        if expected or revives:
+            return todo.then(_resume(session, expected=expected))
+        resume_led(session)
+        return todo
+
+    return run
+
+
+def _resume(session: Session, *, expected: bool) -> Plan:
+    """Keys that cannot be read fail the task only if a pause is `expected`."""
+    try:
+        return resume(session)
+    except Failed as problem:
+        if problem.hosts:
+            session.ui.tell(problem.what)
+        if expected:
+            return Plan("", notes=(MAY_BE_PAUSED,), left_out=("Patroni",), incomplete=True)
+        return Plan("")

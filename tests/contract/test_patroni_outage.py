@@ -1,0 +1,163 @@
+"""The pause around an outage, in a real etcd. A stand-in for Patroni takes its turn whenever the task waits."""
+
+from __future__ import annotations
+
+import json
+from contextlib import closing
+from dataclasses import dataclass, field
+
+import pytest
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.etcd_api.grpc import Grpc
+from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.observed.clients.patroni import read
+from etcdctl_remote.observed.data.keys import text
+from etcdctl_remote.operations.patroni import outage, patroni, resume
+from etcdctl_remote.operations.patroni.record import read_records
+from etcdctl_remote.operations.patroni.with_patroni import with_patroni
+from etcdctl_remote.operations.session.session import Session
+from etcdctl_remote.operations.session.user_interface import UserInterface
+from etcdctl_remote.plan.events import Waiting
+from etcdctl_remote.plan.permit import over
+from etcdctl_remote.plan.quorum_gate import Risk
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.node import RestartEtcd
+from etcdctl_remote.remote.fleet import Fleet
+from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.contract.tls_member import LoopbackHost
+from tests.simulation.cluster import Crash
+from tests.simulation.consent import unattended_consent
+from tests.unit.desired.inventories import parse_inventory
+from tests.unit.operations.patroni.patroni_keys import PREFIX, member
+from tests.waiting import PATIENCE
+
+pytestmark = [pytest.mark.contract, pytest.mark.slow]
+
+CONFIG = {"loop_wait": 1, "retry_timeout": 1}
+LEASE = 7
+STEPS = (RestartEtcd("n1"),)
+RESTART = Plan("restart", (Stage("Restart n1", STEPS, over(STEPS, accepted=[Risk.OUTAGE])),))
+
+
+@dataclass
+class Cluster:
+    port: int
+    connected: dict = field(default_factory=lambda: {"a": "primary", "b": "replica"})
+    warnings: list = field(default_factory=list)
+    in_outage: object = None
+    """The scope when the member would have stopped."""
+
+    def connect(self):
+        return Grpc(LoopbackHost().dial("127.0.0.1", self.port, PATIENCE), None, "127.0.0.1", PATIENCE)
+
+    def ask(self, path, **body):
+        with closing(self.connect()) as etcd:
+            return etcd.ask(f"/v3/{path}", body)
+
+    def put(self, name, value, lease=0):
+        self.ask("kv/put", key=text(PREFIX + name.encode()), value=text(value.encode()), lease=lease)
+
+    @property
+    def scope(self):
+        return patroni.ask(self.session, read)[PREFIX]
+
+    @property
+    def session(self):
+        ui = UserInterface(
+            warn=self.warnings.append, listen=lambda event: isinstance(event, Waiting) and self.report()
+        )
+        return Session(parse_inventory(), Fleet({}), None, ui)
+
+    def report(self):
+        for name, role in self.connected.items():
+            self.put(f"members/{name}", json.dumps(member(role, pause=self.scope.paused)))
+        if "a" in self.connected:
+            self.ask("lease/keepalive", ID=LEASE)
+
+    def run(self, plan=RESTART, *, error=None, dry_run=False):
+        def operation(session, consent):
+            if consent.given(plan):
+                for stage in plan.stages:
+                    session.guards.before_stage(stage)
+            self.in_outage = self.scope
+            if error:
+                raise error
+            return plan
+
+        return with_patroni(operation, revives=False)(
+            self.session, unattended_consent([], confirm="demo", dry_run=dry_run)
+        )
+
+
+@pytest.fixture
+def cluster(programs, tmp_path, monkeypatch):
+    with running_etcd(programs(FOR_TESTS[0]), tmp_path / "data") as (process, client):
+        assert wait_for_leader(process, client)
+        cluster = Cluster(int(client.rpartition(":")[2]))
+        for module in (patroni, outage):
+            monkeypatch.setattr(module, "serving", lambda session: ["n1"])
+        monkeypatch.setattr(patroni.admin, "as_node", lambda *given: cluster.connect())
+        cluster.ask("lease/grant", ID=LEASE, TTL=600)
+        cluster.put("config", json.dumps(CONFIG))
+        cluster.put("initialize", "7")
+        cluster.put("leader", "a", LEASE)
+        cluster.report()
+        yield cluster
+
+
+def test_all_members_know_the_pause_before_the_outage_and_nothing_is_left_after_it(cluster):
+    cluster.put("config", "{}")
+    assert not cluster.run().incomplete
+    assert [report["pause"] for report in cluster.in_outage.members.values()] == [True, True]
+    assert cluster.scope.config == {}
+    assert patroni.ask(cluster.session, read_records) == {}
+    assert cluster.warnings == []
+
+
+def test_a_dry_run_only_announces_the_pause(cluster):
+    (note,) = cluster.run(dry_run=True).notes
+    assert note.startswith("Patroni at /service/sql/ is paused before")
+    assert not cluster.in_outage.paused
+
+
+def test_a_pause_that_the_operator_sets_at_the_same_time_stays(cluster, monkeypatch):
+    monkeypatch.setattr(outage, "write_record", lambda *given: cluster.put("config", '{"pause": true}'))
+    assert not cluster.run().incomplete
+    assert cluster.scope.config == {"pause": True}
+
+
+def test_a_failover_that_is_under_way_is_not_paused(cluster):
+    cluster.ask("lease/revoke", ID=LEASE)
+    cluster.run()
+    assert not cluster.in_outage.paused
+
+
+def test_a_full_database_does_not_hold_up_the_task(cluster):
+    cluster.ask("maintenance/alarm", action=1, memberID=1, alarm=1)
+    assert not cluster.run().incomplete
+    assert "space exceeded" in cluster.warnings[0]
+
+
+def test_a_task_that_is_refused_half_way_ends_its_pause(cluster):
+    with pytest.raises(Refused):
+        cluster.run(error=Refused("the safety check says no"))
+    assert cluster.in_outage.paused
+    assert cluster.scope.config == CONFIG
+
+
+def test_a_rerun_with_nothing_to_do_ends_the_pause_of_a_killed_task(cluster):
+    with pytest.raises(Crash):
+        cluster.run(error=Crash())
+    (advice,) = resume.still_paused(cluster.session)
+    assert "a is the primary. Run `start`" in advice
+    cluster.run(Plan("deploy"))
+    assert cluster.scope.config == CONFIG
+
+
+def test_the_pause_stays_if_only_the_old_keys_of_the_primary_are_left(cluster, monkeypatch):
+    monkeypatch.setattr(resume, "PROMOTION", -3.0)
+    del cluster.connected["a"]
+    assert cluster.run().incomplete
+    assert "no answer from a" in cluster.warnings[0]
+    assert cluster.scope.paused

@@ -1,0 +1,68 @@
+"""PostgreSQL keeps its primary through a planned outage of etcd, and through a task that is killed in one."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import adopting, drive, installers, patroni_pair
+from tests.cluster.attached import kill_after
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, pytest.mark.timeout(900)]
+
+SWAP = "move * aside*"
+
+
+def advice(lab):
+    return " ".join(drive.run(lab, "status", "-o", "json").json()["advice"])
+
+
+def test_start_after_a_restore_that_was_killed_after_the_swap(lab3, programs):
+    """The backup names pg1 as the leader, which lacks commits by now."""
+    restore = f"restore --from latest --confirm {lab3.name}"
+    with patroni_pair.deployed(lab3, programs, declared=True) as pair:
+        drive.must(lab3, "backup")
+        pair.switch_over("pg2")
+        pair.lag("pg2")
+        with pair.keeping("pg2"):
+            kill_after(lab3, SWAP, restore)
+            pair.until(lambda: "DCS is not accessible" in pair.members["pg2"].log)
+            pair.commit("pg2", "create table without_etcd ()")
+            drive.assert_line(drive.must(lab3, "start", "-y"), "is resumed", "pg2 is the primary")
+
+        with pair.keeping("pg2"):  # the data from before the restore has our pause
+            drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
+
+        with pair.keeping("pg2", running=False):
+            drive.must(lab3, "stop", "--confirm", lab3.name)
+            pair.until(lambda: pair.primaries == [])
+            kill_after(lab3, SWAP, restore)
+            kill_after(lab3, "start etcd", "start -y")
+            pair.until(lambda: "the last primary, pg2, does not lead" in advice(lab3))
+            drive.must(lab3, "start", "-y")
+        assert not execute(lab3.nodes[0], "etcdctl.sh get --prefix /etcdctl-remote/paused")
+
+
+def test_the_only_member_is_restarted_while_attached_and_is_adopted(lab_factory, programs, tmp_path):
+    installer = installers.INSTALLERS["percona"]
+    lab = lab_factory(1)
+    section = f"etcd3:\n  hosts: {lab.nodes[0].address}:2379\n"
+    with (
+        installers.installed(lab, installer, tmp_path),
+        patroni_pair.deployed(lab, programs, declared=False, section=section) as pair,
+        pair.keeping("pg1"),
+    ):
+
+        def assert_resumes(*words):
+            drive.assert_line(
+                drive.must(lab, *words, "--confirm", lab.name), "is resumed", "pg1 is the primary"
+            )
+
+        adopting.attach(lab)
+        kill_after(lab, "restart etcd", f"restart --confirm {lab.name}")
+        pair.until(lambda: "does not fail over: pg1 is the primary" in advice(lab))
+        assert_resumes("restart")
+        lab.inventory.unlink()
+        adopting.written(lab)
+        assert_resumes("adopt")
+        assert_resumes("adopt", "--undo")
