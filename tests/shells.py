@@ -3,12 +3,16 @@
 A test with the mark `runs` is run once for each. It starts scripts by `sh(…)`, as the host `Local` does. The mark may
 name scripts: the test then fails unless the shell was really given each. `tests/unit/scripts/test_folder.py` holds
 that every script is named so.
+
+Under dash, a script that includes `lib/durable.sh` runs under strace, and the test fails if `tests/sync_order.py` finds
+a change that is synced too late.
 """
 
 from __future__ import annotations
 
 import shutil
 import tempfile
+import uuid
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -16,6 +20,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote import scripts
+from tests import sync_order
 
 SHELLS = ("dash", "bash")
 runs = pytest.mark.runs
@@ -42,7 +47,10 @@ def sh(script: str, *args: object, swapped: Mapping[str, object] | None = None) 
     (folder,) = _chosen
     with (folder / "given").open("a", encoding="utf-8") as given:
         given.write(f"{script}\0")
-    return [f"{folder}/real/sh", "-c", f"PATH={folder}:$PATH\n{text}", "sh", *map(str, args)]
+    command = [f"{folder}/real/sh", "-c", f"PATH={folder}:$PATH\n{text}", "sh", *map(str, args)]
+    if sync_order.applies_to(script) and (folder / "real/sh").readlink().name == "dash":
+        return sync_order.traced(command, folder / f"{uuid.uuid4()}.trace")
+    return command
 
 
 @contextmanager
@@ -57,6 +65,8 @@ def chosen(shell: str, names: list[str]) -> Iterator[None]:
         finally:
             _chosen.clear()
         given = (folder / "given").read_text(encoding="utf-8", errors="replace").split("\0")
+        faults = [fault for trace in folder.glob("*.trace") for fault in sync_order.find_faults(trace)]
+    assert not faults, "\n".join(faults)
     assert [name for name in names if scripts.load(name) not in given] == [], f"not run by {shell}"
 
 

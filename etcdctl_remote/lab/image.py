@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 
 from docker.errors import APIError, BuildError, ImageNotFound
@@ -35,7 +36,10 @@ PACKAGES = (
     "tcsh",
     "netbase",
 )
-ONLY = {"debian13": ("sudo-rs",), **dict.fromkeys(UUTILS, ("sudo-rs", "rust-coreutils", "curl", "wget"))}
+ONLY = {
+    "debian13": ("sudo-rs",),
+    **dict.fromkeys(UUTILS, ("sudo-rs", "rust-coreutils", "curl", "wget", "strace")),
+}
 """Packages that not every system has."""
 OPS_UID, ADMIN_UID = 1000, 1001
 
@@ -86,27 +90,33 @@ def _make(os_name: str, tag: str, say: Say) -> None:
             _build(os_name, tag, Path(work), error)
 
 
-def _bootstrap(os_name: str, tag: str, work: Path, say: Say) -> None:
-    """Make the root file system from the machine's mirror, or mmdebstrap's own default."""
+def make_root(
+    target: Path, *, suite: str, packages: Sequence[str], customise: Path, say: Say = quiet
+) -> None:
+    """Make a root file system, as a folder or a `.tar`, and run the script `customise` in it.
+
+    The packages come from the machine's mirror, or from mmdebstrap's own default.
+    """
     mmdebstrap = need("mmdebstrap", "mmdebstrap", "debian-archive-keyring", say=say)
-    archive = work / "root.tar"
     mirror = debian_mirror()
-    options = ["--variant=minbase", f"--include={','.join(_packages(os_name))}"]
+    options = ["--variant=minbase", f"--include={','.join(packages)}"]
     # A mirror that is a snapshot has expired lists. They are accepted only if this machine's own apt accepts them.
     options += (
         f"--aptopt={line}" for line in sh(["apt-config", "dump", "Acquire::Check-Valid-Until"]).splitlines()
     )
     inside = ['cp "$0" "$1/customise.sh"', 'chroot "$1" sh /customise.sh', 'rm "$1/customise.sh"']
-    hook = " && ".join(inside).replace("$0", str(work / "customise.sh"))
-    sh(
-        [
-            mmdebstrap,
-            *options,
-            f"--customize-hook={hook}",
-            suite_of(os_name),
-            str(archive),
-            *([mirror] if mirror else []),
-        ]
+    hook = " && ".join(inside).replace("$0", str(customise))
+    sh([mmdebstrap, *options, f"--customize-hook={hook}", suite, str(target), *([mirror] if mirror else [])])
+
+
+def _bootstrap(os_name: str, tag: str, work: Path, say: Say) -> None:
+    archive = work / "root.tar"
+    make_root(
+        archive,
+        suite=suite_of(os_name),
+        packages=_packages(os_name),
+        customise=work / "customise.sh",
+        say=say,
     )
     repository, _, version = tag.partition(":")
     changes = ['CMD ["/sbin/init"]']

@@ -82,8 +82,7 @@ def entries(
     """Yield the arguments that `scripts/lib/write.sh` takes."""
     for entry in dirs:  # five digits: with fewer chmod leaves a directory its setgid bit
         yield from (f"dir={entry.path}", f"dir={entry.mode:05o}", f"dir={entry.owner}:{entry.group}")
-    for place, hidden in aside.items():
-        yield from (f"place={place}", f"aside={hidden}")
+    yield from (f"aside={hidden}" for hidden in aside.values())
     owners = [owner for owner in dict.fromkeys(map(owner_of, files)) if owner != "root:root"]
     yield from (f"owner={owner}" for owner in owners)
     for file in files:

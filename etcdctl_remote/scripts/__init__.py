@@ -6,7 +6,7 @@ directory, and `lib/` has the functions that scripts share.
 
 No script lies on a host, so the loader resolves the two ways in which one names another:
 
-    . lib/NAME.sh         on a line of its own: replaced by the text of that file
+    . lib/NAME.sh         on a line of its own: replaced by the text of that file, the first time that a script names it
     "$(cat NAME.sh)"      the text of that script as one word, for `sh -c`
 
 Both mean the same to a shell that runs in this folder, and to shellcheck.
@@ -34,8 +34,7 @@ _NAMED = re.compile(r'^\. (?P<included>lib/\w+)\.sh\n|"\$\(cat (?P<quoted>[\w/.]
 @cache
 def load(name: str) -> Script:
     """Return a script as it is sent: `load("systemd/start")`."""
-    text = (FOLDER / f"{name}.sh").read_text(encoding="utf-8")
-    return Script(_NAMED.sub(_resolved, _INDENTATION.sub("", _UNSENT.sub("", text))))
+    return Script(_expand(name, included=set()))
 
 
 def joined(first: Script, then: Script) -> Script:
@@ -43,5 +42,15 @@ def joined(first: Script, then: Script) -> Script:
     return Script(first + then)
 
 
-def _resolved(found: re.Match[str]) -> str:
-    return load(found["included"]) if found["included"] else shlex.quote(load(found["quoted"]))
+def _expand(name: str, included: set[str]) -> str:
+    def resolve(reference: re.Match[str]) -> str:
+        if reference["quoted"]:
+            return shlex.quote(load(reference["quoted"]))
+        library = reference["included"]
+        if library in included:
+            return ""
+        included.add(library)
+        return _expand(library, included)
+
+    text = (FOLDER / f"{name}.sh").read_text(encoding="utf-8")
+    return _NAMED.sub(resolve, _INDENTATION.sub("", _UNSENT.sub("", text)))

@@ -4,14 +4,14 @@
 # Writes: owner and mode of $2, or removes it if it is empty; removes the link, the record, and its parent if that is empty.
 
 . lib/adoption.sh
-. lib/as_owner.sh
+. lib/durable.sh
+. lib/durable_as_owner.sh
 
 if [ -s "$1/rights" ]; then
   put_back_rights "$1" "$2" || exit 1
 else
-  rmdir -- "$2" 2>/dev/null
+  durable_remove_if_empty "$2" || exit 1
 fi
-[ ! "$3/wal" -ef "$3" ] || as_owner "$3" rm -- "$3/wal" || exit 1
-rm -rf -- "$1" || exit 1
-rmdir -- "${1%/*}" 2>/dev/null
-exit 0
+[ ! "$3/wal" -ef "$3" ] || durable_as_owner "$3" durable_remove "$3/wal" || exit 1
+durable_remove_tree "$1" || exit 1
+durable_remove_if_empty "${1%/*}"

@@ -4,6 +4,7 @@
 # Writes: those paths.
 
 . lib/adoption.sh
+. lib/durable.sh
 
 set -eu
 record=$1
@@ -13,6 +14,6 @@ put_back "$record/programs"
 for path; do
   [ ! -e "$record/programs/$(printf %s "$path" | tr / '|')" ] || continue
   case $(readlink -- "$path" || head -n 2 -- "$path" 2>/dev/null) in
-    "$releases"/v* | *"Written by etcdctl-remote"*) rm -f -- "$path" ;;
+    "$releases"/v* | *"Written by etcdctl-remote"*) durable_remove "$path" ;;
   esac
 done

@@ -4,5 +4,7 @@
 # Writes: the link.
 
 . lib/as_owner.sh
+. lib/durable_as_owner.sh
 
-[ "$1/wal" -ef "$1" ] || { as_owner "$1" ln -sT . "$1/wal" && as_owner "$1" sync -d -- "$1"; }
+[ "$1/wal" -ef "$1" ] || as_owner "$1" ln -sT . "$1/wal" || exit
+durable_as_owner "$1" sync_paths "$1"

@@ -4,6 +4,7 @@
 # Writes: the record. That of an earlier adoption, whose cluster was destroyed, is renamed.
 
 . lib/adoption.sh
+. lib/durable.sh
 
 set -eu
 umask 077
@@ -11,15 +12,14 @@ record=$1
 unit=$2
 obsolete=$3
 shift 3
-[ ! -e "$record/adopted.service" ] || mv -T -- "$record" "$record.$(date +%Y%m%dT%H%M%S)"
+[ ! -e "$record/adopted.service" ] || durable_move "$record" "$record.$(date +%Y%m%dT%H%M%S)"
 [ ! -e "$record/unit" ] || exit 0
-rm -rf -- "$record.new"
+durable_remove_tree "$record.new"
 keep "$record.new/programs" "$@"
-cd -- "$record.new"
-printf '%s\n' "$unit" >unit
+new=$record.new
+printf '%s\n' "$unit" >"$new/unit"
 printf '%s\n' "$obsolete" | while read -r file; do
   [ ! -f "$file" ] || printf '%s\n' "$file"
-done >obsolete
-[ "$(systemctl is-enabled -- "$unit")" != enabled ] || : >enabled
-sync -f .
-mv -T -- "$record.new" "$record"
+done >"$new/obsolete"
+[ "$(systemctl is-enabled -- "$unit")" != enabled ] || : >"$new/enabled"
+durable_publish "$new" "$record"

@@ -3,11 +3,12 @@
 # Arguments: $1 the data directory, $2 the seconds that may pass without progress; then etcd and its flags.
 # Writes: `etcdctl-remote.restored` in the data directory; after a failure, nothing.
 
+. lib/durable.sh
 . lib/etcd_log.sh
 
 discard() {
   { kill -9 "$etcd" && wait; } 2>/dev/null
-  cd / && rm -rf -- "$place"
+  cd / && durable_remove_tree "$place"
 }
 
 await_ready() {
@@ -44,4 +45,5 @@ await_ready || {
 }
 kill "$etcd" || exit 1
 wait
+sync_tree "$place" && sync_parents "$place" || exit 1
 trap - EXIT

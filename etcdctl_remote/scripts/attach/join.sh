@@ -5,6 +5,7 @@
 
 . lib/as_owner.sh
 . lib/directory.sh
+. lib/hand_over.sh
 
 data=$1
 account=$2

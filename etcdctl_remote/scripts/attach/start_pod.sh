@@ -3,5 +3,7 @@
 # Arguments: $1 the manifest, $2 where it is.
 # Writes: renames the manifest.
 
+. lib/durable.sh
+
 [ ! -e "$1" ] || exit 0
-mv -T -- "$2" "$1" && sync -d -- "${1%/*}" "${2%/*}"
+durable_move "$2" "$1"

@@ -3,6 +3,8 @@
 # Arguments: $1 the manifest, $2 where it goes, $3 the directory for the copy.
 # Writes: the copy; renames the manifest.
 
+. lib/durable.sh
+
 manifest=$1
 stopped=$2
 file=${manifest##*/}
@@ -10,5 +12,5 @@ copy=$3/$(date -u +%Y%m%dT%H%M%S)
 [ -e "$manifest" ] || exit 0
 umask 077
 # A full disk must not hold up a restore.
-mkdir -p -- "$copy" && cp -a /var/log/pods/kube-system_"${file%.yaml}"-* "$copy/"
-mv -T -- "$manifest" "$stopped" && sync -d -- "${manifest%/*}" "${stopped%/*}"
+durable_mkdir "$copy" && cp -a /var/log/pods/kube-system_"${file%.yaml}"-* "$copy/" && sync_tree "$copy"
+durable_move "$manifest" "$stopped"

@@ -6,6 +6,9 @@
 # Writes: the link, and whatever the two commands write.
 #
 # Exit 69: `ready` did not succeed.
+
+. lib/durable.sh
+
 sh -c "$3" </dev/null >&2 || exit 1
 end=$(($(date +%s) + $5))
 until said=$(sh -c "$4" </dev/null 2>&1); do
@@ -15,4 +18,5 @@ until said=$(sh -c "$4" </dev/null 2>&1); do
   }
   sleep 1
 done
-ln -sfn -- "$2" "$1"
+# The `ln` of macOS lacks the `-T` of `durable_link`.
+ln -sfn -- "$2" "$1" && sync_parents "$1"

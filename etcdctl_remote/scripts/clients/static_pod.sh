@@ -5,6 +5,8 @@
 #
 # A changed manifest makes a new pod at once. After a kill, kubelet would wait longer each time, up to five minutes.
 
+. lib/durable.sh
+
 fail() {
   echo "$1" >&2
   exit 1
@@ -38,8 +40,7 @@ cp -p -- "$2" "$new"
 sed -e "s|- --etcd-servers=.*|- --etcd-servers=$endpoints|" \
   -e "\\|^    $annotation:|d" \
   -e "s|^  annotations:\$|&\\n    $annotation: \"$(date -u +%FT%T.%NZ)\"|" -- "$2" >"$new"
-sync -d -- "$new"
-mv -f -- "$new" "$2"
+durable_publish "$new" "$2"
 
 end=$(($(date +%s) + $3))
 until replaced; do

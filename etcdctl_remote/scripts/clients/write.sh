@@ -3,6 +3,7 @@
 # Arguments: $1 the client's directory, then the entries of `lib/write.sh`; a tar on standard input.
 # Writes: those files and links, and the directories `mounted.*`; removes old sets that nothing has mounted.
 
+. lib/durable.sh
 . lib/write.sh
 . lib/mounted.sh
 
@@ -12,18 +13,20 @@ rename_mounted() {
     case $name in
       mounted.*) continue ;;
     esac
-    mv -T -- "$client_directory/$name" "$(mktemp -u -- "$client_directory/mounted.XXXXXXXXXXXX")"
+    durable_move "$client_directory/$name" "$(mktemp -u -- "$client_directory/mounted.XXXXXXXXXXXX")"
   done
 }
 
 # $1 a directory. One `mv` replaces all files, so that certificate and key differ only for an instant.
 refresh() {
-  mkdir -p -- "$1/.new"
-  find "$client_directory/current/" -maxdepth 1 -type f -exec cp -p -t "$1/.new" -- {} +
-  mv -f -t "$1" -- "$1/.new"/*
-  rm -r -- "$1/.new"
+  new=$1/.new
+  mkdir -p -- "$new"
+  find "$client_directory/current/" -maxdepth 1 -type f -exec cp -p -t "$new" -- {} +
+  sync_tree "$new"
+  durable_move_into "$1" "$new"/*
+  durable_remove_tree "$new"
   for file in "$1"/*; do
-    [ ! -f "$file" ] || [ -e "$client_directory/current/${file##*/}" ] || rm -- "$file"
+    [ ! -f "$file" ] || [ -e "$client_directory/current/${file##*/}" ] || durable_remove "$file"
   done
 }
 
@@ -37,6 +40,6 @@ in_use=$(mounts | mounted_sets "$client_directory")
 for copy in "$client_directory"/mounted.????????????; do
   case $in_use in
     *"${copy##*/}"*) refresh "$copy" ;;
-    *) rm -rf -- "$copy" ;;
+    *) durable_remove_tree "$copy" ;;
   esac
 done

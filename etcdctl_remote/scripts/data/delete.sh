@@ -4,6 +4,8 @@
 # Writes: removes those.
 
 . lib/as_owner.sh
+. lib/durable_as_owner.sh
+. lib/hand_over.sh
 
 [ -d "$1" ] || exit 0
 [ ! -L "$1" ] || linked "$1" || {
@@ -11,5 +13,4 @@
   exit 1
 }
 hand_over "$1" && as_owner "$1" sh -c "$(cat data/delete.owner.sh)" sh "$@" || exit 1
-as_owner "${1%/*}" rmdir -- "$1" 2>/dev/null
-exit 0
+durable_as_owner "${1%/*}" durable_remove_if_empty "$1"

@@ -3,7 +3,7 @@
 # Arguments: those of `data/move_aside.sh`.
 # Writes: renames.
 
-. lib/etcd_files.sh
+. lib/move_entry.sh
 
 for name in etcdctl-remote.identity etcdctl-remote.restored etcdctl-remote.restored.new wal.tmp "$5"; do
   move_entry "$1" "$3" "$name" || exit 1

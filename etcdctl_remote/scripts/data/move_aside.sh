@@ -6,13 +6,17 @@
 # Writes: renames; deletes no data.
 
 . lib/as_owner.sh
+. lib/durable_as_owner.sh
 . lib/etcd_files.sh
+. lib/hand_over.sh
 
 [ -e "$1" ] || exit 0
-# shellcheck disable=SC2016 # the inner shell expands it
-[ -z "$4" ] || as_owner "$1" sh -c 'rm -rf -- "$1" && printf %s "$2" >"$1"' sh "$1/etcdctl-remote.identity" "$4" || exit 1
+if [ -n "$4" ]; then
+  durable_as_owner "$1" durable_remove_tree "$1/etcdctl-remote.identity" || exit 1
+  durable_as_owner "$1" durable_overwrite "$1/etcdctl-remote.identity" "$4" || exit 1
+fi
 mountpoint -q -- "$1" || linked "$1" || has_other_files "$1" "$5" || {
-  as_owner "${1%/*}" mv -T -- "$1" "$2"
+  durable_as_owner "${1%/*}" durable_move "$1" "$2"
   exit
 }
 hand_over "$1" || exit 1

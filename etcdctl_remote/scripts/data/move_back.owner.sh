@@ -3,15 +3,16 @@
 # Arguments: $1 the directory that was moved aside.
 # Writes: that directory and its parent.
 
+. lib/durable.sh
+
 cd -- "$1" || exit 1
 for entry in * .[!.]*; do
   case $entry in
     member | wal) ;;
-    *) [ ! -e "$entry" ] || [ -e "../$entry" ] || mv -T -- "$entry" "../$entry" || exit 1 ;;
+    *) [ ! -e "$entry" ] || [ -e "../$entry" ] || durable_move "$entry" "../$entry" || exit 1 ;;
   esac
 done
 for entry in member wal; do
-  [ ! -e "$entry" ] || mv -T -- "$entry" "../$entry" || exit 1
+  [ ! -e "$entry" ] || durable_move "$entry" "../$entry" || exit 1
 done
-cd .. && rmdir -- "${1##*/}" 2>/dev/null
-exit 0
+cd .. && durable_remove_if_empty "${1##*/}"

@@ -3,10 +3,7 @@
 # Arguments: $1 the data directory; the open files on standard input.
 # Writes: removes member/snap/db.tmp.*.
 
+. lib/durable.sh
 . lib/left_copies.sh
 
-remove() {
-  rm -f -- "$1"
-}
-
-each_copy "$1" remove
+each_copy "$1" durable_remove

@@ -3,7 +3,7 @@
 # Arguments: those of `data/set_aside.sh`.
 # Writes: renames.
 
-. lib/etcd_files.sh
+. lib/move_entry.sh
 . lib/stopped.sh
 
 require_unlocked "$1"

@@ -4,6 +4,7 @@
 # Writes: renames; gives root's files there to the directory's owner.
 
 . lib/as_owner.sh
+. lib/hand_over.sh
 . lib/stopped.sh
 
 require_stopped

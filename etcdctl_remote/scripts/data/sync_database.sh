@@ -3,6 +3,6 @@
 # Arguments: $1 the data directory.
 # Writes: nothing new; flushes the directory member/snap to the disk.
 
-. lib/as_owner.sh
+. lib/durable_as_owner.sh
 
-as_owner "$1" sync -d -- "$1/member/snap"
+durable_as_owner "$1" sync_paths "$1/member/snap"

@@ -4,7 +4,9 @@
 # Writes: that file.
 #
 # Exit 28: no room. Exit 65: what arrived is not what was sent.
+# The file is not synced: it is an archive that the next step removes, and that is sent again after a power cut.
 
+. lib/durable.sh
 . lib/room.sh
 . lib/sweep.sh
 
@@ -15,7 +17,7 @@ trap 'trap "" HUP INT TERM; exit 143' HUP INT TERM
 trap '' PIPE
 [ -d "${1%/*}/" ] || (
   umask 022
-  mkdir -p -- "${1%/*}/"
+  durable_mkdir "${1%/*}"
 )
 sweep "${1%/*}"
 cat >"$2" || {

@@ -7,16 +7,17 @@
 # sync, which then need not write it. tar may fill the blocks reserved for root, and a running etcd would then
 # end: so four times the archive must be free for users, plus 64 MiB for etcd's next log file.
 
+. lib/durable.sh
 . lib/room.sh
 
 set -eu
 archive=$1
 release=$2
 new="$release.new.$$"
-trap 'rm -rf "$new" "$archive"' EXIT
+trap 'durable_remove_tree "$new" "$archive"' EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
-rm -rf "$release".new.*
-mkdir -p "$new"
+durable_remove_tree "$release".new.*
+durable_mkdir "$new"
 require_room $(($(stat -c %s "$archive") / 256 + 65536)) "${release%/*}/"
 tar -xzf "$archive" -C "$new" --strip-components=1 --no-same-owner --no-same-permissions || {
   rm -rf "$new"
@@ -34,10 +35,10 @@ ETCD_UNSUPPORTED_ARCH=arm64 "$new/etcd" --version >/dev/null || {
   echo "$new/etcd does not run on this host" >&2
   exit 65
 }
-rm -f "$archive"
+durable_remove "$archive"
 : >"$new/.complete"
-sync -f "$new"
+sync_tree "$new"
 if [ -e "$release" ]; then
-  mv -T "$release" "$release.broken.$(date +%Y%m%dT%H%M%S)"
+  durable_move "$release" "$release.broken.$(date +%Y%m%dT%H%M%S)"
 fi
-mv -T "$new" "$release"
+durable_move "$new" "$release"

@@ -8,20 +8,22 @@
 #
 # A kept file's name is its path, with `|` for each `/`.
 
+. lib/durable.sh
+
 # $1 a folder of the record; then paths. Copies those that exist, unless the folder has them.
 keep() {
   folder=$1
   shift
-  mkdir -p -- "$folder" || return
+  durable_mkdir "$folder" || return
   for path; do
     copy=$folder/$(printf %s "$path" | tr / '|')
     [ -e "$path" ] || [ -L "$path" ] || continue
     if [ -e "$copy" ] || [ -L "$copy" ]; then
       continue
     fi
-    rm -rf -- "$folder/.new" && cp -a -- "$path" "$folder/.new" && mv -T -- "$folder/.new" "$copy" || return
+    new=$folder/.new
+    rm -rf -- "$new" && cp -a -- "$path" "$new" && durable_publish "$new" "$copy" || return
   done
-  sync -f -- "$folder"
 }
 
 # $1 a folder of the record. Puts its files back, each by a rename. A directory's files join those that are there.
@@ -30,16 +32,17 @@ put_back() {
     [ -e "$copy" ] || [ -L "$copy" ] || continue
     path=$(printf %s "${copy##*/}" | tr '|' /)
     if [ -d "$copy" ] && [ ! -L "$copy" ]; then
-      mkdir -p -- "$path" && cp -a -- "$copy/." "$path" # older uutils fail with -T on a directory
+      durable_mkdir "$path" && cp -a -- "$copy/." "$path" && sync_tree "$path/" # older uutils fail with -T on a directory
     else
-      cp -aT --remove-destination -- "$copy" "$path.etcdctl-remote" && mv -fT -- "$path.etcdctl-remote" "$path"
-    fi && sync -f -- "${path%/*}" || return
+      new=$path.etcdctl-remote
+      cp -aT --remove-destination -- "$copy" "$new" && durable_publish "$new" "$path"
+    fi || return
   done
 }
 
 # $1 the record, $2 the directory of our releases
 put_back_rights() {
-  read -r owner mode <"$1/rights" && chown -- "$owner" "$2" && chmod -- "$mode" "$2"
+  read -r owner mode <"$1/rights" && chown -- "$owner" "$2" && chmod -- "$mode" "$2" && sync_paths "$2/"
 }
 
 # $1 a unit file: whether we wrote it
@@ -56,20 +59,20 @@ replace_unit() {
   if [ -e "$record/staged.service" ]; then
     if [ "$old" != etcd.service ] && [ "$(readlink -- "$theirs")" != /dev/null ]; then
       keep "$record/units" "$theirs"
-      systemctl disable --quiet --now -- "$old"
-      ln -sfT /dev/null "$theirs"
+      durable_systemctl disable --quiet --now -- "$old"
+      durable_link /dev/null "$theirs"
     fi
     set -- "$ours.d" "${ours%/*}.control/etcd.service.d" /run/systemd/system/etcd.service.d \
       /usr/lib/systemd/system/etcd.service.d
     is_ours "$ours" || keep "$record/units" "$ours"
     keep "$record/units" "$@"
-    install -m 644 -- "$record/staged.service" "$ours.etcdctl-remote"
-    mv -fT -- "$ours.etcdctl-remote" "$ours"
-    rm -rf -- "$@"
-    sync -f -- "$ours"
-    mv -T -- "$record/staged.service" "$record/adopted.service"
+    new=$ours.etcdctl-remote
+    install -m 644 -- "$record/staged.service" "$new"
+    durable_publish "$new" "$ours"
+    durable_remove_tree "$@"
+    durable_move "$record/staged.service" "$record/adopted.service"
   fi
-  systemctl enable --quiet --no-reload etcd.service
+  durable_systemctl enable --quiet --no-reload etcd.service
   # The reload comes last: after an `enable`, the systemd of Debian 13 reports every unit as changed.
   systemctl daemon-reload
 }

@@ -58,25 +58,6 @@ as_owner() {
   wait "$child"
 }
 
-# $1 a directory of data or backups, $2 the names in it (default: etcd's and ours). Gives root's files there to its
-# owner. An etcd that ran as root, or an older etcdctl-remote, may have left them. `chown -hR` follows no link.
-hand_over() {
-  [ -d "$1" ] || return 0
-  (
-    cd -P -- "$1" && [ ! -O . ] || exit 0
-    owner_ids=$(stat -c %u:%g .) || exit
-    names='member wal.tmp moved-aside.* etcdctl-remote.restored* *-????????T??????Z.db*'
-    if [ -L wal ]; then
-      names="$names wal *.wal [01].tmp"
-    elif [ ! -e member ] && [ ! -e wal/wal ]; then # in a data directory, it is `paths.wal` or someone else's
-      names="$names wal"
-    fi
-    for made in ${2:-$names}; do
-      { [ ! -e "$made" ] && [ ! -L "$made" ]; } || chown -hR --from=0 -- "$owner_ids" "./$made" || exit
-    done
-  )
-}
-
 end_child() {
   trap '' HUP INT TERM PIPE
   { kill "$child" && wait "$child"; } 2>/dev/null

@@ -1,5 +1,8 @@
 #!/bin/sh
-# A function that makes a directory and gives it to a user. Needs `lib/as_owner.sh`.
+# A function that makes a directory and gives it to a user.
+
+. lib/durable.sh
+. lib/hand_over.sh
 
 # $1 a directory, $2 its mode, $3 its owner and group. Creates it if it is missing, and sets mode and owner. If another
 # user owns the parent, the directory may become a link at any moment, so it is entered first and then checked. The former
@@ -10,8 +13,9 @@ directory() {
   parent_directory=${1%/*}/
   [ -d "$1" ] || { (
     umask 022
-    mkdir -p -- "$parent_directory"
-  ) && mkdir -- "$1"; } || return
+    durable_mkdir "${1%/*}"
+  ) && durable_mkdir "$1"; } || return
+  choose_sync_flags # once, and not in each subshell
   (
     cd -P -- "$1" || exit
     find_user_directory "$parent_directory"
@@ -20,11 +24,13 @@ directory() {
         echo "$1 is a symbolic link inside $user_directory, which is not owned by root" >&2
         exit 1
       }
-    former_owner=$(stat -c %u .) && chown -- "$3" . && chmod -- "$2" . || exit
+    former_owner=$(stat -c %u .) && chown -- "$3" . && chmod -- "$2" . && sync_paths . || exit
     [ "$former_owner" != 0 ] || {
       hand_over .
       exit
     }
-    [ -O . ] || [ "$former_owner" = "$(stat -c %u .)" ] || chown -hR --from="$former_owner" -- "$3" .
+    if [ ! -O . ] && [ "$former_owner" != "$(stat -c %u .)" ]; then
+      chown -hR --from="$former_owner" -- "$3" . && sync_tree . as_owner .
+    fi
   )
 }

@@ -23,15 +23,3 @@ has_other_files() {
   done
   return 1
 }
-
-# $1 and $2 directories, $3 a name. Moves that entry from one to the other, if it exists.
-move_entry() {
-  [ -e "$1/$3" ] || return 0
-  mkdir -p -- "$2" || return
-  if [ "$1/$3" -ef "$1" ]; then
-    for entry in "$1"/*.wal "$1"/*.wal.broken "$1"/[01].tmp; do
-      [ ! -e "$entry" ] || mv -T -- "$entry" "$2/${entry##*/}" || return
-    done
-  fi
-  mv -T -- "$1/$3" "$2/$3"
-}

@@ -1,18 +1,19 @@
 #!/bin/sh
 # Functions that put etcd's programs into a release's directory. Including this sets traps.
 
+. lib/durable.sh
 . lib/room.sh
 
 # $1 the release's directory. Sets `new` to an empty directory beside it, which is removed at the end.
 begin_release() {
   release=$1
   new=$1.new.$$
-  trap 'rm -rf -- "$new"' EXIT
+  trap 'durable_remove_tree "$new"' EXIT
   trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
-  rm -rf -- "$release".new.*
+  durable_remove_tree "$release".new.*
   (
     umask 022
-    mkdir -p -- "$new"
+    durable_mkdir "$new"
   ) && require_room 262144 "${release%/*}/"
 }
 
@@ -26,13 +27,14 @@ finish_release() {
       echo "the program is not etcd ${release##*/v}, or does not run on this host" >&2
       return 65
     }
-  sync -d -- "$new"/etcd* && (
+  sync_paths "$new"/etcd* && (
     umask 022
-    mkdir -p -- "$release"
+    durable_mkdir "$release"
   ) || return
   if [ -e "$release/etcd" ]; then
-    rm -rf -- "$release/former" && mkdir -- "$release/former" && ln -- "$release"/etcd* "$release/former/" || return
+    durable_remove_tree "$release/former" && durable_mkdir "$release/former" || return
+    ln -- "$release"/etcd* "$release/former/" && sync_paths "$release/former" || return
   fi
-  mv -f -t "$release" -- "$new"/etcd* && : >"$release/.complete" || return
-  printf '%s\n' "$1" >"$release/.build" && sync -f -- "$release"
+  durable_move_into "$release" "$new"/etcd* && durable_overwrite "$release/.complete" '' || return
+  printf '%s\n' "$1" >"$new/.build" && durable_publish "$new/.build" "$release/.build"
 }

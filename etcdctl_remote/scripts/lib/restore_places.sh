@@ -3,7 +3,7 @@
 # their functions.
 
 # shellcheck disable=SC2034 # not every part needs every name
-. lib/etcd_files.sh
+. lib/move_entry.sh
 
 data=$1
 wal=$2
@@ -16,12 +16,7 @@ old_data_is_aside() {
   [ -e "$data/$kept/whole" ] || { [ -d "$data/$kept/member" ] && [ -d "$data/member" ]; }
 }
 
-to_disk() {
-  sync -f -- "$data" ${wal:+"$wal"}
-}
-
 move_data_to() {
   [ -z "$wal" ] || move_entry "$wal" "$wal/$1" wal || exit 1
   move_entry "$data" "$data/$1" member || exit 1
-  to_disk || exit 1
 }

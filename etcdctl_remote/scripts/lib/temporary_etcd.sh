@@ -3,6 +3,7 @@
 # shellcheck disable=SC2154 # the script that includes this sets both
 
 . lib/client.sh
+. lib/durable.sh
 . lib/etcd_log.sh
 . lib/temporary_root.sh
 
@@ -20,7 +21,7 @@ remove_place() {
     kill -9 "$etcd"
     wait
   fi 2>/dev/null
-  cd / && rm -rf -- "$place"
+  cd / && durable_remove_tree "$place"
 }
 
 # $1 the KiB that have to be free there.

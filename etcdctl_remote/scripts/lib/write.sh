@@ -5,7 +5,7 @@
 # Both take the same entries, each one word:
 #   sum=SHA256       of all contents, in the order of the files     need=KIB     the room that they take
 #   dir=PATH dir=MODE dir=OWNER                                     a directory to make, or to give mode and owner
-#   place=DIRECTORY  gets files or links                            aside=PATH   a temporary directory in a place
+#   aside=PATH       a temporary directory in each directory that gets files or links
 #   file=PATH        a file in a temporary directory                link=PATH    a link in one
 #   path=PATH        where a file goes                              generations=DIRECTORY  has the link `current`
 #   owner=USER:GROUP an owner other than root                       USER:GROUP=PATH        a file of that owner
@@ -13,6 +13,7 @@
 
 . lib/as_owner.sh
 . lib/directory.sh
+. lib/durable.sh
 . lib/room.sh
 . lib/sweep.sh
 
@@ -30,7 +31,7 @@ discard() {
     set -- "$@" "${asides%%"$separator"*}"
     asides=${asides#*"$separator"}
   done
-  rm -rf -- "$@"
+  durable_remove_tree "$@"
 }
 
 # $1 a prefix, $2 a function; then the entries. Calls the function once, with the values of all entries that
@@ -70,7 +71,7 @@ receive() {
         ;;
     esac
   done
-  with file= to_disk "$@"
+  with file= sync_paths "$@"
 }
 
 # The entries. All files take their places before the first link does.
@@ -88,7 +89,6 @@ put_in_place() {
     done
   done
   ! command -v restorecon >/dev/null || with path= relabel "$@"
-  with place= to_disk "$@"
   with generations= retire "$@"
 }
 
@@ -104,7 +104,7 @@ unpack() {
     asides=$asides$aside$separator
     [ -d "${aside%/*}/" ] || (
       umask 022
-      mkdir -p -- "${aside%/*}/"
+      durable_mkdir "${aside%/*}"
     )
     sweep "${aside%/*}"
   done
@@ -127,24 +127,22 @@ set_owner() {
   chown -h -- "$owner" "$@"
 }
 
-# Without `-d`, the `sync` of uutils flushes the whole machine.
-to_disk() {
-  sync -d -- "$@"
-}
-
 move_files() {
-  mv -f -t "${aside%/*}/" -- "$@"
+  durable_move_into "${aside%/*}" "$@"
 }
 
 # The `mv` of older uutils refuses a link that leads nowhere yet. Its `ln` removes the old link an instant before.
 move_links() {
-  move_files "$@" 2>/dev/null || for link; do
-    [ ! -L "$link" ] || ln -sfT -- "$(readlink -- "$link")" "${aside%/*}/${link##*/}"
+  mv -f -t "${aside%/*}/" -- "$@" 2>/dev/null || :
+  sync_parents "$aside"
+  for link; do
+    [ ! -L "$link" ] || durable_link "$(readlink -- "$link")" "${aside%/*}/${link##*/}"
   done
 }
 
 relabel() {
   restorecon -- "$@"
+  sync_paths "$@"
 }
 
 note_current() {
@@ -160,6 +158,6 @@ retire() {
     case ${old##*/} in
       *[!0-9a-f]* | "$now" | "$former") continue ;;
     esac
-    [ ! -d "$old" ] || [ -L "$old" ] || rm -rf -- "$old"
+    [ ! -d "$old" ] || [ -L "$old" ] || durable_remove_tree "$old"
   done
 }

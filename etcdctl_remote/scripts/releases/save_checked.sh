@@ -9,13 +9,14 @@
 # in /var/tmp, where other users may have files of that name.
 
 . lib/compressed.sh
+. lib/durable.sh
 . lib/login.sh
 log_in "$@"
 own=$1
 need=$2
 shift 2
 umask 077
-mkdir -p -- "$own" || exit 1
+durable_mkdir "$own" || exit 1
 rm -rf -- "$own"/snapshot.*
 find /var/tmp -maxdepth 1 -type d -user 0 -name 'etcdctl-remote-snapshot.*' -exec rm -rf -- {} + 2>/dev/null
 free=$(df --output=avail -B1 -- "$own" | tail -n 1) || exit
@@ -24,7 +25,7 @@ free=$(df --output=avail -B1 -- "$own" | tail -n 1) || exit
   exit 1
 }
 place=$(mktemp -d "$own/snapshot.XXXXXX") || exit 1
-trap 'rm -rf -- "$place"' EXIT
+trap 'durable_remove_tree "$place"' EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 1' HUP INT TERM PIPE
 "$@" --dial-timeout=5s --command-timeout=1h snapshot save "$place/db" >/dev/null || exit
 tool=${1%ctl}utl

@@ -8,6 +8,7 @@
 
 . lib/as_owner.sh
 . lib/directory.sh
+. lib/hand_over.sh
 
 [ -d "$1" ] || directory "$1" 700 "$2:$2" || exit 1
 hand_over "$1" || exit 1

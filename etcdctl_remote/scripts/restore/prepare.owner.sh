@@ -3,6 +3,8 @@
 # Arguments: those of `restore/prepare.sh`.
 # Writes: `etcdctl-remote.restored.new`, then `etcdctl-remote.restored`; removes former ones.
 
+. lib/durable.sh
+
 failed() {
   code=$?
   [ "$code" -lt 129 ] || {
@@ -25,7 +27,7 @@ umask 077
 prepared=etcdctl-remote.restored
 new=$data/$prepared.new
 log=${wal:+$wal/$prepared.new}
-rm -rf -- "${data:?}/$prepared" "$new" ${wal:+"$wal/$prepared" "$log"} || exit 1
+durable_remove_tree "${data:?}/$prepared" "$new" ${wal:+"$wal/$prepared" "$log"} || exit 1
 free=$(df -Pk -- "$data/" | {
   read -r _
   read -r _ _ _ free _
@@ -36,7 +38,7 @@ need=$(((size * 2 + margin) / 1024))
   echo "$data has $free KiB free, $need KiB are needed" >&2
   exit 28
 }
-trap 'rm -rf -- "$new" $log' EXIT
+trap 'durable_remove_tree "$new" $log' EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
 mkdir -- "$new" ${wal:+"$log"} && gzip -cdf | cat >"$new/snapshot" || exit 28
 tool=$1
@@ -61,6 +63,6 @@ for word; do
 done
 said=$("$@" "$new/snapshot" --data-dir="$new/data" ${wal:+"--wal-dir=$log/wal"} 2>&1) || failed
 rm -f -- "$new/snapshot"
-mv -T -- "$new/data/member" "$new/member" && rmdir -- "$new/data" && sync -f -- "$new" || exit 1
-[ -z "$wal" ] || mv -T -- "$log" "$wal/$prepared" || exit 1
-mv -T -- "$new" "$data/$prepared"
+mv -T -- "$new/data/member" "$new/member" && rmdir -- "$new/data" || exit 1
+[ -z "$wal" ] || durable_publish "$log" "$wal/$prepared" || exit 1
+durable_publish "$new" "$data/$prepared"

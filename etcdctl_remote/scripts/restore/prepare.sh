@@ -8,6 +8,7 @@
 
 . lib/as_owner.sh
 . lib/directory.sh
+. lib/hand_over.sh
 
 for place in "$1" "$2"; do
   [ -z "$place" ] || { [ -d "$place" ] || directory "$place" 700 "$3:$3"; } && hand_over "$place" || exit 1

@@ -10,6 +10,9 @@
 # take turns.
 
 . lib/as_owner.sh
+. lib/durable.sh
+. lib/hand_over.sh
+. lib/mark.sh
 . lib/stopped.sh
 
 [ -z "$3" ] || require_stopped
@@ -20,9 +23,10 @@ as_owner "$1" sh -c "$(cat restore/put_back_out.owner.sh)" sh "$@" || exit
 identity_file=$1/$4/etcdctl-remote.identity
 if [ -n "$3" ] && [ -e "$1/$4/whole" ]; then
   if [ -s "$identity_file" ]; then
-    as_owner "$1" head -c 4096 -- "$identity_file" >"$6" && ln -sfT "${6##*/}" "$3" || exit 1
+    identity=$(as_owner "$1" head -c 4096 -- "$identity_file" && echo .) || exit 1 # the dot keeps the last newline
+    mark_member "$3" "$6" "${identity%.}" || exit 1
   else
-    rm -f -- "$3"
+    durable_remove "$3" || exit 1
   fi
 fi
 as_owner "$1" sh -c "$(cat restore/put_back_in.owner.sh)" sh "$@"

@@ -12,12 +12,11 @@ put_back_log_files() {
   for file in "$wal/$kept"/*.wal; do
     [ ! -e "$file" ] || set -- "$file" "$@"
   done
-  [ $# = 0 ] || mv -t "$wal" -- "$@"
+  [ $# = 0 ] || durable_move_into "$wal" "$@"
 }
 
-rm -f -- "$data/$kept/whole"
+durable_remove "$data/$kept/whole" || exit 1
 move_entry "$data/$kept" "$data" member || exit 1
 [ -z "$wal" ] || { put_back_log_files && move_entry "$wal/$kept" "$wal" wal; } || exit 1
-rm -rf -- "$data/$kept/etcdctl-remote.identity"
-rmdir -- "$data/$kept" ${wal:+"$wal/$kept"} 2>/dev/null
-to_disk
+durable_remove_tree "$data/$kept/etcdctl-remote.identity" || exit 1
+durable_remove_if_empty "$data/$kept" ${wal:+"$wal/$kept"}

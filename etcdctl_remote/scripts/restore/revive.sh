@@ -9,6 +9,7 @@
 # names in it.
 
 . lib/as_owner.sh
+. lib/hand_over.sh
 
 hand_over "${1%/moved-aside.*}" || exit 1
 as_owner "${1%/moved-aside.*}" sh -c "$(cat restore/revive.owner.sh)" sh "$@"

@@ -11,6 +11,8 @@
 # the identity changes in between: the data is never taken for a member of the other cluster.
 
 . lib/as_owner.sh
+. lib/hand_over.sh
+. lib/mark.sh
 . lib/stopped.sh
 
 [ -z "$3" ] || require_stopped
@@ -18,5 +20,5 @@ hand_over "$1" && { [ -z "$2" ] || hand_over "$2"; } || exit 1
 identity=/dev/null
 [ ! -e "$3" ] || identity=$6
 as_owner "$1" sh -c "$(cat restore/swap_out.owner.sh)" sh "$@" <"$identity" || exit
-[ ! -d "${3%/*}" ] || { printf %s "$7" >"$6" && ln -sfT "${6##*/}" "$3"; } || exit 1
+[ ! -d "${3%/*}" ] || mark_member "$3" "$6" "$7" || exit 1
 as_owner "$1" sh -c "$(cat restore/swap_in.owner.sh)" sh "$@"

@@ -5,6 +5,5 @@
 
 . lib/restore_places.sh
 
-mv -T -- "$data/$prepared/member" "$data/member" && rm -rf -- "${data:?}/$prepared" || exit 1
-[ -z "$wal" ] || { mv -T -- "$wal/$prepared/wal" "$wal/wal" && rm -rf -- "${wal:?}/$prepared"; } || exit 1
-to_disk
+durable_move "$data/$prepared/member" "$data/member" && durable_remove_tree "${data:?}/$prepared" || exit 1
+[ -z "$wal" ] || { durable_move "$wal/$prepared/wal" "$wal/wal" && durable_remove_tree "${wal:?}/$prepared"; } || exit 1

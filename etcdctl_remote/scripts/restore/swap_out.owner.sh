@@ -18,7 +18,8 @@ if old_data_is_aside; then
   move_data_to "$made"
 else
   identity_file=$data/$kept/etcdctl-remote.identity
-  { mkdir -p -- "$data/$kept" && rm -rf -- "$identity_file" && cat >"$identity_file"; } || exit 1
+  durable_mkdir "$data/$kept" && durable_remove_tree "$identity_file" || exit 1
+  cat >"$identity_file" && sync_paths "$identity_file" "$data/$kept" || exit 1
   move_data_to "$kept"
 fi
-: >"$data/$kept/whole"
+durable_overwrite "$data/$kept/whole" ''

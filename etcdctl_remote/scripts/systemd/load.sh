@@ -5,7 +5,9 @@
 #
 # `enable` reloads by itself, so only one of the two runs: a reload costs the host 0.12 s of CPU (measured).
 
+. lib/durable.sh
+
 if [ "$(systemctl is-enabled "$1" 2>/dev/null)" = enabled ]; then
   exec systemctl daemon-reload
 fi
-exec systemctl enable --quiet "$1"
+durable_systemctl enable --quiet "$1"

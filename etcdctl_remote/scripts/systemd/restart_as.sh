@@ -7,6 +7,7 @@
 
 . lib/as_owner.sh
 . lib/directory.sh
+. lib/hand_over.sh
 
 trap '' HUP INT TERM PIPE
 owner=$1:$1

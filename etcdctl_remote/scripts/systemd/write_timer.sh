@@ -4,6 +4,7 @@
 # standard input.
 # Writes: both units; reloads systemd, enables and starts the timer.
 
+. lib/durable.sh
 . lib/lint.sh
 . lib/write.sh
 
@@ -15,4 +16,4 @@ with file= lint_each "$@"
 put_in_place "$@"
 # A timer that already runs follows its new times from the reload on.
 systemctl daemon-reload
-systemctl enable --quiet --now "$name"
+durable_systemctl enable --quiet --now "$name"

@@ -23,7 +23,9 @@ pytestmark = [
 ]
 
 ETCD = pwd.getpwnam("daemon") if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
-AS_OWNER, TAKE_AWAY = scripts.load("lib/as_owner"), scripts.load("lib/take_away")
+AS_OWNER = scripts.load("lib/as_owner")
+HAND_OVER = scripts.load("lib/hand_over")
+TAKE_AWAY = scripts.load("lib/take_away")
 
 
 def as_owner(script: str) -> str:
@@ -116,14 +118,14 @@ def test_hand_over_changes_the_owner_without_following_symlinks(data: Path) -> N
     (data / "member/wal/0.wal").touch(0o600)
     (data / "member/link").symlink_to(data.parent / "secret")
     (data.parent / "secret").touch()
-    assert run(f'{AS_OWNER}hand_over "$1"', data).returncode == 0
+    assert run(f'{HAND_OVER}hand_over "$1"', data).returncode == 0
     whose = {str(path.relative_to(data)): path.lstat().st_uid for path in data.rglob("*")}
     assert whose.pop("backups") == 0
     assert set(whose.values()) == {ETCD.pw_uid}
-    assert run(f"{AS_OWNER}hand_over \"$1\" '* .[!.]*'", data).returncode == 0
+    assert run(f"{HAND_OVER}hand_over \"$1\" '* .[!.]*'", data).returncode == 0
     assert (data / "backups").stat().st_uid == ETCD.pw_uid
     assert (data.parent / "secret").stat().st_uid == 0
-    assert run(f'{AS_OWNER}hand_over "$1"', data / "none").returncode == 0
+    assert run(f'{HAND_OVER}hand_over "$1"', data / "none").returncode == 0
 
 
 @pytest.mark.parametrize("mounted", ["false", "true"])

@@ -41,9 +41,9 @@ def test_command_names_sum_directories_owners_and_places() -> None:
     assert command.args[0] == "sum=" + hashlib.sha256(b"key[Unit]\n").hexdigest()
     assert command.args[2:] == (
         "dir=/etc/etcd", "dir=00750", "dir=root:etcd",
-        "place=/etc/etcd/pki/1", "aside=/etc/etcd/pki/1/.etcdctl-remote.77",
-        "place=/etc/systemd/system", "aside=/etc/systemd/system/.etcdctl-remote.77",
-        "place=/etc/etcd/pki", "aside=/etc/etcd/pki/.etcdctl-remote.77",
+        "aside=/etc/etcd/pki/1/.etcdctl-remote.77",
+        "aside=/etc/systemd/system/.etcdctl-remote.77",
+        "aside=/etc/etcd/pki/.etcdctl-remote.77",
         "owner=root:etcd",
         "file=/etc/etcd/pki/1/.etcdctl-remote.77/peer.key", "path=/etc/etcd/pki/1/peer.key",
         "root:etcd=/etc/etcd/pki/1/.etcdctl-remote.77/peer.key",

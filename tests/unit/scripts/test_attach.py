@@ -143,9 +143,8 @@ def test_the_wait_for_a_process_has_an_end():
 def test_swapped_data_is_put_back_and_neither_is_deleted(tmp_path):
     for path in ("member/wal/old", "etcdctl-remote.restored/member/wal/new"):
         (tmp_path / path).mkdir(parents=True)
-    programs = program(tmp_path / "sync", ":").parent
     for verb in ("swap", "put_back", "put_back"):
-        printed(f"restore/{verb}", tmp_path, "", "", "kept", "made", programs=programs)
+        printed(f"restore/{verb}", tmp_path, "", "", "kept", "made")
     found = {str(path.relative_to(tmp_path)) for path in tmp_path.rglob("wal/*")}
     assert found == {"member/wal/old", "made/member/wal/new"}
 
@@ -154,9 +153,7 @@ def test_swapped_data_is_put_back_and_neither_is_deleted(tmp_path):
 def test_a_member_that_a_boot_made_between_the_renames_is_moved_aside_too(tmp_path, verb, in_place):
     for path in ("kept/member/wal/old", "member/wal/empty", "etcdctl-remote.restored/member/wal/new"):
         (tmp_path / path).mkdir(parents=True)
-    printed(
-        f"restore/{verb}", tmp_path, "", "", "kept", "made", programs=program(tmp_path / "sync", ":").parent
-    )
+    printed(f"restore/{verb}", tmp_path, "", "", "kept", "made")
     assert (tmp_path / "member/wal" / in_place).exists()
     assert {path.name for path in tmp_path.rglob("wal/*")} == {"old", "empty", "new"}
 

@@ -106,7 +106,7 @@ def test_the_members_data_stays_until_its_old_copies_are_deleted(host, home):
 
 
 @runs("restore/swap", "restore/put_back")
-@pytest.mark.parametrize("moves", range(7))
+@pytest.mark.parametrize("moves", range(8))
 def test_an_adopted_log_comes_back_whole_wherever_a_swap_ended(host, home, tmp_path, moves):
     wal = home / "wal"
     (home / "etcdctl-remote.restored/member").mkdir(parents=True)
@@ -114,7 +114,7 @@ def test_an_adopted_log_comes_back_whole_wherever_a_swap_ended(host, home, tmp_p
     (wal / "etcdctl-remote.restored/wal" / LOG[0]).write_text("new")
     words = (home, wal, tmp_path / "member", "moved-aside.1", "moved-aside.2", tmp_path / "identity")
     host.add("mv", f'[ "$(grep -c ^mv {host.folder}/calls)" -le {moves} ] && exec /bin/mv "$@"')
-    assert (host.run("restore/swap", *words, "whose")[0] == 0) is (moves == 6)
+    assert (host.run("restore/swap", *words, "whose")[0] == 0) is (moves == 7)
     (host.folder / "mv").unlink()
     assert host.run("restore/put_back", *words)[0] == 0
     assert [

@@ -78,7 +78,6 @@ class Disks:
         for folder in (self.data, self.log):
             self.own(folder)
         self.program("systemctl", "#!/bin/sh\necho inactive\n")
-        self.program("sync", "#!/bin/sh\n")
         self.room(1 << 40)
         self.program("etcdutl", RESTORING)
         (self.place / "backup").write_text("the backup")
@@ -205,6 +204,7 @@ def inodes(disks: Disks) -> dict[str, int]:
     return {path.name: path.stat().st_ino for path in disks.place.iterdir()}
 
 
+@runs()
 def test_undo_after_a_restore_brings_back_the_original_files(make: Make) -> None:
     disks = make()
     disks.live("before")
