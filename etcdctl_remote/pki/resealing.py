@@ -12,10 +12,11 @@ from pathlib import Path
 from ..errors import Failed
 from ..local import disk
 from ..local.disk import exclusive, writing
+from ..values.secret import Secret
 from . import reading
 from .clients import passwords
 from .keyring import by_passphrase
-from .store import Store
+from .store import Store, moved_aside
 
 PROTECTION = {
     "none": "unencrypted",
@@ -36,11 +37,30 @@ def protection_warnings(store: Store) -> tuple[str, ...]:
         how = " and ".join(PROTECTION[kind] for kind in sorted(_protections(path)))
         named.setdefault(how, []).append(str(path.relative_to(store.root)))
     does = "decrypt it permanently" if wanted == "none" else "encrypt it that way"
-    return tuple(
+    warnings = tuple(
         f"the key of {', '.join(names)} is stored {how}, "
         f"but the inventory says `pki.ca_key.protect: {wanted}`; "
         f"run `certs.init` to {does}"
         for how, names in named.items()
+    )
+    return warnings or plain_copy_warnings(store)
+
+
+def plain_copies(store: Store) -> tuple[Path, ...]:
+    """Return the unencrypted CA keys and passwords of stores that were moved aside, if the inventory wants encryption."""
+    if store.keys.spec.protect == "none":
+        return ()
+    patterns = ("ca/*/*ca.key", passwords.FILE)
+    roots = moved_aside(store.root)
+    return tuple(sorted(path for root in roots for pattern in patterns for path in root.glob(pattern)))
+
+
+def plain_copy_warnings(store: Store) -> tuple[str, ...]:
+    """Warn of each moved store that has such files."""
+    folders = {path.relative_to(store.root.parent).parts[0] for path in plain_copies(store)}
+    return tuple(
+        f"certs/{folder} has unencrypted CA keys or passwords: run `certs.init` to encrypt them"
+        for folder in sorted(folders)
     )
 
 
@@ -62,11 +82,13 @@ def _protections(path: Path) -> set[str]:
 
 
 def reseal(store: Store, paths: tuple[Path, ...]) -> None:
-    """Store each key as the inventory says; Failed if writing fails."""
+    """Store each key as the inventory says, and encrypt the `plain_copies`; Failed if writing fails."""
     hint = "no key was lost; fix the disk problem, then run the task again"
     with writing("the CA key", store.root, hint), exclusive(store.root / ".lock"):
         for path in paths:
             _reseal_key(store, path)
+        for path in plain_copies(store):
+            _encrypt(store, path, Secret(path.read_bytes()))
 
 
 def _reseal_key(store: Store, path: Path) -> None:
@@ -77,11 +99,14 @@ def _reseal_key(store: Store, path: Path) -> None:
         disk.put(plain, opened.reveal)
         disk.forget(sealed)
     else:
-        content = store.seal(opened)
-        disk.put(sealed, content)
-        if sealed.read_bytes() != content:
-            raise Failed(
-                f"{sealed} differs from what was written, so {plain.name} was kept", "check the disk"
-            )
-        store.keys.prove(content, opened, str(sealed))
-        disk.forget(plain)
+        _encrypt(store, plain, opened)
+
+
+def _encrypt(store: Store, plain: Path, key: Secret) -> None:
+    sealed = plain.with_suffix(f".{reading.SEALED}")
+    content = store.seal(key)
+    disk.put(sealed, content)
+    if sealed.read_bytes() != content:
+        raise Failed(f"{sealed} differs from what was written, so {plain.name} was kept", "check the disk")
+    store.keys.prove(content, key, str(sealed))
+    disk.forget(plain)

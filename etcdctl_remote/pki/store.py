@@ -46,6 +46,9 @@ from .renewal import completed, refuse_other_signer, renewed
 
 _ELSEWHERE = b"The key of this CA is not on this computer: see pki.external in the inventory.\n"
 
+ASIDE = ".moved-aside."
+"""The separator between the name of a store and the time at which it was moved aside."""
+
 KEPT = 4
 """Generations on disk: the current one and three to go back to.
 
@@ -310,6 +313,11 @@ class Store:
         for folder in (self.root / name for name in ("ca", "generations", "formed", "given", issued.FOLDER)):
             for leftover in folder.glob(f"{PARTIAL}*"):
                 disk.remove(leftover)
+
+
+def moved_aside(root: Path) -> list[Path]:
+    """List the stores that the one at `root` has replaced, newest first."""
+    return sorted(root.parent.glob(f"{root.name}{ASIDE}*"), reverse=True)
 
 
 def _files(generation: Generation) -> dict[str, bytes]:

@@ -88,9 +88,8 @@ class Applications:
         if "client" not in rotation.under_way(here) or state is State.TRUST_NEW:
             return None
         old, new = (each.client for each in rotation.old_and_new(here))
-        if old.key_lost and not any(
-            old.signed(one.leaf.certificate, one.leaf.carried) for one in issued(self.store)
-        ):
+        registered = [entry.leaf for entry in issued(self.store) if not entry.carried_over]
+        if old.key_lost and not any(old.signed(leaf.certificate, leaf.carried) for leaf in registered):
             return self._unregistered(here)
         known = holders(self.store, here, self.now)
         if state is State.TRUST_BOTH:

@@ -17,12 +17,12 @@ from ...local import disk, durable, gitignore
 from ...local.disk import PARTIAL, exclusive, writing
 from ...pki.archive import LARGEST, StoreArchive, Tree, pack, tree, unpack, write
 from ...pki.backup_key import FILE
+from ...pki.clients.carry_over import carry_over
 from ...pki.keyring import Keyring, Passphrase, encrypt
 from ...pki.renewal import refuse_other_nodes
-from ...pki.store import Store
+from ...pki.resealing import plain_copy_warnings
+from ...pki.store import ASIDE, Store, moved_aside
 
-ASIDE = ".moved-aside."
-"""The separator between the name of a store and the time at which it was moved aside."""
 _DISK_HINT = "existing files were not changed; fix the disk problem, then run the task again"
 
 
@@ -92,7 +92,7 @@ def staged(store: Store) -> Iterator[Store]:
 
 def signing_key_file(root: Path) -> Tree:
     """Return the key file that signs backups, if any. A killed run may have moved its store aside."""
-    places = (root, *sorted(root.parent.glob(f"{root.name}{ASIDE}*"), reverse=True))
+    places = (root, *moved_aside(root))
     key = next((place / FILE for place in places if (place / FILE).is_file()), None)
     return {FILE: key.read_bytes()} if key else {}
 
@@ -122,6 +122,15 @@ def _refuse_unfit(cluster: ClusterSpec, restored: Store, source: Path, *, moving
 
 
 def swap_in(store: Store, partial: Path, now: datetime) -> str:
+    """Replace the store, and keep its issued certificates. Return what was done; empty if both are the same."""
+    kept = carry_over(store.root, replace(store, root=partial), now)
+    if kept and store.root.exists() and tree(store.root) == tree(partial):
+        return ""
+    done = _rename(store, partial, now)
+    return ". ".join((done, *kept, *plain_copy_warnings(store)))
+
+
+def _rename(store: Store, partial: Path, now: datetime) -> str:
     """Swap with two renames. If killed between them, the next run has nothing to move aside and continues."""
     root = store.root
     if not root.exists():

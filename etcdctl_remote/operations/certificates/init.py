@@ -22,7 +22,7 @@ from ...pki.generation import Authorities, Generation, from_cas, new_authorities
 from ...pki.keyring import Passphrase
 from ...pki.profiles import Profile, node_profiles
 from ...pki.reading import seen
-from ...pki.resealing import PROTECTION, reseal, wrongly_protected
+from ...pki.resealing import PROTECTION, plain_copies, reseal, wrongly_protected
 from ...pki.store import Store
 from ..rollout import lost_certificates
 from ..session.ownership import has_our_name
@@ -158,10 +158,13 @@ def _refuse_other(cluster: ClusterSpec, held: Generation, wanted: Mapping[Port, 
 def _resealed(cluster: ClusterSpec, store: Store, *, dry_run: bool) -> list[str]:
     """Encrypt or decrypt the CA keys that are not protected as the inventory says."""
     found = wrongly_protected(store)
-    if found and not dry_run:
+    copies = plain_copies(store)
+    if (found or copies) and not dry_run:
         reseal(store, found)
     how = PROTECTION[cluster.pki.ca_key.protect]
-    return [f"{path.relative_to(store.root)}: the key is now {how}" for path in found]
+    names = [path.relative_to(store.root) for path in found]
+    names += [path.relative_to(store.root.parent) for path in copies]
+    return [f"{name}: the key is now {how}" for name in names]
 
 
 def _line(cluster: ClusterSpec, name: str, ca: Authority, *, taken: bool) -> str:

@@ -71,8 +71,9 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     sealed = not wanted.crl and any(isinstance(ca.key, Sealed) for ca in held.authorities.by_port.values())
     if todo and sealed:
         todo = replace(todo, notes=tuple(dict.fromkeys((*todo.notes, SEALED))))
+    coverage = [_coverage(session, wanted.name, targets)] if wanted.name else []
     if consent.dry_run:
-        return todo
+        return todo.with_notes(coverage)
 
     def run(session: Session) -> None:
         nonlocal want, todo
@@ -90,7 +91,19 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     elif wanted.crl:
         session.certs.save(later)
     prove(session, session.certs.held() or later, targets)
-    return todo
+    if todo and coverage:  # the notes of an empty plan are shown with its result
+        session.ui.warn(coverage[0])
+    return todo.with_notes(coverage)
+
+
+def _coverage(session: Session, name: str, targets: Sequence[ToRevoke]) -> str:
+    """Say which certificates a revocation by name covers, and which it cannot know."""
+    serials = ", ".join(target.revoked.serial for target in targets)
+    unknown = "and not shared" if session.cluster.pki.shared else "since the store was copied"
+    return (
+        f"this covers the certificates of {name} that this folder knows: {serials}. Any that another folder has issued "
+        f"{unknown} stays valid: revoke it from that folder, or with `certs.revoke --serial SERIAL`"
+    )
 
 
 def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Sequence[ToRevoke]) -> Plan:

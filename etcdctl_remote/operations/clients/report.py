@@ -22,7 +22,7 @@ RENEW = "`rotate-certs`"
 def rows(session: Session, survey: Survey) -> Iterator[Row]:
     """Judge the certificate at every place of every client."""
     found, problems = directories(session)
-    kept = {one.name: one for one in survey.applications if one.declared}
+    kept = {one.name: one for one in survey.applications if one.declared and not one.carried_over}
     for client in survey.cluster.clients:
         for place in places_of(client):
             row = Row(client.name, APPLICATION, f"{DISK}@{place.host}", renew_by="rotate-certs")

@@ -18,7 +18,7 @@ from .issued import Issued
 
 def newest(store: Store) -> dict[str, Issued]:
     """Return the newest certificate of each client that was ever in the inventory."""
-    return {one.name: one for one in issued.issued(store.root) if one.declared}
+    return {one.name: one for one in issued.issued(store.root) if one.declared and not one.carried_over}
 
 
 def signers(held: Generation) -> Authorities:

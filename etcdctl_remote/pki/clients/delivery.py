@@ -68,8 +68,12 @@ class Holder:
 
 
 def record(store: Store, one: Issued, folder: Path, bundle: bytes) -> None:
-    """Record that a certificate's files were written, unless the last record for that folder is the same."""
-    new = Delivery(one.leaf.serial, str(folder), _fingerprints(bundle))
+    """Record that a certificate's files were written."""
+    enter(store, Delivery(one.leaf.serial, str(folder), _fingerprints(bundle)))
+
+
+def enter(store: Store, new: Delivery) -> None:
+    """Add a record, unless the last one for that certificate and folder is the same."""
     before = [
         each for each in deliveries(store.root) if (each.serial, each.folder) == (new.serial, new.folder)
     ]

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
@@ -44,6 +45,8 @@ class Issued:
     """The lifetime that was requested; 0: the inventory's default, or unknown."""
     declared: bool = False
     """Whether it belongs to a client of the inventory, which gets it and its successors from us."""
+    carried_over: bool = False
+    """Whether it comes from a store that this one has replaced. No client of the inventory gets such a certificate."""
 
     @property
     def credential(self) -> Credential | None:
@@ -84,9 +87,20 @@ def issued(root: Path) -> tuple[Issued, ...]:
         ) from error
 
 
+def other_than(root: Path, serials: Collection[str]) -> Iterator[Issued]:
+    """Read the entries with other serials, oldest first. Damaged ones are skipped."""
+    for number in reading.numbered(root / FOLDER):
+        folder = root / FOLDER / number
+        with suppress(UsageError, OSError), reading.record(folder / META) as about:
+            if about["serial"] not in serials:
+                yield _entry(folder)
+
+
 def entry_files(one: Issued) -> Mapping[str, bytes]:
     """The files of an entry, by name."""
     leaf = one.leaf
+    # Entries with `declared` are part of the store's state, which must stay that of the hosts.
+    declared = "was_declared" if one.carried_over else "declared"
     about = {
         "format": reading.FORMAT,
         "name": one.name,
@@ -97,7 +111,8 @@ def entry_files(one: Issued) -> Mapping[str, bytes]:
         "issuer": leaf.issuer,
         "authority": one.authority,
         "days": one.days,
-        **({"declared": True} if one.declared else {}),
+        **({declared: True} if one.declared else {}),
+        **({"carried_over": True} if one.carried_over else {}),
         "not_before": leaf.not_before.isoformat(),
         "not_after": leaf.not_after.isoformat(),
     }
@@ -108,7 +123,8 @@ def entry_files(one: Issued) -> Mapping[str, bytes]:
 def for_listing(root: Path, revoked: Collection[str], now: datetime) -> tuple[Issued, ...]:
     """Return each application's newest unrevoked certificate, and revoked ones until they expire; by name."""
     register = issued(root)
-    newest = {one.name: one for one in register if one.leaf.serial not in revoked}
+    in_use = [one for one in register if not (one.declared and one.carried_over)]
+    newest = {one.name: one for one in in_use if one.leaf.serial not in revoked}
     gone = [one for one in register if one.leaf.serial in revoked and one.valid(now)]
     return tuple(sorted([*newest.values(), *gone], key=lambda one: one.name))
 
@@ -122,7 +138,8 @@ def _entry(folder: Path) -> Issued:
     with reading.record(folder / META) as about:
         name, kind, authority = str(about["name"]), str(about["kind"]), str(about["authority"])
         serial, days = str(about["serial"]), int(about.get("days", 0))
-        declared = about.get("declared") is True
+        declared = about.get("declared") is True or about.get("was_declared") is True
+        carried_over = about.get("carried_over") is True
         if not NAME.fullmatch(name):
             raise ValueError(f"{name!r} is not a valid name")
     if kind not in KINDS:
@@ -138,4 +155,6 @@ def _entry(folder: Path) -> Issued:
         raise UsageError(f"{path} or its key cannot be read: {error}", RESTORE) from error
     if leaf.serial != serial or leaf.key_matches is False:
         raise UsageError(f"{path}, {META} and the key do not belong together", RESTORE)
-    return Issued(folder.name, name, kind, authority, pem, key, leaf, days, declared)
+    return Issued(
+        folder.name, name, kind, authority, pem, key, leaf, days, declared, carried_over=carried_over
+    )

@@ -1,0 +1,59 @@
+"""Keep issued certificates on record when a store is replaced: a revocation by name finds only those."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from datetime import datetime
+from pathlib import Path
+
+from ...errors import UsageError
+from ..generation import Generation
+from ..store import Store, moved_aside
+from . import delivery, issued
+from .issued import Issued
+
+
+def carry_over(old: Path, new: Store, now: datetime) -> list[str]:
+    """Add to `new` the certificates that it accepts but does not list. Return a sentence for each.
+
+    Stores that were moved aside are searched too: a killed run may have left nothing at `old`.
+    """
+    held = new.load()
+    if held is None:
+        return []
+    serials = {entry.leaf.serial for entry in issued.issued(new.root)}
+    notes = []
+    for root in (old, *moved_aside(old)):
+        for entry in _readable_entries(root, serials):
+            if entry.accepted(held, now):
+                _copy(entry, root, new)
+                serials.add(entry.leaf.serial)
+                notes.append(_describe(entry, held))
+    return notes
+
+
+def _readable_entries(root: Path, known: set[str]) -> Iterator[Issued]:
+    """A damaged store must not prevent its own replacement."""
+    with suppress(OSError):
+        yield from issued.other_than(root, known)
+
+
+def _copy(entry: Issued, root: Path, new: Store) -> None:
+    new.append(issued.entry_files(replace(entry, carried_over=True)))
+    with suppress(UsageError):
+        for given in delivery.deliveries(root):
+            if given.serial == entry.leaf.serial:
+                delivery.enter(new, given)
+
+
+def _describe(entry: Issued, held: Generation) -> str:
+    serial = entry.leaf.serial
+    note = f"Only this folder knows the certificate {serial} of {entry.name}, which stays on record"
+    if all(revoked.name != entry.name for revoked in held.revocations.entries):
+        return note
+    return (
+        f"{note}. It STILL WORKS, although another one of {entry.name} is revoked: to revoke it too, "
+        f"run `certs.revoke --serial {serial}`"
+    )
