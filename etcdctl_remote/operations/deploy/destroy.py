@@ -29,11 +29,13 @@ from ..session.consent import Consent
 from ..session.ownership import may_change, refuse_foreign, refuse_other_store
 from ..session.session import Session
 from .destroyed import half_moved
+from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
 NOT_ETCD = {Data.OTHER: "files that are not etcd's; any `moved-aside.*` there is kept too"}
+STAYS = "it KEEPS ALL DATA and its private keys, and may still run. If its host exists, stop etcd and wipe it by hand"
 
 
-def destroy(session: Session, consent: Consent, *, delete_data: bool) -> Plan:
+def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: bool = False) -> Plan:
     """Destroy the cluster after the operator has typed its name. Observe again before reporting success."""
     cluster, held = session.cluster, require_certificates(session)
 
@@ -44,6 +46,10 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool) -> Plan:
     now = session.observe(installed(cluster))
     refuse_other_store(cluster, held, now)
     todo = planned(now)
+    unlisted = unlisted_members(cluster, now) if todo else {}
+    if not outdated:
+        refuse_unlisted(unlisted, "If their hosts are lost for good, add --outdated")
+    todo = with_unlisted(todo, unlisted, STAYS)
     if not todo and held.credentials:
         todo = replace(todo, notes=(_forgotten(cluster, held),))
     elif not todo:

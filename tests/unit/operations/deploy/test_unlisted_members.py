@@ -1,0 +1,29 @@
+"""Members that the inventory lacks, in a simulated cluster."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.operations.deploy.start_stop import plan_stop
+from etcdctl_remote.operations.deploy.unlisted_members import unlisted_members
+from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.cluster import run
+
+
+@pytest.mark.parametrize("stopped", [False, True])
+def test_only_a_member_on_none_of_the_hosts_is_found(tmp_path, stopped):
+    desired = desired_cluster(tmp_path)
+    cluster = desired.cluster
+    world = deployed_world(desired)
+    if stopped:
+        run(plan_stop(cluster, world.observe(), desired.generation), world)
+    state = world.observe()
+    moved = replace(cluster, nodes=(*cluster.nodes[:2], replace(cluster.nodes[2], address="192.0.2.99")))
+    assert unlisted_members(moved, state) == {}
+
+    state = replace(state, hosts={name: state.hosts[name] for name in ("n1", "n2")})
+    assert unlisted_members(replace(cluster, ports=replace(cluster.ports, peer=1)), state) == {}
+    for inventory in (moved, replace(cluster, nodes=cluster.nodes[:2])):
+        assert unlisted_members(inventory, state) == {"n3": cluster.peer_url(cluster.nodes[2])}
