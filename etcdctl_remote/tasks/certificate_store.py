@@ -14,7 +14,7 @@ from ..operations.session.duties import StoreUse, looking
 from ..operations.session.user_interface import UserInterface
 from ..values.quantities import counted
 from .runner.flags import helps, inventory_path
-from .runner.running import changing_without_question, screen, user_interface
+from .runner.running import changing_without_question, exit_if_undone, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.terminal.output import Output
@@ -68,6 +68,7 @@ def certs_init(
         out.warn(warning)
     lines = [f"{'dry run: ' if dry_run else ''}{line}" for line in result.done] or ["nothing to do"]
     out.result("\n".join(lines), result.document())
+    exit_if_undone(ui)
 
 
 @changing_without_question

@@ -22,6 +22,7 @@ from .runner.running import (
     change,
     changing,
     changing_without_question,
+    exit_if_undone,
     look,
     screen,
     tell_notes,
@@ -147,6 +148,7 @@ def certs_issue(
     else:
         screened.result(applications.issued(cluster, handed), document)
     tell_notes(screened, handed.notes)
+    exit_if_undone(ui)
 
 
 @changing_without_question
@@ -177,6 +179,7 @@ def certs_export(
     handed = _with_auth_state(known, handed, path, ui)
     screened.result(*applications.exported(known, handed))
     tell_notes(screened, handed.notes)
+    exit_if_undone(ui)
 
 
 def _with_auth_state(cluster: ClusterSpec, handed: Issuance, path: Path, ui: UserInterface) -> Issuance:

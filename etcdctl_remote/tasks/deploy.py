@@ -125,7 +125,7 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
 
 @changing
-def deploy(context: Context, asked: ChangeFlags) -> None:
+def deploy(context: Context, asked: ChangeFlags, unshared: bool = False) -> None:
     """Install the cluster, or apply inventory changes.
 
     Shows the plan and asks once. The first deploy starts all members together.
@@ -145,7 +145,7 @@ def deploy(context: Context, asked: ChangeFlags) -> None:
     done = (
         "every member is healthy. Next: `health`, `status`; `certs.backup` saves a copy of the certs folder"
     )
-    change(DEPLOY, operation, asked, done)
+    change(replace(DEPLOY, unshared=unshared), operation, asked, done)
 
 
 @command
@@ -286,7 +286,8 @@ def destroy(
 
     Removes what `deploy` installed. Each data directory is moved aside, with
     the date in its new name, unless you give --delete-data. You must type the
-    cluster's name or give --confirm CLUSTER; --yes is not enough.
+    cluster's name or give --confirm CLUSTER; --yes is not enough. To leave out
+    members that the inventory lacks, add --outdated.
 
     Example: `etcdctl-remote destroy --confirm demo`
     """
@@ -296,7 +297,7 @@ def destroy(
     asked = ChangeFlags(inventory, output, yes, dry_run, confirm)
     if (undo and delete_data) or (date and not undo):
         raise UsageError("--undo cannot be used with --delete-data, and --date needs --undo")
-    duties = replace(rebuilding("destroy", outdated=outdated), keeps_schedule=False)
+    duties = replace(rebuilding("destroy", outdated=outdated), keeps_schedule=False, unshared=True)
     if undo:
         done = "the cluster runs with its data again. Next: `health`, and `backup.schedule` if you had one"
         change(duties, functools.partial(undo_destroy, date=date), asked, done, noted={"undo": True})
@@ -304,7 +305,7 @@ def destroy(
     done = (
         f"the cluster is removed from its hosts{'' if delete_data else '; `destroy --undo` brings it back'}"
     )
-    run = functools.partial(operation, delete_data=delete_data)
+    run = functools.partial(operation, delete_data=delete_data, outdated=outdated)
     change(
         replace(duties, writes_units=False, clients=None),
         run,

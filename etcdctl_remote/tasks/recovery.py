@@ -42,6 +42,7 @@ def restore(
     revision: int = 0,
     overwrite: bool = False,
     outdated: bool = False,
+    unshared: bool = False,
 ) -> None:
     """Restore some keys, or the whole cluster.
 
@@ -76,7 +77,7 @@ def restore(
     if undo:
         _undo(asked, outdated=outdated)
     elif from_:
-        _restore(asked, from_, foreign=foreign, outdated=outdated)
+        _restore(asked, from_, foreign=foreign, outdated=outdated, unshared=unshared)
     else:
         raise UsageError(
             "restore needs a backup",
@@ -84,14 +85,14 @@ def restore(
         )
 
 
-def _restore(asked: ChangeFlags, source: str, *, foreign: bool, outdated: bool) -> None:
+def _restore(asked: ChangeFlags, source: str, *, foreign: bool, outdated: bool, unshared: bool) -> None:
     from ..operations.recovery.hints import hint_on_lost_host
     from ..operations.recovery.restore import restore as operation
 
     with work_folder() as folder:
         backup = _accepted(asked, source, folder, foreign=foreign)
         run = functools.partial(operation, backup=backup, folder=folder)
-        duties = rebuilding("restore", outdated=outdated, backup=backup.record)
+        duties = replace(rebuilding("restore", outdated=outdated, backup=backup.record), unshared=unshared)
         done = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
         with hint_on_lost_host("restore", inventory_path(asked.inventory)):
             change(duties, run, asked, done, noted={"from": backup.name, "foreign": foreign})

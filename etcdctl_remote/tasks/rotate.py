@@ -56,6 +56,7 @@ def rotate_certs(
     ca_only: str = "",
     pause_before_leaves: bool = False,
     pause_before_drop: bool = False,
+    unshared: bool = False,
 ) -> None:
     """Renew certificates or passwords, or replace the CAs.
 
@@ -85,7 +86,7 @@ def rotate_certs(
     if passwords:
         from ..operations.clients.with_clients import new_passwords
 
-        duties = replace(RENEWAL, clients=Job(sets_auth=True, new_passwords=True))
+        duties = replace(RENEWAL, unshared=unshared, clients=Job(sets_auth=True, new_passwords=True))
         change(duties, new_passwords, asked, "done", noted={"passwords": True})
         return
     if replaces:
@@ -93,14 +94,18 @@ def rotate_certs(
 
         task = _replacement(ca_only, leaves=pause_before_leaves, drop=pause_before_drop)
         run = functools.partial(replace_ca, task=task)
-        change(
-            Duties("rotate-certs"), run, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause}
-        )
+        duties = Duties("rotate-certs", clients=Job(new_ca="client" in task.which), unshared=unshared)
+        change(duties, run, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause})
         return
     noted = {"only": only, "node": node, "within": within, "force": force, "back": back}
     due = _due(only, node, within, force=force)
     for_clients = not node and (not only or "client" in _words(only))
-    duties = replace(RENEWAL, writes_units=back, clients=Job(due=due if for_clients and not back else None))
+    duties = replace(
+        RENEWAL,
+        unshared=unshared,
+        writes_units=back,
+        clients=Job(due=due if for_clients and not back else None),
+    )
     change(duties, Deferred(lambda: _renewal(due, back=back)), asked, "done", noted=noted, quiet=if_needed)
 
 

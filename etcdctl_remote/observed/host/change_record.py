@@ -12,6 +12,7 @@ from pydantic import AfterValidator, Field, TypeAdapter
 
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.summary import RECIPIENT
 from ...desired.layout import Layout
 from ...pki.history import Stamp
 from ...remote.host import Command, Host
@@ -91,6 +92,13 @@ class Record:
     """See `desired/inventory/summary.py`. A key that was removed stays, with an empty value."""
     shared: SharedCopy | None = None
     format: Literal[1] = 1
+    exposed: tuple[Word, ...] = ()
+    """The hashes of the CAs that the store had when a recipient was last removed."""
+
+    @property
+    def recipients(self) -> set[str]:
+        """The keys in `inventory` of those who may read the shared store."""
+        return {key for key, entry in self.inventory.items() if key.startswith(RECIPIENT) and entry.value}
 
     @property
     def unshared(self) -> bool:

@@ -14,6 +14,7 @@ from ...backups.seal import seal
 from ...backups.spool import write
 from ...desired.inventory.summary import recipient_key
 from ...errors import Problem
+from ...pki.history import CAS
 from ...values.codes import Coded, coded
 from ..session.progress import StageReporter
 from ..session.session import Session
@@ -46,12 +47,18 @@ def publish(
     session = doing.session
     cluster = session.cluster
     problems = []
+    removed = _removed_recipients(session)
+    remaining = [recipient for recipient in cluster.backup.encrypt if recipient not in removed]
     if cluster.backup.encrypt:
-        manifest, path = _sealed(manifest, path, cluster.backup.encrypt)
-    if pki and _encrypts_for_former_operator(session):
-        said = "the certificate store is left out, because `backup.encrypt` has a key that was removed from `pki.shared`"
-        problems.append(Coded("inventory-outdated", f"{said}: remove it there too"))
+        manifest, path = _sealed(manifest, path, remaining or removed)
+    if removed:
+        problems.append(_describe_removed(removed, remaining, with_pki=bool(pki)))
         pki = b""
+    elif cluster.backup.encrypt and CAS in session.access.behind:
+        session.ui.warn(
+            "another folder has replaced the CAs. If a colleague has left, `backup.encrypt` here may still have their "
+            "key, so that they can read this backup: get the newer inventory"
+        )
     if pki and session.access.behind:
         session.ui.warn("the certificate store in this backup is an old copy: `status` says how to catch up")
     if pki:
@@ -64,12 +71,26 @@ def publish(
     return Saved(manifest, stored, tuple(problems), tuple(made))
 
 
-def _encrypts_for_former_operator(session: Session) -> bool:
-    """An old inventory takes the newest shared store by itself, and must not pass it on."""
+def _removed_recipients(session: Session) -> list[str]:
+    """List the keys in `backup.encrypt` that some folder has removed from `pki.shared`."""
     last = session.records.last
-    removed = {key for key, entry in last.inventory.items() if not entry.value} if last else set()
-    shared = session.cluster.pki.shared is not None
-    return shared and not removed.isdisjoint(map(recipient_key, session.cluster.backup.encrypt))
+    if last is None or not (last.recipients or session.cluster.pki.shared):
+        return []
+    removed = last.inventory.keys() - last.recipients
+    return [recipient for recipient in session.cluster.backup.encrypt if recipient_key(recipient) in removed]
+
+
+def _describe_removed(removed: Sequence[str], remaining: Sequence[str], *, with_pki: bool) -> Coded:
+    effect = "This backup is encrypted only for the other keys"
+    if not remaining:
+        effect = "There is no other key, so its owner CAN READ this backup"
+    if with_pki:
+        effect += ", and the certificate store is left out"
+    return Coded(
+        "inventory-outdated",
+        f"`backup.encrypt` has a key that was removed from `pki.shared`: {', '.join(removed)}. {effect}. "
+        "Get the newer inventory, or remove the key from `backup.encrypt`",
+    )
 
 
 def _files(found: Manifest, path: Path, pki: bytes) -> list[Path]:

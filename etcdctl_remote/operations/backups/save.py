@@ -111,6 +111,8 @@ def back_up_stopped_member(session: Session, state: ClusterState, node: str, tak
         saved = publish(doing, opened(cluster, session.ui.password), manifest, path)
     if not saved.stored:
         raise Failed("; ".join(saved.problems))
+    for problem in saved.problems:
+        session.ui.warn(problem)
 
 
 def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:

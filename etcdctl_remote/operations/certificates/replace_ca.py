@@ -9,6 +9,7 @@ by deploy's plan. Dangers, and what is done about them:
   files after each state. For others the run stops, and names the commands that help (`applications`); only
   `--confirm CLUSTER` overrules that.
 - A compromised host also had the secrets for etcd's auth. The first state replaces them.
+- A new CA whose key only this folder has is lost with it: with `pki.shared`, the key is shared before a host trusts it.
 - A restart breaks a link that only an old connection kept alive: new connections are tried first.
 - Restarts need a quorum and every host. An expired CA cannot be trusted beside a new one: see `expired_ca`.
 """
@@ -44,6 +45,10 @@ from .applications import Applications, Transition
 
 Pause = Literal["", "before-leaves", "before-drop"]
 PAUSES: dict[State, Pause] = {State.TRUST_BOTH: "before-leaves", State.NEW_LEAVES: "before-drop"}
+ONLY_FINISHED = (
+    "this run has finished an earlier replacement, and created no CA. Whoever has had the certificate store since that "
+    "began keeps access: if you need to lock them out, run `rotate-certs --ca` again"
+)
 
 
 @dataclass(frozen=True)
@@ -89,6 +94,8 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
 
     def run(session: Session) -> None:
         nonlocal reached
+        if not (held.rotation or cluster.pki.external):
+            session.guards.before_new_ca()
         if user:
             session.execute(user)
         reached = _enter(session, route.states[0])
@@ -101,6 +108,8 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     if route.waits:
         applications.refuse_lockout(reached)
     _conclude(session, applications, reached)
+    if held.rotation and rotation.of(reached).state is State.TRUST_NEW:
+        session.ui.warn(ONLY_FINISHED)
     return todo
 
 

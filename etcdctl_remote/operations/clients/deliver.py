@@ -56,7 +56,9 @@ def survey(session: Session, job: Job, *, ahead: bool = False) -> tuple[DesiredC
     keeping = dict.fromkeys(
         (*(node.name for node in nodes), *(name for name in listed if name != job.leaving))
     )
-    want = replace(want, nodes=tuple(keeping), endpoints=dict(sorted(urls.items())))
+    want = replace(
+        want, nodes=tuple(keeping), endpoints=dict(sorted(urls.items())), new_ca=ahead and job.new_ca
+    )
     return desired.with_logins(want, seen.accounts, renew=job.new_passwords), seen
 
 

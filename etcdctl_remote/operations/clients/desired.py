@@ -47,6 +47,8 @@ class DesiredClients:
     """Whether the clients had their passwords before this task replaced the data, so that auth waits for none."""
     retired: Mapping[str, Login] = field(default_factory=dict)
     """The last login of each client that is known by its certificate now. It is kept, since a restore revives it."""
+    new_ca: bool = False
+    """Whether a new CA will sign by the time that the clients get their files."""
 
     def files(self, client: ClientSpec) -> ClientFiles:
         """Return a client's files. A certificate that is still due is empty: such a plan is only shown."""

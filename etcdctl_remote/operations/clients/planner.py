@@ -89,7 +89,8 @@ def _logins_in_use(want: DesiredClients, seen: ClientState) -> Iterator[str]:
 
 def _would_lock_out(want: DesiredClients, seen: ClientState, client: ClientSpec, has: Delivered) -> str:
     """Say why the files from this certificate store would not work; empty if they will."""
-    if client.name in want.due and want.held and signers(want.held).client.key_lost:
+    key_lost = want.held and signers(want.held).client.key_lost and not want.new_ca
+    if client.name in want.due and key_lost:
         return "it needs a certificate, but the CA's key is not on this computer; run `rotate-certs --ca` to get a new CA"
     if want.auth is not None or not needs_password(want.cluster, client):
         return ""

@@ -32,7 +32,7 @@ def with_clients(operation: Operation, job: Job) -> Operation:
         if consent.dry_run or not (_concerned(session) if sequel.asked else planned):
             return sequel.after(own)
         behind = _finish(announced(sequel.confirmed(session, own), *unlisted), job)
-        planned = planned if planned.left_out else replace(planned, incomplete=False)
+        planned = _without_served(planned, behind)
         return _with_result(own.then(planned), planned, behind, job)
 
     return run
@@ -86,6 +86,14 @@ def _finish(session: Session, job: Job) -> Mapping[Place, str]:
 
 def _again(job: Job) -> str:
     return f"run `{'deploy' if job.sets_auth else 'rotate-certs'}`, which finishes the clients' part"
+
+
+def _without_served(shown: Plan, behind: Mapping[Place, str]) -> Plan:
+    """Correct the forecast for the places that have got their files after all."""
+    still = {str(place) for place in behind}
+    notes = [Fact(f"{place} has got its files after all") for place in shown.left_out if place not in still]
+    left_out = tuple(place for place in shown.left_out if place in still)
+    return replace(shown.with_notes(notes), left_out=left_out, incomplete=False)
 
 
 def _with_result(todo: Plan, shown: Plan, behind: Mapping[Place, str], job: Job) -> Plan:

@@ -51,6 +51,8 @@ class Job:
     due: Due | None = None
     """Which certificates to renew; by default those that have expired."""
     new_passwords: bool = False
+    new_ca: bool = False
+    """Whether the task replaces the client CA, so that it can sign even if the old key is lost."""
     leaving: str = ""
     """The node that the task removes."""
 
@@ -92,6 +94,8 @@ class Duties:
     """Whether hosts may have an etcd of another installation."""
     outdated: bool | None = None
     """Whether `--outdated` was given; None if the task has no such flag."""
+    unshared: bool | None = None
+    """Whether hosts may get a CA that `pki.shared` lacks; None if the task has no `--unshared`."""
     backup: BackupRecord | None = None
     """Of the backup that it restores. It speaks for blank hosts."""
 

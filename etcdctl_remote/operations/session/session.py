@@ -49,7 +49,9 @@ class Guards:
     confirmed: ConfirmedPlan | None = None
     """The confirmed plan, from `carry_out`. No other step is executed."""
     record_change: Callable[[], None] = lambda: None
-    """Leaves the record of this run on the hosts."""
+    """Leaves the record of this run on the hosts. Raises if they would get a CA whose key is not shared."""
+    before_new_ca: Callable[[], None] = lambda: None
+    """Raises if the key of a new CA could not be shared."""
 
 
 @dataclass(frozen=True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ...values.codes import Coded
@@ -11,6 +11,7 @@ from ...values.secret import Secret
 
 if TYPE_CHECKING:
     from ...plan.events import Listener
+    from ...plan.step import Plan
 
 
 @dataclass(frozen=True)
@@ -29,3 +30,5 @@ class UserInterface:
     """Shows a warning, also where cron has asked for silence."""
     unfinished: Callable[[Sequence[Coded]], None] | None = None
     """Takes the changes that are unfinished when the session ends; None if nobody would see them."""
+    undone: list[Plan] = field(default_factory=list)
+    """Collects what a session has left out when it ends. The task shows it with its result, and exits 1."""

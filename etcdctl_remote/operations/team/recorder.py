@@ -15,17 +15,18 @@ from ... import scripts
 from ...desired.inventory import reader
 from ...desired.inventory.summary import RECIPIENT, summary
 from ...desired.layout import Layout
-from ...errors import Failed, Problem, UsageError, answered
+from ...errors import Failed, Problem, UsageError, answered, unchanged
 from ...observed.host.change_record import Author, Entry, Record, SharedCopy, StoreState
 from ...pki import history
 from ...pki.generation import Generation
 from ...pki.history import Stamp
 from ...plan.journal import Journal, operator
+from ...plan.step import Plan
 from ...remote.host import Command, Host
 from ..session.duties import Duties
 from ..session.session import Session
-from . import by_certificates, inventory_check
-from .shared_store import publish
+from . import by_certificates, ca_keys, inventory_check
+from .shared_store import content_of, is_shared, not_shared, publish
 from .store_check import token_of
 
 SECONDS = 15.0
@@ -43,19 +44,39 @@ class Recorder:
         self._record = _inherited(session, self._blank)
         self._written: dict[str, Record] = {}
         self._failed: set[str] = set()
-        self._shares = session.cluster.pki.shared is not None
+        self._shares = session.cluster.pki.shared is not None and duties.installs
+        self._share_failure = ""
+        self._admitted: tuple[str, ...] = ()
         self._started = False
         self._summary = summary(session.cluster)
         self._unseen = {each.key for each in inventory_check.unseen(session)}
         held, root = session.certs.readable(), session.certs.store().root
         self._first = history.parts(root, held) if held and duties.installs else {}
+        self._first_held = held
+        self._first_content = content_of(root) if self._shares and held else ""
         if (state := self._record.store) and state.digests == self._first:
             self._remember(state.stamp)
+
+    def guarded(self) -> Session:
+        """Return the session that records its changes."""
+        guards = replace(
+            self._session.guards, record_change=self.before_steps, before_new_ca=self.before_new_ca
+        )
+        return replace(self._session, guards=guards)
+
+    def before_new_ca(self) -> None:
+        """Refuse unless the shared location takes a file now, so that a refusal leaves no new CA in the store."""
+        if self._shares and not self._duties.unshared:
+            self._update(again=True)
+            if self._share_failure:
+                raise unchanged(ca_keys.unshared_refusal(self._duties, self._share_failure))
 
     def before_steps(self) -> None:
         """Call it once the plan is confirmed, before each part of it."""
         self._started = True
         self._update()
+        if self._share_failure and not self._duties.unshared:
+            self._refuse_unshared_ca()
         self._write([name for name, host in self._session.records.hosts.items() if host.directory])
 
     def finish(self) -> None:
@@ -69,6 +90,33 @@ class Recorder:
             self._write(self._session.fleet.hosts)
         if self._started or last:
             self._journal.saw(inventory_check.matched_runs(self._summary, self._record.inventory))
+        held = self._session.certs.readable()
+        for part in (self._unshared(), ca_keys.exposed_by_replacement(self._first_held, held, self._record)):
+            if part.incomplete:
+                self._session.ui.undone.append(part)
+
+    def _refuse_unshared_ca(self) -> None:
+        """Ask the hosts once for each set of CAs."""
+        held = self._session.certs.readable()
+        if held is None or is_shared(self._session, self._record):
+            return
+        authorities = ca_keys.hashes(ca_keys.trusted(held))
+        if authorities != self._admitted and ca_keys.has_new_key(
+            self._session, self._duties, held, self._record
+        ):
+            raise ca_keys.unshared_refusal(self._duties, self._share_failure)
+        self._admitted = authorities
+
+    def _unshared(self) -> Plan:
+        """Report what the shared location lacks at the end of the run."""
+        certs = self._session.certs
+        if not (self._shares and certs.readable()) or is_shared(self._session, self._record):
+            return Plan("")
+        if self._share_failure:
+            return not_shared(self._share_failure)
+        if content_of(certs.store().root) != self._first_content:
+            return not_shared("this folder could not take the newer shared store first")
+        return Plan("")
 
     def _follow_own_edits(self) -> None:
         """`upgrade` and `remove-node` edit the inventory. Other edits during the run were not applied."""
@@ -79,15 +127,19 @@ class Recorder:
                 keys |= {key for key in (*self._summary, *edited) if key.startswith(("version", "settings."))}
             self._summary |= {key: edited.get(key, "") for key in keys}
 
-    def _update(self) -> None:
+    def _update(self, *, again: bool = False) -> None:
+        recipients = self._record.recipients
         self._record = replace(self._record, inventory=self._inventory())
+        if self._first_held and recipients - self._record.recipients:
+            self._record = replace(self._record, exposed=ca_keys.hashes(ca_keys.trusted(self._first_held)))
         if (
             self._duties.installs
             and (self._started or self._shares)
             and (held := self._session.certs.readable())
         ):
             state = self._state(held)
-            self._record = replace(self._record, token=token_of(held), store=state, shared=self._share(state))
+            self._record = replace(self._record, token=token_of(held), store=state)
+            self._record = replace(self._record, shared=self._share(state, again=again))
 
     def _inventory(self) -> Mapping[str, Entry]:
         """Take the keys that this task applies. Another folder's change is reverted only by a confirmed plan."""
@@ -126,16 +178,15 @@ class Recorder:
         with suppress(Failed):
             history.extend(self._session.certs.store().root, states)
 
-    def _share(self, state: StoreState) -> SharedCopy | None:
-        """A location that fails is tried only once, and stops nothing."""
-        if self._shares:
+    def _share(self, state: StoreState, *, again: bool) -> SharedCopy | None:
+        """A location that fails is tried only once. The warning is for a run that never reaches `finish`."""
+        if self._shares and not self._share_failure:
             try:
-                return publish(self._session, self._record, state.number)
+                return publish(self._session, self._record, state.number, again=again)
             except Problem as problem:
-                self._shares = False
+                self._share_failure = problem.what
                 self._session.ui.warn(
-                    f"the certificate store was NOT SHARED, so other folders may be unable to catch up: {problem.what}. "
-                    "When that is fixed, run `deploy` from this folder"
+                    f"changes of the certificate store are NOT SHARED in this run: {problem.what}"
                 )
         return self._record.shared
 

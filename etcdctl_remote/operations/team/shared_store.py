@@ -5,8 +5,8 @@ Dangers, and what is done about them:
 - Whoever can write there can encrypt a forged store for our recipients. Only a file whose checksum a majority of the
   hosts has recorded is opened.
 - An old inventory still lists a colleague who has left. The hosts' record says so, and that key gets nothing.
-- Two folders may both have changed. A store that has anything which the newer one lacks is replaced only on request,
-  and every store that is replaced is moved aside.
+- Two folders may both have changed. Issued certificates are carried over. A store that has anything else which the newer
+  one lacks is replaced only on request, and every store that is replaced is moved aside.
 """
 
 from __future__ import annotations
@@ -30,41 +30,68 @@ from ...errors import Failed, Problem, Refused, UsageError, unchanged
 from ...local import disk
 from ...observed.host.change_record import Record, Records, SharedCopy
 from ...pki import archive, history
-from ...pki.clients.issued import issued
 from ...pki.history import Stamp
 from ...pki.keyring import decrypt, encrypt
 from ...pki.store import Store
+from ...plan.step import Plan
 from ..certificates.backup import staged, swap_in
 from ..session.cache import work_folder
 from ..session.duties import Duties
 from ..session.session import Session
-from .store_check import read_records
+from .store_check import read_records, token_of
 
 
-def publish(session: Session, record: Record, number: int) -> SharedCopy | None:
-    """Write the store as a new file, unless the record's file has it already. Return the file for the record."""
-    (spec, location), store, last = _location(session), session.certs.store(), record.shared
+def publish(session: Session, record: Record, number: int, *, again: bool = False) -> SharedCopy | None:
+    """Write the store as a new file, unless the record's file has it already. Return the file for the record.
+
+    With `again` it is written in that case too, which proves that the location takes files.
+    """
+    location = _location(session)[1]
+    store = session.certs.store()
+    last = record.shared
     if last and last.number == number and last.name not in history.read(store.root).copies:
         return last  # it could not be taken, and may have more than this store
-    listed = {key for key, entry in record.inventory.items() if entry.value}
-    recipients = {recipient_key(each): each for each in spec.recipients if recipient_key(each) in listed}
+    recipients = _recipients(session, record)
     if not recipients:
         raise Failed("another folder has removed all recipients that this inventory lists")
     store.signer()  # or each folder would make a key of its own
-    same = last and (last.number, last.content) == (number, _content(store.root))
-    if last and same and recipients.keys() <= {*last.recipients} <= listed and last.name in location.sizes():
+    if last and not again and is_shared(session, record) and last.name in location.sizes():
         return last
 
     name = f"{session.cluster.name}-store-{datetime.now(UTC):{STAMP}}-{secrets.token_hex(4)}.tar.age"
     history.extend(store.root, copies=[name])
     with disk.exclusive(store.root / ".lock"):
         packed = archive.pack(archive.StoreArchive(session.cluster.name, _files(store.root)))
-        content = _content(store.root)
+        content = content_of(store.root)
     sealed = encrypt(packed, list(recipients.values()))
     with work_folder() as folder:
         location.put(name, spool.write(folder / name, sealed), lambda size: None)
     session.ui.tell(f"the certificate store is shared as {name} in {location.url}")
     return SharedCopy(name, hashlib.sha256(sealed).hexdigest(), number, content, tuple(sorted(recipients)))
+
+
+def is_shared(session: Session, record: Record) -> bool:
+    """Whether the record's file has this folder's store as it is now, for the right recipients."""
+    copy = record.shared
+    if copy is None or record.unshared or copy.content != content_of(session.certs.store().root):
+        return False
+    return _recipients(session, record).keys() <= {*copy.recipients} <= record.recipients
+
+
+def not_shared(reason: str) -> Plan:
+    """Report a change that only this folder has."""
+    note = (
+        f"the certificate store was NOT SHARED, so only this folder has its last change: {reason}. "
+        "Keep this folder, and run `deploy` from it when that is fixed"
+    )
+    return Plan("", notes=(note,), left_out=("the shared store",), incomplete=True)
+
+
+def _recipients(session: Session, record: Record) -> dict[str, str]:
+    """Return the inventory's recipients that no other folder has removed, by their keys in the record."""
+    spec = session.cluster.pki.shared
+    listed = {recipient_key(recipient): recipient for recipient in spec.recipients} if spec else {}
+    return {key: recipient for key, recipient in listed.items() if key in record.recipients}
 
 
 def _files(root: Path, *, requests: bool = False) -> archive.Tree:
@@ -75,7 +102,8 @@ def _files(root: Path, *, requests: bool = False) -> archive.Tree:
     }
 
 
-def _content(root: Path) -> str:
+def content_of(root: Path) -> str:
+    """Hash all of a store that is shared, except its history."""
     files = _files(root).items()
     return history.digest(repr(file).encode() for file in files if file[0] != history.FILE)
 
@@ -84,8 +112,8 @@ def catch_up(session: Session, duties: Duties, records: Records) -> None:
     """Take the store that the hosts vouch for, if it is new here. If that fails, the store is judged as it is."""
     copy, root = _vouched(duties, records), session.certs.store().root
     try:
-        if copy and copy.name not in history.read(root).copies and not _only_here(session, records):
-            session.ui.tell(f"took the newer certificate store {copy.name}: {_take(session, copy)}")
+        if copy and _is_needed(session, records, copy) and not _only_here(session, records):
+            session.ui.tell(f"took the newer certificate store {copy.name}: {_take(session, records, copy)}")
     except Problem as problem:
         hint = f"; {problem.hint}" if problem.hint else ""
         session.ui.warn(f"the shared certificate store was not taken: {problem.what}{hint}")
@@ -104,13 +132,27 @@ def restore_from_shared(session: Session, duties: Duties) -> str:
         raise unchanged(
             Refused("this folder's certificate store is newer than the shared one", "run `deploy`")
         )
-    return _take(session, copy, replacing=True)
+    return _take(session, records, copy, replacing=True) or "nothing to do"
 
 
 def _vouched(duties: Duties, records: Records) -> SharedCopy | None:
     """Return the file that most hosts name, or else a manifest with our signature."""
     signed = [each.record for each in records.backup.values() if duties.backup and duties.backup.proven]
     return records.shared or next((record.shared for record in signed if record), None)
+
+
+def _is_needed(session: Session, records: Records, copy: SharedCopy) -> bool:
+    """Whether the file is new here, or another folder has undone this folder's destroy.
+
+    Hosts record nothing once they are destroyed, so after the undo they name the file from before.
+    """
+    if copy.name not in history.read(session.certs.store().root).copies:
+        return True
+    held = session.certs.readable()
+    if held is None or held.leaves or records.last is None:
+        return False
+    installed = any(host.directory for host in records.hosts.values())
+    return installed and records.last.token != token_of(held)
 
 
 def _only_here(session: Session, records: Records) -> bool:
@@ -133,17 +175,16 @@ def _unvouched(session: Session, records: Records) -> Refused:
     )
 
 
-def _take(session: Session, copy: SharedCopy, *, replacing: bool = False) -> str:
+def _take(session: Session, records: Records, copy: SharedCopy, *, replacing: bool = False) -> str:
     store, found = session.certs.store(), _fetch(session, copy)
     with staged(store) as newer:
-        if not replacing and copy.name in history.read(store.root).copies:
+        if not replacing and not _is_needed(session, records, copy):
             return "another run was faster"
         archive.write(replace(found, tree={**found.tree, **_files(store.root, requests=True)}), newer.root)
         if not replacing and (own := ", ".join(_unshared(store, newer))):
             raise Refused(
                 f"this folder and another have both changed, and only {store.root} has {own}",
-                "run `certs.restore --from-shared`, which moves this folder's store aside. Certificates that only this "
-                "folder knew stay valid until you run `certs.revoke --serial SERIAL`",
+                "run `certs.restore --from-shared`, which moves this folder's store aside",
             )
         return swap_in(store, newer.root, datetime.now(UTC))
 
@@ -178,10 +219,6 @@ def _unshared(store: Store, newer: Store) -> Iterator[str]:
         yield "its present certificates and passwords"
     if theirs and theirs.authorities.client.key_lost and not held.authorities.client.key_lost:
         yield "a CA's key"
-    serials = {one.leaf.serial for one in issued(newer.root)}
-    for one in issued(store.root):
-        if one.leaf.serial not in serials:
-            yield f"the certificate {one.leaf.serial} of {one.name}"
 
 
 def _location(session: Session) -> tuple[SharedSpec, BackupStore]:

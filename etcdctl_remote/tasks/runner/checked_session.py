@@ -79,7 +79,7 @@ def _managed(session: Session, duties: Duties) -> Iterator[Session]:
             from ...operations.team.recorder import Recorder
 
             recorder = Recorder(session, duties, session.journal)
-            yield replace(session, guards=replace(session.guards, record_change=recorder.before_steps))
+            yield recorder.guarded()
             recorder.finish()
         else:
             yield session

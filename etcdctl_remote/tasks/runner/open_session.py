@@ -92,7 +92,7 @@ def _run(
         else:
             journal.end(1, f"{type(error).__name__}: {error}", "bug")
         raise
-    journal.end(journal.exit)
+    journal.end(1 if ui.undone else journal.exit)
 
 
 @contextmanager
@@ -122,7 +122,9 @@ def changing_store(
             try:
                 opened = stack.enter_context(session(path, duties, ui=ui, arguments=arguments))
             except Unreachable as problem:
-                ui.warn(f"this change is NOT SHARED until you run `deploy` from this folder: {problem.what}")
+                from ...operations.team.shared_store import not_shared
+
+                ui.undone.append(not_shared(problem.what))
         if opened:
             yield opened.cluster, opened.certs.store().keys
         else:

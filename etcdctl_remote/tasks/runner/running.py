@@ -166,6 +166,8 @@ def change(
             todo = _perform(opened, consent, duties, operation)
             if (todo.incomplete or (seen.report and seen.report.lost_writes)) and opened.journal:
                 opened.journal.exit = 1
+    for part in ui.undone:
+        todo = todo.then(part)
     if quiet and not todo and not todo.incomplete and asked.output != "json":
         return
     if asked.dry_run:
@@ -222,6 +224,15 @@ def finish(
     lines = [f"{todo.title}: {end}", *([canary.summary(seen, stopped)] if seen else [])]
     out.result("\n".join(lines), {**document(todo), **found})
     if todo.incomplete or (seen and seen.lost_writes):
+        raise Exit(code=1)
+
+
+def exit_if_undone(ui: UserInterface) -> None:
+    """End a task that has no plan with exit code 1, if its session has left something out."""
+    for part in ui.undone:
+        for note in part.notes:
+            ui.warn(note)
+    if ui.undone:
         raise Exit(code=1)
 
 

@@ -33,7 +33,8 @@ def test_a_new_laptop_gets_the_store_from_each_location_and_a_dead_one_holds_up_
             drive.assert_converged(folders.copy(lab, tmp_path / at[:2], "certs", "*.jsonl"))
 
     before = drive.certificates(lab)
-    drive.assert_line(drive.must(lab, "rotate-certs", "--force", "-y"), "NOT SHARED")
+    renewed = drive.run(lab, "rotate-certs", "--force", "-y")
+    assert (renewed.code, "NOT SHARED" in renewed.err) == (1, True), renewed
     assert drive.certificates(lab) != before
     assert "store-not-shared" in drive.document(lab, "status")["advice_codes"]
 

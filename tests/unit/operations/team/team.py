@@ -63,7 +63,7 @@ class OperatorFolder:
     def changing(self, duties=DEPLOY, hosts=NODES):
         session = self.session(duties, hosts)
         recorder = Recorder(session, duties, Journal(beside(session.cluster.source)))
-        yield replace(session, guards=replace(session.guards, record_change=recorder.before_steps))
+        yield recorder.guarded()
         recorder.finish()
 
     def renew(self, duties=RENEW, hosts=NODES):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
@@ -13,8 +14,12 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.session.duties import Duties, Job
 from etcdctl_remote.operations.team.shared_store import restore_from_shared
-from etcdctl_remote.pki import archive
+from etcdctl_remote.pki import archive, history, rotation
+from etcdctl_remote.pki.clients import client_certificates
 from etcdctl_remote.pki.clients.applications import IssueOptions
+from etcdctl_remote.pki.clients.delivery import holders
+from etcdctl_remote.pki.clients.issued import issued
+from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.keyring import decrypt, encrypt
 from etcdctl_remote.values.secret import Secret
 from tests.cluster.folders import new_identity
@@ -85,14 +90,84 @@ def test_a_location_that_is_down_holds_up_nothing_and_gets_the_store_later(first
 
 
 def test_two_changed_folders_are_not_merged_and_no_key_is_deleted(first, second):
-    issue(second.connected().cluster, IssueOptions("app"), datetime.now(UTC))
+    certs = second.connected().certs
+    certs.save(certs.prepare(Due(force=True)))
     first.renew()
     with pytest.raises(Refused, match="old copy"):
         second.session()
-    assert "of app; run `certs.restore --from-shared`" in second.warnings[0]
+    assert "run `certs.restore --from-shared`" in second.warnings[0]
     restore_from_shared(second.connected(), DEPLOY)
     assert second.certificates == first.certificates
-    assert len(list(second.path.glob("certs/demo.moved-aside.*/issued/*/app.key"))) == 1
+    assert len(list(second.path.glob("certs/demo.moved-aside.*/generations/0002/n1/peer.key"))) == 1
+
+
+def test_catching_up_keeps_an_issued_certificate_and_the_next_change_shares_it(first, second, tmp_path):
+    issue(second.connected().cluster, IssueOptions("app", out=str(tmp_path / "app")), datetime.now(UTC))
+    first.renew()
+    second.deploy()
+    certs = first.session().certs
+    (holder,) = holders(certs.store().root, certs.held(), datetime.now(UTC))
+    assert (holder.one.name, holder.folder) == ("app", str(tmp_path / "app"))
+
+
+def test_a_clients_certificate_is_kept_but_is_no_part_of_the_state(first, second, recipients):
+    session = second.write(pki=sharing(*recipients), clients={"app": {"hosts": ["n1"]}}).connected()
+    store = session.certs.store()
+    client_certificates.issue(
+        store, session.cluster, store.load(), session.cluster.clients, datetime.now(UTC)
+    )
+    store.root.rename(store.root.with_name("demo.moved-aside.1"))  # as a killed run leaves it
+    state = second.session().records.last.store
+    assert [entry.name for entry in issued(store.root)] == ["app"]
+    assert (history.parts(store.root, store.load()), client_certificates.newest(store)) == (state.digests, {})
+    assert restore_from_shared(second.connected(), DEPLOY) == "nothing to do"
+
+
+def begin_replacement(session):
+    return rotation.trust_both(session.certs.held(), session.cluster, datetime.now(UTC))
+
+
+def test_no_task_installs_an_unshared_ca_unless_the_operator_says_so(first, tmp_path):
+    with first.changing() as session:
+        session.guards.before_new_ca()
+    assert len(list(newest(first).parent.iterdir())) == 2, (
+        "only a new file proves that the location takes one"
+    )
+    (tmp_path / "disk").rename(tmp_path / "unmounted")
+    with pytest.raises(Refused, match="no host gets a new CA"), first.changing() as session:
+        first.install(session, begin_replacement(session))
+    with pytest.raises(Refused, match="no host gets a new CA"):
+        first.renew()
+    with first.changing(replace(DEPLOY, unshared=True)) as session:
+        first.install(session, session.certs.held())
+    assert [part.left_out for part in session.ui.undone] == [("the shared store",)]
+
+
+def test_blank_hosts_get_a_ca_only_if_it_was_shared_before(recipients, tmp_path):
+    folder = OperatorFolder(tmp_path / "a").write(pki=sharing(*recipients))
+    (tmp_path / "disk").rmdir()
+    with pytest.raises(Refused, match="no host gets a new CA"):
+        folder.deploy()
+    (tmp_path / "disk").mkdir()
+    folder.deploy()
+    (tmp_path / "disk").rename(tmp_path / "unmounted")
+    for node in NODES:
+        folder.on(node, "/etc/etcd/pki/current").unlink()
+    folder.renew()
+    assert folder.on("n1", "/etc/etcd/pki/current").exists()
+
+
+@pytest.mark.parametrize("leaves_first", [True, False])
+def test_only_a_replacement_from_before_a_removal_is_incomplete(first, recipients, leaves_first):
+    if leaves_first:
+        first.write(pki=sharing(recipients[0]))
+    with first.changing() as session:
+        first.install(session, begin_replacement(session))
+    first.write(pki=sharing(recipients[0]))
+    with first.changing() as session:
+        while (held := session.certs.held()).rotation:
+            first.install(session, rotation.advanced(held))
+    assert bool(session.ui.undone) is not leaves_first
 
 
 def test_an_old_inventory_encrypts_nothing_for_a_colleague_who_has_left(first, second, recipients):
@@ -144,7 +219,8 @@ def test_an_ssh_key_with_a_passphrase_is_an_identity(tmp_path):
         decrypt(sealed, "store", path, lambda prompt: Secret(b"wrong"))
 
 
-def test_the_folder_that_destroyed_the_cluster_catches_up_after_anothers_undo(first, second):
+@pytest.mark.parametrize("change", [OperatorFolder.deploy, OperatorFolder.renew])
+def test_the_folder_that_destroyed_the_cluster_catches_up_after_anothers_undo(first, second, change):
     first.connected().certs.save(first.connected().certs.held().with_new_token())
-    second.renew()
+    change(second)
     assert first.session().certs.held().credentials == second.certificates

@@ -1,0 +1,66 @@
+"""Who has the CA keys: never this folder alone, and not a colleague who has left."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ...errors import Refused, answered
+from ...observed.host.change_record import Record
+from ...pki import history
+from ...pki.authority import Authority
+from ...pki.from_nodes import BUNDLES
+from ...pki.generation import Generation
+from ...plan.step import Plan
+from ...values.codes import Coded
+from ..session.duties import Duties
+from ..session.session import Session
+from . import by_certificates
+
+
+def trusted(held: Generation) -> list[Authority]:
+    """List the CAs that hosts trust with these certificates."""
+    authorities = [*held.authorities.distinct.values()]
+    if held.rotation:
+        authorities += held.rotation.other.distinct.values()
+    return [ca for ca in authorities if ca.trust in held.ca_bundle + held.peer_ca_bundle]
+
+
+def hashes(authorities: Iterable[Authority]) -> tuple[str, ...]:
+    """Name CAs for the hosts' record."""
+    return tuple(sorted({history.digest([ca.trust]) for ca in authorities}))
+
+
+def has_new_key(session: Session, duties: Duties, held: Generation, record: Record) -> bool:
+    """Whether the store has the key of a CA that no host trusts yet. On blank hosts: that no cluster has used."""
+    fleet = session.fleet
+    answers = fleet.spread(fleet.hosts, lambda host: by_certificates.public_files(session.cluster, host))
+    hosts = answered(answers, "read certificates")[0].values()
+    bundles = b"".join(files.get(name, b"") for files in hosts for name in BUNDLES)
+    used_before = record.shared or (held.formed and not duties.adopts)
+    if used_before and not bundles:
+        return False
+    return any(ca.key is not None and ca.trust not in bundles for ca in trusted(held))
+
+
+def unshared_refusal(duties: Duties, reason: str) -> Refused:
+    """Say why no host gets the new CA, and how a repair goes on."""
+    override = "point `pki.shared.at` to a local folder" if duties.unshared is None else "add --unshared"
+    return Refused(
+        Coded("store-not-shared", f"no host gets a new CA while its key cannot be shared: {reason}"),
+        f"fix that, then run the task again. For a repair that cannot wait, {override}, and keep this folder: it then "
+        "has the only copy of the key",
+        rerun=True,
+    )
+
+
+def exposed_by_replacement(before: Generation | None, after: Generation | None, record: Record) -> Plan:
+    """Report a run that has finished a CA replacement with a CA that a removed recipient has."""
+    if before is None or before.rotation is None or after is None or after.rotation:
+        return Plan("")
+    if set(record.exposed).isdisjoint(hashes(trusted(after))):
+        return Plan("")
+    note = (
+        "a recipient who was removed from `pki.shared` STILL HAS ACCESS: this run has only finished an earlier "
+        "replacement, and members trust a CA from before the removal. Run `rotate-certs --ca` again"
+    )
+    return Plan("", notes=(note,), left_out=("locking out the removed recipient",), incomplete=True)
