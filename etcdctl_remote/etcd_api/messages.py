@@ -84,7 +84,14 @@ METHODS: Mapping[str, Method] = {
     "/v3/kv/compaction": Method("KV/Compact", {"revision": (1, int), "physical": (2, bool)}),
     "/v3/kv/range": Method(
         "KV/Range",
-        {**_KEY, "range_end": (2, bytes), "limit": (3, int), "revision": (4, int), "keys_only": (8, bool)},
+        {
+            **_KEY,
+            "range_end": (2, bytes),
+            "limit": (3, int),
+            "revision": (4, int),
+            "serializable": (7, bool),
+            "keys_only": (8, bool),
+        },
         {"kvs": (2, [_KEY_VALUE]), "more": (3, bool), "count": (4, int)},
     ),
     "/v3/kv/put": Method("KV/Put", _PUT),

@@ -21,7 +21,7 @@ from ...plan.step import Gate, Stage, Step
 from ...plan.steps.leadership import MoveLeader
 from ...plan.steps.membership import MoveMember
 from ...plan.steps.node import RestartAsUser, RestartEtcd, StartEtcd, StopEtcd
-from ...remote.runners import Stoppable
+from ...remote.runners import Stoppable, Unit
 from ...values.codes import Coded
 from . import membership
 
@@ -39,7 +39,7 @@ def order(nodes: Iterable[str], now: ClusterState) -> list[str]:
 
 def runner_of(host: HostState) -> Stoppable:
     """Return what stops and starts a host's member; Refused if only its owner can. A blank host gets our unit."""
-    runner = runner_on(host)
+    runner = Unit(host.old_unit) if host.old_unit else runner_on(host)
     if by_hand(host) or not isinstance(runner, Stoppable):
         said = f"{host.node}: etcd runs in {runner}, which only its owner stops and starts"
         raise unchanged(Refused(said, f"to start it, {runner.advise_start(host.node)}"))

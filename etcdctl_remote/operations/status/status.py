@@ -23,25 +23,25 @@ from ...observed.diagnosis.stop_signals import ToldToStop
 from ...observed.member.log_events import SLOW, Log
 from ...observed.report import Status
 from ...observed.report import status as report
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation, State
 from ...pki.profiles import Kind
-from ...pki.rotation import title, waits
+from ...pki.rotation import waits
 from ...plan import fault_tolerance
 from ...preflight import client_port
 from ...values.codes import Coded, coded
 from ..backups.baselines import local_baselines, observed_fall
 from ..deploy.destroyed import destroyed_note
 from ..deploy.former_backups import backups_note
-from ..rollout import lost_certificates, pending_change, restore_state
+from ..rollout import lost_certificates, pending_change
 from ..rollout.checks.host_setup import unguarded
-from ..rollout.checks.identity import CONTINUE, describe_adoption
 from ..rollout.checks.member_list import misnamed
-from ..rollout.restore_state import RestoreNote
 from ..rollout.stability import SHORT_SETTLE, settled
 from ..rollout.trials.connection_faults import connection_faults
 from ..session.session import Session
 from ..team import inventory_check, store_check
+from ..unfinished.our_pause import has_our_pause
+from ..unfinished.traces import has_traces, trace_paths
 from .former_addresses import address_faults
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
@@ -54,10 +54,11 @@ def status(session: Session) -> Status:
     """Describe every member; unreachable nodes and members of no inventory are in it too."""
     session.require_a_host()
     cluster = session.cluster
-    paths = {node.name: (cluster.paths.restore_note, Layout.PENDING_CHANGE) for node in cluster.nodes}
+    paths = dict.fromkeys(session.fleet.hosts, trace_paths(cluster))
     held = session.certs.readable()
     dials = tuple(session.fleet.hosts) if held or session.access.ignored else ()
     on_disk = started(session.observer.certificates)
+    paused = started(has_our_pause, session)
     baselines = started(local_baselines, cluster)
     suspects = started(client_port.suspects, cluster, session.fleet)
     now = session.observer.examined(settled(session, paths, dials, within=SHORT_SETTLE))
@@ -75,14 +76,14 @@ def status(session: Session) -> Status:
         cut = (name for link in fault_tolerance.broken_links(now) for name in (link.one, link.other))
         unhealthy = tuple(dict.fromkeys((*found.unhealthy, *cut, *network.explained)))
         found = replace(found, tolerates=fault_tolerance.tolerates(now), unhealthy=unhealthy)
-    _mention_old_ca(session, held)
     _mention_slow_work(session, now, logs.result())
     closed = coded(
         "client-port-closed", client_port.unreached(cluster, session.fleet, now, suspects.result())
     )
     causes = (*network.advice, *dict.fromkeys(pending.values()))
-    note = _restore_note(session, now)
-    usual = found.advice if note is None or note.done else ()  # it would start members with mixed data
+    urgent = _urgent_changes(session, now, paused=now.has_quorum and paused.result())
+    restoring = any(change.code == "restore-unfinished" for change in urgent)
+    usual = () if restoring else found.advice  # it would start members with mixed data
     found = replace(found, last_change=session.records.last)
     if has_store(cluster):
         usual = (*causes, *(_not_ours(session, now) or usual), *closed)
@@ -92,7 +93,7 @@ def status(session: Session) -> Status:
         moved = address_faults(session, now, certificates)
         found = replace(found, advice=(*(each.advice for each in moved), *dates, *causes, *usual, *closed))
         found = _put_first(found, (), [each.node for each in moved if each.failing_url])
-    found = _put_first(found, _after_restore(session, now, note))
+    found = _put_first(found, urgent)
     found = _with_causes(found, now, find_told_to_stop(session, now, logs.result()), faults.result())
     if fall := observed_fall(baselines.result(), now):
         return replace(found, advice=(fall.advice(cluster.name), *found.advice), revision_fell=True)
@@ -114,28 +115,16 @@ def _put_first(found: Status, advice: Iterable[Coded], unhealthy: Iterable[str] 
     return replace(found, advice=(*advice, *found.advice), unhealthy=names)
 
 
-def _restore_note(session: Session, state: ClusterState) -> RestoreNote | None:
-    if not session.cluster.restored_ids:
-        return restore_state.read_note(session.cluster, state)
-    from ..installation.attached.record import read_restores  # noqa: PLC0415 (slow to load)
+def _urgent_changes(session: Session, state: ClusterState, *, paused: bool) -> list[Coded]:
+    """Return the unfinished changes that come before all other advice. Lost data comes before an adoption."""
+    if not (paused or session.found_unfinished or has_traces(session.cluster, state)):
+        return []
+    from ..unfinished.changes import unfinished_changes  # noqa: PLC0415 (slow to load)
 
-    return read_restores(session).note(state.hosts)
-
-
-def _after_restore(session: Session, state: ClusterState, note: RestoreNote | None) -> Iterator[Coded]:
-    """Report an unfinished rebuild, and a Patroni that a task has left paused."""
-    if note and not note.done:
-        yield Coded(
-            "restore-unfinished", f"{note} has not finished: {restore_state.advice(session.cluster, note)}"
-        )
-    held = session.certs.readable()
-    first_id = held and held.formed and held.formed.cluster_id in state.cluster_ids
-    rebuilt = session.cluster.restored_ids or (held and (note or not first_id))
-    restarts_cost_quorum = len(state.voters) <= 2
-    if (rebuilt or restarts_cost_quorum) and not state.denied:
-        from ..patroni.resume import still_paused  # noqa: PLC0415 (slow to load)
-
-        yield from still_paused(session)
+    urgent = {"restore-unfinished", "patroni-paused"}
+    if not any(host.marker and host.data is not Data.MEMBER for host in state.hosts.values()):
+        urgent.add("adoption-unfinished")
+    return [change for change in unfinished_changes(session, state) if change.code in urgent]
 
 
 def _not_ours(session: Session, state: ClusterState) -> list[Coded]:
@@ -206,19 +195,8 @@ def _waiting(held: Generation | None) -> tuple[str, ...]:
     return waits(held) if held and held.rotation and held.rotation.state is State.TRUST_BOTH else ()
 
 
-def _mention_old_ca(session: Session, held: Generation | None) -> None:
-    """Say that the old CA is still trusted. It is a note and not advice, because dropping it locks out old clients."""
-    if held and held.rotation and held.rotation.state is State.NEW_LEAVES:
-        session.ui.tell(
-            f"note: a CA is being replaced ({title(State.NEW_LEAVES)}), and the old CA is still trusted. When every "
-            "client has a certificate from the new CA, run `rotate-certs --ca`"
-        )
-
-
 def _first(session: Session, now: ClusterState) -> Iterator[Coded]:
-    """Yield the most urgent advice: an unfinished adoption, wrong names, lost certificates, blank hosts with backups."""
-    if adoption := describe_adoption(now.hosts):
-        yield Coded("adoption-unfinished", f"{adoption}: {CONTINUE}")
+    """Yield the most urgent advice: wrong names, lost certificates, blank hosts with backups."""
     wrong = misnamed(session.cluster, now).items()
     yield from (
         Coded("wrong-name", f"{name} {what}") for name, what in wrong if not describe_clone(now, name)

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...desired.inventory.abilities import allows
+from ...desired.inventory.abilities import allows, has_store
 from ...observed.diagnosis.advice import advise_one_version, downgrade_notes
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...values.codes import Coded, coded
-from ..installation.choice import installation_of
+from ..installation.attached.record import read_restores
 from ..patroni.resume import still_paused
 from ..rollout import pending_change, restore_state
 from ..rollout.checks.identity import CONTINUE, describe_adoption
@@ -26,7 +26,7 @@ def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
     """List them, the most urgent first. `state` needs `trace_paths` observed."""
     return [
         *_restore(session, state),
-        *(still_paused(session) if state.has_quorum else ()),
+        *(still_paused(session) if state.has_quorum and not state.denied else ()),
         *_adoption(state),
         *_member_changes(session, state),
         *_version_change(session, state),
@@ -35,7 +35,11 @@ def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
 
 
 def _restore(session: Session, state: ClusterState) -> Iterator[Coded]:
-    if note := installation_of(session).unfinished(state):
+    if has_store(session.cluster):
+        note = restore_state.read_note(session.cluster, state)
+    else:
+        note = read_restores(session).note(state.hosts)
+    if note and not note.done:
         advice = restore_state.advice(session.cluster, note)
         yield Coded("restore-unfinished", f"{note} has not finished: {advice}")
 

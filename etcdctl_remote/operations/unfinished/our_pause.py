@@ -7,9 +7,8 @@ from contextlib import closing, suppress
 from ...etcd_api.gateway import ERRORS
 from ...observed.data import keys
 from ...observed.member.answers import TIMEOUT
+from ..patroni.record import RECORD
 from ..session.session import Session
-
-RECORD = b"/etcdctl-remote/paused"
 
 
 def has_our_pause(session: Session) -> bool:

@@ -172,14 +172,7 @@ def test_status_reports_an_unfinished_ca_replacement(
         "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue"
     )
     deployment.replace_ca(pause="before-drop")
-    messages = []
-    looking = replace(looking, ui=replace(looking.ui, tell=messages.append))
     assert not [line for line in status(looking).advice if "CA" in line]
-    (note,) = messages
-    assert "(state 2 of 3, use new certificates), and the old CA is still trusted" in note
-    deployment.replace_ca()
-    status(looking)
-    assert messages == [note]
 
 
 def test_replacement_is_refused_if_a_host_is_unreachable(make_deployment: DeploymentFactory) -> None:
