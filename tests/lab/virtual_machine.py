@@ -27,8 +27,9 @@ PACKAGES = (*image.PACKAGES, "linux-image-cloud-amd64")
 CUSTOMISE = script("customise") + (Path(__file__).parent / "scripts/virtual_machine.sh").read_text("utf-8")
 KERNEL_ARGUMENTS = (
     "root=/dev/nvme0n1 rootwait rw rootfstype=ext4 rootflags=commit=3600 sysctl.vm.dirty_writeback_centisecs=0 "
-    "init=/sbin/lab-init console=ttyS0 quiet panic=-1 mitigations=off no_timer_check"
+    "init=/sbin/lab-init console=ttyS0 quiet panic=-1 mitigations=off no_timer_check init_on_alloc=0 norandmaps"
 )
+"""Without `norandmaps`, qemu would translate a program again each time that it starts, because its addresses change."""
 NEEDLESS_UNITS = "e2scrub_reap.service systemd-udev-trigger.service modprobe@.service"
 DISKS = ("root.img", "data.img")
 INVENTORY = """cluster: {lab.name}
@@ -89,7 +90,7 @@ class VirtualMachine:
         self.execute(f"systemctl mask --no-reload {NEEDLESS_UNITS} && sync")
 
     def boot(self) -> None:
-        """Switch it on, and wait until SSH works."""
+        """Switch it on, and wait until systemd has started everything."""
         console = self._folder / "console"
         with console.open("wb") as output:
             self._qemu = subprocess.Popen(
@@ -100,6 +101,7 @@ class VirtualMachine:
             assert self._qemu.poll() is None, console.read_text(errors="replace")
             assert time.monotonic() < deadline, console.read_text(errors="replace")
             time.sleep(1)
+        self.execute("systemctl is-system-running --wait || :")
 
     def cut_power(self) -> None:
         """Lose the guest's memory. No write to a disk is torn or reordered."""
@@ -142,7 +144,7 @@ class VirtualMachine:
             "-accel",
             "tcg",
             "-cpu",
-            "Westmere,+rdrand",
+            "qemu64,+rdrand",
             "-m",
             "1536",
             "-display",

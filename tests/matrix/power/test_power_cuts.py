@@ -45,7 +45,6 @@ def cut_power_and_compare(machine):
     before = list_files(machine)
     machine.cut_power()
     machine.boot()
-    machine.execute("systemctl is-system-running --wait || :")
     differences = drive.differences(before, list_files(machine))
     assert not differences, differences
 
