@@ -297,7 +297,9 @@ def destroy(
     asked = ChangeFlags(inventory, output, yes, dry_run, confirm)
     if (undo and delete_data) or (date and not undo):
         raise UsageError("--undo cannot be used with --delete-data, and --date needs --undo")
-    duties = replace(rebuilding("destroy", outdated=outdated), keeps_schedule=False, unshared=True)
+    duties = replace(
+        rebuilding("destroy", outdated=outdated), keeps_schedule=False, unshared=True, during_adoption=False
+    )
     if undo:
         done = "the cluster runs with its data again. Next: `health`, and `backup.schedule` if you had one"
         change(duties, functools.partial(undo_destroy, date=date), asked, done, noted={"undo": True})

@@ -16,6 +16,8 @@ class Candidate:
 
     name: bytes = b""
     doubt: str = ""
+    awaits_member: bool = False
+    """Whether the doubt may end once all members run."""
 
 
 def listed(members: Iterable[bytes]) -> str:
@@ -27,7 +29,8 @@ def candidate(scope: PatroniScope, record: PauseRecord) -> Candidate:
     """Find the member to give the leader key to, once all have reported."""
     if absent := listed(set(record.members) - scope.members.keys()):
         return Candidate(
-            doubt=f"{absent} did not report to etcd (Patroni reads new endpoints only when it starts)"
+            doubt=f"{absent} did not report to etcd (Patroni reads new endpoints only when it starts)",
+            awaits_member=True,
         )
     if scope.primaries[1:]:
         return Candidate(doubt=f"{listed(scope.primaries)} all run as primaries")
@@ -37,10 +40,13 @@ def candidate(scope: PatroniScope, record: PauseRecord) -> Candidate:
         return Candidate(scope.primaries[0]) if scope.primaries else Candidate(doubt="no standby leader runs")
     if scope.primaries:
         return Candidate(
-            doubt=f"{listed(scope.primaries)} runs as the primary, but has not taken the leader key"
+            doubt=f"{listed(scope.primaries)} runs as the primary, but has not taken the leader key",
+            awaits_member=True,
         )
     if silent := listed(name for name in scope.members if not _comparable(scope, name)):
-        return Candidate(doubt=f"PostgreSQL on {silent} reports no WAL position, and may be stopped")
+        return Candidate(
+            doubt=f"PostgreSQL on {silent} reports no WAL position, and may be stopped", awaits_member=True
+        )
     return _among_replicas(scope, record)
 
 
@@ -96,12 +102,19 @@ def describe(scope: PatroniScope, record: PauseRecord) -> str:
             f"the last primary, {name}, does not lead, so PostgreSQL takes no writes. Run `start`, which promotes it and "
             f"ends the pause; or `patronictl failover --candidate {name}`, then `patronictl resume`"
         )
-    return (
-        f"{choice.doubt}, so no member is promoted. {_last_known(scope, record)}. Once `patronictl list` shows every "
-        "member running (`patronictl restart SCOPE MEMBER` starts one), run `start`, which ends the pause. To choose the "
-        "primary yourself, and lose any commits that it lacks, run `patronictl failover --candidate MEMBER`, then "
-        "`patronictl resume`"
+    advice = [f"{choice.doubt}, so no member is promoted", _last_known(scope, record)]
+    if scope.primaries[1:]:
+        advice.append("Each of them takes writes: first stop PostgreSQL on all but one")
+    if choice.awaits_member:
+        advice.append(
+            "Once `patronictl list` shows every member running (`patronictl restart SCOPE MEMBER` starts one), run "
+            "`start`, which ends the pause"
+        )
+    advice.append(
+        "To choose the primary yourself, and lose any commits that it lacks, run "
+        "`patronictl failover --candidate MEMBER`, then `patronictl resume`"
     )
+    return ". ".join(advice)
 
 
 def _last_known(scope: PatroniScope, record: PauseRecord) -> str:

@@ -27,6 +27,11 @@ IN_USE = timedelta(hours=1)
 def finish(session: Session, consent: Consent, note: RestoreNote) -> Plan:
     """Finish a run whose data is in place: start the members that are down, and close the note."""
     session.ui.tell(f"{note} was interrupted. This run only finishes it, and keeps any writes since")
+    if note.done:
+        session.ui.warn(
+            "no data is replaced now. To restore this backup once more, run the task again when Patroni's pause has "
+            "ended; `patronictl resume` ends it by hand"
+        )
     return start(session, consent)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from ...errors import Interrupted, Problem
+from ...errors import Problem
 from ...local.background import result_within, started
 from ...observed.state import ClusterState
 from ...values.codes import Coded
@@ -13,8 +13,8 @@ from ..session.session import Session
 from .our_pause import has_our_pause
 from .traces import has_traces, trace_paths
 
-SECONDS = 10.0
-"""A host that hangs delays the end of a task by no more than this."""
+SECONDS = 8.0
+"""How long the end of a task waits for a host that hangs."""
 PAUSE_SECONDS = 1.0
 """The question for Patroni has had the whole task's time already."""
 
@@ -30,13 +30,12 @@ def reporting_unfinished(session: Session) -> Iterator[None]:
 
     def look(*, failed_half_way: bool) -> None:
         if failed_half_way or _saw_traces(session) or result_within(PAUSE_SECONDS, paused):
-            with suppress(Problem):  # the task's own result matters more
-                report(result_within(SECONDS, started(_observe_unfinished, session)) or ())
+            report(_unfinished_in_time(session))
+        else:
+            report(())
 
     try:
         yield
-    except Interrupted:
-        raise
     except Problem:
         look(failed_half_way=session.journal is not None)
         raise
@@ -45,14 +44,26 @@ def reporting_unfinished(session: Session) -> Iterator[None]:
 
 def _saw_traces(session: Session) -> bool:
     held = session.certs.readable()
-    last_seen = ClusterState(dict(session.contact.listening))
     return bool(
-        session.found_unfinished or (held and held.rotation) or has_traces(session.cluster, last_seen)
+        session.found_unfinished
+        or (held and held.rotation)
+        or has_traces(session.cluster, _last_seen(session))
     )
 
 
-def _observe_unfinished(session: Session) -> list[Coded]:
+def _unfinished_in_time(session: Session) -> list[Coded]:
+    """If a host hangs, judge by what the task has last seen. The task's own result matters more than this list."""
     from .changes import unfinished_changes  # noqa: PLC0415 (slow to load)
 
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(session.cluster))
-    return unfinished_changes(session, session.observe(paths))
+    with suppress(Problem):
+        state = result_within(SECONDS, started(session.observe, paths)) or _last_seen(session)
+        changes = result_within(SECONDS, started(unfinished_changes, session, state))
+        if changes is not None:
+            return changes
+    session.ui.warn("the hosts could not be checked for unfinished changes: see `status`")
+    return []
+
+
+def _last_seen(session: Session) -> ClusterState:
+    return ClusterState(dict(session.contact.listening))

@@ -68,6 +68,10 @@ def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab
         started = drive.must(lab3, "start", "-y")
         assert last_line(started).startswith("unfinished: an adoption"), started
 
+        assert (
+            drive.run(lab3, "destroy", *confirm, "-o", "json").json()["error_code"] == "adoption-unfinished"
+        )
+
         lose_data(replaced, installer.data, installer.unit)
         drive.must(lab3, "replace-node", "--name", replaced.name, *confirm)
         assert sorted(adopting.managers(lab3, installer)) == ["ours", "ours", "theirs"]
