@@ -95,4 +95,5 @@ def test_newer_wal_counts_more_than_the_record():
 )
 def test_the_advice_gives_the_reason_and_the_last_primary(members, reason, primary):
     advice = describe(scopes(members)[PREFIX], B_LED)
-    assert [words for words in (reason, primary, "`start`") if words not in advice] == []
+    first_step = "stop PostgreSQL on all but one" if "primaries" in reason else "`start`"
+    assert [words for words in (reason, primary, first_step) if words not in advice] == []
