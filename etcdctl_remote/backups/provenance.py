@@ -14,7 +14,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..errors import UsageError
 from ..pki import backup_key
 from ..pki.backup_key import Signer
-from ..pki.store import Store
+from ..pki.reading import root_of
 from ..plan.journal import beside, lines, saved
 from .manifest import Manifest
 
@@ -58,7 +58,7 @@ def read_provenance(cluster: ClusterSpec) -> Provenance:
         made, noted = saved(lines(beside(cluster.source)))
         journal = Provenance(noted=noted, made=made)
     try:
-        return replace(journal, signer=backup_key.read(Store.beside(cluster).root))
+        return replace(journal, signer=backup_key.read(root_of(cluster)))
     except UsageError as problem:
         return replace(journal, lack=problem.message)
 

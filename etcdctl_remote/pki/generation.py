@@ -10,17 +10,19 @@ import secrets
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
 
-from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused
 from ..values.secret import Login, Secret
-from . import external_roots, shared_secrets
+from . import shared_secrets
 from .authority import Authority, Credential
 from .crl import Port, Revocations
 from .inspect import Leaf
-from .outgoing_csr import Request
 from .profiles import Kind
 from .reasons import Change, Renewal
+
+if TYPE_CHECKING:
+    from .outgoing_csr import Request
 
 Slot = tuple[str, Kind]
 """A node's name and the kind of leaf."""
@@ -213,34 +215,9 @@ class Generation:
         )
 
 
-def begin(cluster: ClusterSpec, now: datetime) -> Generation:
-    """Start from nothing: the CAs and a token, and no leaf yet."""
-    made = new_authorities(cluster, now)
-    return replace(
-        from_cas(made),
-        issued=tuple(_new_ca(ca) for ca in (made.client, made.own_peer) if ca),
-        new_authorities=True,
-    )
-
-
-def new_authorities(cluster: ClusterSpec, now: datetime) -> Authorities:
-    """Create the CAs that the inventory asks for, with new keys, or read the roots of its external CA."""
-    pki = cluster.pki
-    if pki.external:
-        return Authorities(*external_roots.read(pki.external))
-    client = Authority.create(f"{cluster.name} etcd CA", pki.key, pki.ca_days, now)
-    if pki.peer_ca == "same":
-        return Authorities(client, None)
-    return Authorities(client, Authority.create(f"{cluster.name} etcd peer CA", pki.key, pki.ca_days, now))
-
-
 def from_cas(authorities: Authorities) -> Generation:
     """Start from CAs that exist, with a token and no leaf yet."""
     return Generation(_token(), authorities, authorities.client.trust, authorities.peer.trust, {}, {})
-
-
-def _new_ca(ca: Authority) -> str:
-    return f"CA {ca.common_name!r} (new, valid until {ca.not_after:%Y-%m-%d})"
 
 
 def _token() -> str:

@@ -15,6 +15,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
+from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..errors import UsageError
 from ..values.secret import Login, Secret
@@ -35,6 +36,11 @@ OUTSIDE = "external"
 """The suffix of the file that marks a CA as external."""
 SEALED = "key.age"
 """The suffix of a key that is encrypted."""
+
+
+def root_of(cluster: ClusterSpec) -> Path:
+    """Return the folder of an inventory's store: `certs/<cluster>/` next to the file."""
+    return cluster.source.parent / "certs" / cluster.name
 
 
 def load(root: Path, opener: Opener) -> Generation | None:

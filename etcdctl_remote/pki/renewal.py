@@ -1,4 +1,4 @@
-"""Work out the next generation of certificates, and refuse an inventory that the present one does not fit."""
+"""Work out the first or next generation of certificates, and refuse an inventory that the present one does not fit."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused
 from . import external_roots
 from .authority import Authority, Credential
-from .generation import EXPIRED, Authorities, Due, Generation, Slot
+from .generation import EXPIRED, Authorities, Due, Generation, Slot, from_cas
 from .inspect import Leaf, read_leaf, why_renew
 from .outgoing_csr import Request
 from .profiles import Kind, Profile, node_profiles, split_names
@@ -18,6 +18,27 @@ from .reasons import Reason, Renewal, Trigger
 
 IF_MOVING = "if you are moving the same cluster to new, empty hosts, run `restore --from latest`"
 _NEW, _ASKED = Reason(Trigger.NEW, "new"), Reason(Trigger.ASKED, "requested")
+
+
+def begin(cluster: ClusterSpec, now: datetime) -> Generation:
+    """Start from nothing: the CAs and a token, and no leaf yet."""
+    made = new_authorities(cluster, now)
+    return replace(
+        from_cas(made),
+        issued=tuple(_new_ca(ca) for ca in (made.client, made.own_peer) if ca),
+        new_authorities=True,
+    )
+
+
+def new_authorities(cluster: ClusterSpec, now: datetime) -> Authorities:
+    """Create the CAs that the inventory asks for, with new keys, or read the roots of its external CA."""
+    pki = cluster.pki
+    if pki.external:
+        return Authorities(*external_roots.read(pki.external))
+    client = Authority.create(f"{cluster.name} etcd CA", pki.key, pki.ca_days, now)
+    if pki.peer_ca == "same":
+        return Authorities(client, None)
+    return Authorities(client, Authority.create(f"{cluster.name} etcd peer CA", pki.key, pki.ca_days, now))
 
 
 def renewed(
@@ -149,3 +170,7 @@ def refuse_other_nodes(held: Generation, cluster: ClusterSpec, same: str = IF_MO
         "use another `cluster:` name or put its inventory in its own folder. "
         f"If the old cluster is gone for good, move certs/{cluster.name} aside",
     )
+
+
+def _new_ca(ca: Authority) -> str:
+    return f"CA {ca.common_name!r} (new, valid until {ca.not_after:%Y-%m-%d})"

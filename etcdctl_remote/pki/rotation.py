@@ -16,7 +16,8 @@ from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused, UsageError
 from . import shared_secrets
 from .authority import Authority
-from .generation import Authorities, Generation, Rotation, State, new_authorities
+from .generation import Authorities, Generation, Rotation, State
+from .renewal import new_authorities
 
 Which = Literal["client", "peer"]
 BOTH: frozenset[Which] = frozenset(("client", "peer"))

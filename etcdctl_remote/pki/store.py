@@ -38,11 +38,11 @@ from ..values.secret import Secret
 from . import backup_key, external, reading, shared_secrets
 from .authority import Authority, Credential
 from .clients import issued
-from .generation import EXPIRED, Authorities, Due, Formed, Generation, begin
+from .generation import EXPIRED, Authorities, Due, Formed, Generation
 from .keyring import Keyring, Sealed, by_passphrase
 from .outgoing_csr import Request
 from .reasons import Reversal
-from .renewal import completed, refuse_other_signer, renewed
+from .renewal import begin, completed, refuse_other_signer, renewed
 
 _ELSEWHERE = b"The key of this CA is not on this computer: see pki.external in the inventory.\n"
 
@@ -66,9 +66,8 @@ class Store:
 
     @classmethod
     def beside(cls, cluster: ClusterSpec, keys: Keyring | None = None) -> Store:
-        """The store that belongs to this inventory: `certs/<cluster>/` next to the file."""
-        place = cluster.source.parent / "certs" / cluster.name
-        return cls(place, keys=keys or Keyring(cluster.pki.ca_key))
+        """The store that belongs to this inventory."""
+        return cls(reading.root_of(cluster), keys=keys or Keyring(cluster.pki.ca_key))
 
     def load(self) -> Generation | None:
         """Read what is there; None if there is nothing. UsageError names a damaged file."""

@@ -22,8 +22,7 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.trials.new_settings import trial_starts
-from etcdctl_remote.pki.generation import begin
-from etcdctl_remote.pki.renewal import renewed
+from etcdctl_remote.pki.renewal import begin, renewed
 from etcdctl_remote.plan.steps.snapshot import said
 from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS
 from tests.lab.fixture_types import Release

@@ -18,10 +18,11 @@ from ...errors import Refused, UsageError
 from ...pki import importing
 from ...pki.authority import Authority
 from ...pki.crl import Port
-from ...pki.generation import Authorities, Generation, from_cas, new_authorities
+from ...pki.generation import Authorities, Generation, from_cas
 from ...pki.keyring import Passphrase
 from ...pki.profiles import Profile, node_profiles
 from ...pki.reading import seen
+from ...pki.renewal import new_authorities
 from ...pki.resealing import PROTECTION, plain_copies, reseal, wrongly_protected
 from ...pki.store import Store
 from ..rollout import lost_certificates

@@ -8,11 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
+from typing import TYPE_CHECKING
 
 from ...errors import Refused
-from ...observed.state import ClusterState, HostState
 from ...pki.authority import BACKDATE
 from ...pki.generation import Generation
+
+if TYPE_CHECKING:
+    from ...observed.state import ClusterState, HostState
 
 CERTIFICATES = "this clock decides which certificates have expired and dates new ones, so nothing was issued"
 

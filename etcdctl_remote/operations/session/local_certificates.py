@@ -6,16 +6,20 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from typing import TYPE_CHECKING
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
-from ...observed.host.change_record import Author
-from ...observed.state import ClusterState, HostState
+from ...pki import reading
 from ...pki.generation import EXPIRED, Due, Formed, Generation
 from ...pki.keyring import Keyring, Passphrase
-from ...pki.store import Store
 from ...values.secret import Login
 from .laptop_clock import refuse_undated
+
+if TYPE_CHECKING:
+    from ...observed.host.change_record import Author
+    from ...observed.state import ClusterState, HostState
+    from ...pki.store import Store
 
 
 @dataclass(frozen=True)
@@ -45,6 +49,8 @@ class LocalCertificates:
 
     def store(self) -> Store:
         """Return this cluster's certificate store. Its passphrase is asked for once in a run."""
+        from ...pki.store import Store  # noqa: PLC0415 (reading needs nothing that issues or saves)
+
         return Store.beside(self.cluster, self.access.keys)
 
     def prepare(self, due: Due | None = None, *, replacing: bool = False, moving: bool = False) -> Generation:
@@ -65,7 +71,10 @@ class LocalCertificates:
 
     def held(self) -> Generation | None:
         """Read the certificates this laptop holds, as they are; None if there are none."""
-        return None if self.access.ignored else self.store().load()
+        if self.access.ignored:
+            return None
+        keys = self.access.keys or Keyring(self.cluster.pki.ca_key)
+        return reading.load(reading.root_of(self.cluster), keys.open)
 
     def readable(self) -> Generation | None:
         """Like `held`, but also None if they are damaged: for tasks that work without certificates."""

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec, Version
-from etcdctl_remote.pki.generation import Generation, begin
+from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind
-from etcdctl_remote.pki.renewal import renewed
+from etcdctl_remote.pki.renewal import begin, renewed
 
 from . import handshakes
 

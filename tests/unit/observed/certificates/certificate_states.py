@@ -19,10 +19,10 @@ from etcdctl_remote.observed.certificates.on_node import File, NodeCertificates
 from etcdctl_remote.observed.certificates.verdicts import Row, Survey
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.pki.authority import Authority, Credential, load_key
-from etcdctl_remote.pki.generation import Generation, begin
+from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind, Profile, node_profiles
-from etcdctl_remote.pki.renewal import renewed
+from etcdctl_remote.pki.renewal import begin, renewed
 from etcdctl_remote.values.secret import Secret
 
 DAY = timedelta(days=1)

@@ -13,10 +13,10 @@ from etcdctl_remote.observed.certificates.tls import answer, contexts
 from etcdctl_remote.observed.certificates.wire import look
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.pki.authority import Credential
-from etcdctl_remote.pki.generation import Generation, begin
+from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind
-from etcdctl_remote.pki.renewal import renewed
+from etcdctl_remote.pki.renewal import begin, renewed
 from etcdctl_remote.remote.host import Host, Tunnel
 from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.simulation.fake_hosts import CannedHost, fake_session
