@@ -15,7 +15,6 @@ from .. import scripts
 from ..errors import ConnectionLost, Problem
 from ..local.background import start_thread
 from ..observed.certificates.tls import Contexts, answer
-from ..observed.member.ports import running_tls
 from ..remote.host import Command, Held, Host, Listener, Tunnel
 from ..values import untrusted
 from .facts import Facts
@@ -53,7 +52,7 @@ def open_listeners(
     Without `contexts` no connection is answered.
     """
     listeners = Listeners(host.name)
-    tls = running_tls(facts.unit)
+    tls = facts.unit.tls
     for kind, port in ports.items():
         if facts.serves(port, bind) and tls and (tls.plain_peers if kind == "peer" else tls.plain_clients):
             listeners.open[kind] = "http"

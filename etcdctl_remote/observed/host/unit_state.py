@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from ...desired.inventory.model import TlsSpec
 from ...desired.layout import Layout
 from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
@@ -54,6 +55,23 @@ class UnitState:
     def running(self) -> bool:
         """Whether an etcd process exists (ready or still starting)."""
         return self.pid > 0
+
+    @property
+    def tls(self) -> TlsSpec | None:
+        """Which ports use TLS, by the process's command line; None if there is no such process of ours."""
+        flags = dict(flag.partition("=")[::2] for flag in self.flags or ())
+        clients, peers = (flags.get(f"--listen-{kind}-urls", "").split(",") for kind in ("client", "peer"))
+        if not (clients[0] and peers[0]):
+            return None
+        tls = TlsSpec()
+        if clients[0].startswith("http://"):
+            tls = replace(tls, clients="off")
+        elif clients[0].replace("https://", "http://") in clients:
+            preferred = flags.get("--advertise-client-urls", "").startswith("https://")
+            tls = replace(tls, clients="preferred" if preferred else "both")
+        if peers[0].startswith("http://"):
+            tls = replace(tls, peers="ready" if "--peer-cert-file" in flags else "off")
+        return tls
 
     @property
     def idle(self) -> bool:

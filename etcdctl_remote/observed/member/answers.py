@@ -13,7 +13,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ...desired.inventory.model import ClusterSpec
 from ...etcd_api.gateway import (
@@ -36,9 +36,11 @@ from ...remote.host import Host
 from ...values import untrusted
 from ...values.secret import Login
 from ..certificates.tls import HTTP1, HTTP2
-from ..state import HostState
 from . import etcdctl
 from .member_state import Endpoint, Member
+
+if TYPE_CHECKING:
+    from ..state import HostState
 
 SECONDS = 0.5
 """How long to wait for the answers once the rest of the host has been observed. After it `etcdctl` gets one second."""

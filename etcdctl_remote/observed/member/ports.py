@@ -6,9 +6,8 @@ import re
 from dataclasses import replace
 from urllib.parse import urlsplit
 
-from ...desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec, TlsSpec
+from ...desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec
 from ...values import untrusted
-from ..host.unit_state import UnitState
 from ..state import ClusterState, Data, HostState
 
 _PORT = re.compile(r":([0-9]{1,5})$")
@@ -29,27 +28,10 @@ def ports_of(host: HostState, wanted: PortsSpec) -> PortsSpec:
     return PortsSpec(now.get("client", wanted.client), now.get("peer", wanted.peer), wanted.metrics)
 
 
-def running_tls(unit: UnitState) -> TlsSpec | None:
-    """Read from the process's command line which ports use TLS; None if there is no such process of ours."""
-    flags = dict(flag.partition("=")[::2] for flag in unit.flags or ())
-    clients, peers = (flags.get(f"--listen-{kind}-urls", "").split(",") for kind in ("client", "peer"))
-    if not (clients[0] and peers[0]):
-        return None
-    found = TlsSpec()
-    if clients[0].startswith("http://"):
-        found = replace(found, clients="off")
-    elif clients[0].replace("https://", "http://") in clients:
-        preferred = flags.get("--advertise-client-urls", "").startswith("https://")
-        found = replace(found, clients="preferred" if preferred else "both")
-    if peers[0].startswith("http://"):
-        found = replace(found, peers="ready" if "--peer-cert-file" in flags else "off")
-    return found
-
-
 def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
     """Return the cluster with the current address, ports and schemes of this host's member, as far as they are known."""
     bound, dialled = (_address(host, flag) for flag in (_PEERS, _ADVERTISED))
-    found = replace(cluster, ports=ports_of(host, cluster.ports), tls=running_tls(host.unit) or cluster.tls)
+    found = replace(cluster, ports=ports_of(host, cluster.ports), tls=host.unit.tls or cluster.tls)
     if not bound:
         return found
     advertise = dialled if dialled not in ("", bound) else None

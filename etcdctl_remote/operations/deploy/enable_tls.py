@@ -17,7 +17,7 @@ from ...desired.host.listeners import client_urls
 from ...desired.inventory.model import ClientTls
 from ...errors import Refused
 from ...observed.clients.plain_clients import SECONDS, Seen, plain_clients, watch
-from ...observed.member.ports import ports_of, running_tls
+from ...observed.member.ports import ports_of
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...remote.host import Host
@@ -55,7 +55,7 @@ def second_restart(session: Session, want: DesiredState) -> None:
 
 def ending_http(want: DesiredState, now: ClusterState) -> list[str]:
     """Name the members that serve http to clients now, and will not afterwards."""
-    modes = {name: running_tls(host.unit) for name, host in now.hosts.items()}
+    modes = {name: host.unit.tls for name, host in now.hosts.items()}
     return [
         name
         for name, tls in modes.items()
@@ -66,7 +66,7 @@ def ending_http(want: DesiredState, now: ClusterState) -> list[str]:
 def with_notes(todo: Plan, want: DesiredState, now: ClusterState) -> Plan:
     """Say what changes for clients. A step back from TLS needs the cluster's name: the inventory may be an old copy."""
     order, wanted = get_args(ClientTls), want.cluster.tls.clients
-    runs = [tls.clients for host in now.hosts.values() if (tls := running_tls(host.unit))]
+    runs = [tls.clients for host in now.hosts.values() if (tls := host.unit.tls)]
     if any(order.index(mode) > order.index(wanted) for mode in runs):
         what = (
             "serve only http, so clients with https are locked out"

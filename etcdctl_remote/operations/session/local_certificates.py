@@ -6,10 +6,12 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from ssl import SSLContext
 from typing import TYPE_CHECKING
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Problem
+from ...errors import Failed, Problem
+from ...observed.certificates.tls import client
 from ...pki import reading
 from ...pki.generation import EXPIRED, Due, Formed, Generation
 from ...pki.keyring import Keyring, Passphrase
@@ -86,6 +88,16 @@ class LocalCertificates:
         """Return the user and password of our tasks in etcd; None where the nodes' certificates name their users."""
         held = self.readable()
         return held.login if held else None
+
+    def tls_context(self, node: str, speaks: str) -> SSLContext | None:
+        """Return the TLS context for asking a node's member as it was last seen running; None for http."""
+        running_tls = self.hosts[node].unit.tls if node in self.hosts else None
+        if (running_tls or self.cluster.tls).plain_clients:
+            return None
+        held = self.held()
+        if held is None:
+            raise Failed("there are no certificates on this computer")
+        return client(held, node, speaks)
 
     def save(self, generation: Generation) -> None:
         """Make prepared certificates the current ones."""

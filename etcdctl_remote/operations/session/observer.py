@@ -8,10 +8,9 @@ from ssl import SSLContext
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, answered, bare
+from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, answered, bare
 from ...local.background import result_within, started
 from ...observed.certificates.on_node import NodeCertificates, read
-from ...observed.certificates.tls import client
 from ...observed.certificates.unusable import with_unusable
 from ...observed.certificates.wire import LINK_SECONDS, active_peers, links, look
 from ...observed.diagnosis.copied_data import without_copies
@@ -170,13 +169,8 @@ class Observer:
         return as_running(self.cluster, seen) if seen else self.cluster
 
     def tls_context(self, node: str, speaks: str) -> SSLContext | None:
-        """Return the TLS context for asking a node's member, from the certificates on this laptop now; None for http."""
-        if self.running(node).tls.plain_clients:
-            return None
-        held = self.certs.held()
-        if held is None:
-            raise Failed("there are no certificates on this computer")
-        return client(held, node, speaks)
+        """Return the TLS context for asking a node's member; None for http. An attached cluster has its own."""
+        return self.certs.tls_context(node, speaks)
 
     def _with_markers(self, now: ClusterState) -> ClusterState:
         now = without_copies(self.cluster, now)

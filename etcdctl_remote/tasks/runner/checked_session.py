@@ -61,7 +61,7 @@ def _managed(session: Session, duties: Duties) -> Iterator[Session]:
         git_secrets.guard(cluster, ui)
     records = _first_records(session, duties)
     session = refuse_others(session, duties)
-    connections = MemberConnections(session.observer.tls_context, session.certs.login)
+    connections = MemberConnections(session.certs.tls_context, session.certs.login)
     with ExitStack() as stack:
         session = replace(
             session,

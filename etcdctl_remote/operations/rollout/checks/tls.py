@@ -9,7 +9,6 @@ from typing import get_args
 
 from ....desired.etcd import versions
 from ....desired.inventory.model import ClientTls, TlsSpec, Version
-from ....observed.member.ports import running_tls
 from ....observed.state import ClusterState, HostState
 from ....values.codes import reports
 from ..desired_state import DesiredState
@@ -30,7 +29,7 @@ def tls_differs_everywhere(want: DesiredState, now: ClusterState) -> dict[str, s
 
 
 def _difference(want: DesiredState, now: ClusterState, host: HostState) -> str:
-    wanted, runs = want.cluster.tls, running_tls(host.unit)
+    wanted, runs = want.cluster.tls, host.unit.tls
     listed = host.installed.listed if host.installed else ()
     if not now.has_quorum and wanted.peers == "on" and any("=http://" in each for each in listed):
         return "its peers do not use TLS, and turning it on needs a quorum: set `tls.peers: off`, then run `start`"
@@ -57,7 +56,7 @@ def loses_tls(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """For a rebuild, which writes all units anew. An inventory from before TLS would bring plain http back."""
     wanted, order, found = want.cluster.tls, get_args(ClientTls), {}
     for name, config in now.installed.items():
-        has = running_tls(now.hosts[name].unit) or TlsSpec(
+        has = now.hosts[name].unit.tls or TlsSpec(
             "both" if config.endpoint.startswith("https:") else "off",
             "on" if any("=https:" in each for each in config.listed) else "off",
         )

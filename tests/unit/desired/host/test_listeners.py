@@ -8,7 +8,6 @@ from etcdctl_remote.desired.host.hostspec import Membership, flags
 from etcdctl_remote.desired.inventory.model import TlsSpec
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.host.unit_state import UnitState
-from etcdctl_remote.observed.member.ports import running_tls
 from tests.unit.desired.inventories import parse_inventory
 
 
@@ -36,7 +35,7 @@ def test_each_mode_has_its_urls_and_is_read_back_from_the_process(clients, serve
     assert given["advertise-client-urls"] == f"{advertised}://10.0.0.1:2379"
     assert ("cert-file" in given, "peer-cert-file" in given) == (clients != "off", False)
     process = UnitState(flags=tuple(f"--{name}={value}" for name, value in given.items()))
-    assert running_tls(process) == cluster.tls == TlsSpec(clients, "off")
+    assert process.tls == cluster.tls == TlsSpec(clients, "off")
 
 
 @pytest.mark.parametrize(
