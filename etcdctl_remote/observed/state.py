@@ -8,7 +8,7 @@ Ids are integers here and hex strings wherever a person or a script reads them.
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property
@@ -21,6 +21,21 @@ from .host.file_state import Disk, Marker, Mount, PathState
 from .host.foreign import Foreign
 from .host.unit_state import ClearedKey, UnitConfig, UnitState, WrongDataDir
 from .member.member_state import Endpoint, Member, Wire
+
+FRESH = 2.0
+"""Seconds: members' answers that are older open no gate, unless the operator has confirmed an outage."""
+
+
+class AllLinks(tuple[str, ...]):
+    """All nodes, to be asked for their links. Those in `shown` are also asked for their certificates."""
+
+    shown: Collection[str]
+
+    def __new__(cls, nodes: Iterable[str], shown: Collection[str] = ()) -> AllLinks:
+        """Take the names of the nodes."""
+        made = super().__new__(cls, nodes)
+        made.shown = shown
+        return made
 
 
 def clock() -> float:

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import itertools
 import time
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from functools import partial
 
 from ..errors import Overdue, Problem, Refused, TimedOut, TooSoon, Unreachable, in_full
 from ..observed.host.disk import full
-from ..observed.state import ClusterState, HostState, clock
+from ..observed.state import FRESH, AllLinks, ClusterState, HostState, clock
 from ..remote.fence import Fenced, StartBy
 from ..remote.fleet import Fleet
 from ..remote.host import Host
@@ -26,9 +26,6 @@ from .quorum_gate import Risk
 from .starts import starting, unsafe_start
 from .step import Gate, Plan, Stage, Step, Transient
 from .steps.leadership import MoveLeader
-
-FRESH = 2.0
-"""Seconds: members' answers that are older open no gate, unless the operator has confirmed an outage."""
 
 HOSTS_FRESH = 5.0
 """Seconds after the last host has answered in which a permit asks only the members again."""
@@ -60,18 +57,6 @@ CRASHES = 3
 
 LONGEST_PAUSE = 1.0
 """Seconds between two observations while waiting, at most."""
-
-
-class AllLinks(tuple[str, ...]):
-    """All nodes, to be asked for their links. Those in `shown` are also asked for their certificates."""
-
-    shown: Collection[str]
-
-    def __new__(cls, nodes: Iterable[str], shown: Collection[str] = ()) -> AllLinks:
-        """Take the names of the nodes."""
-        made = super().__new__(cls, nodes)
-        made.shown = shown
-        return made
 
 
 @dataclass(frozen=True)

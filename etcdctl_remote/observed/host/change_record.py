@@ -134,42 +134,6 @@ class HostRecord:
     restore_note: str = ""
 
 
-@dataclass(frozen=True)
-class Records:
-    """What all hosts say."""
-
-    hosts: Mapping[str, HostRecord] = field(default_factory=dict)
-    silent: int = 0
-    """How many hosts could not be asked."""
-    backup: Mapping[str, HostRecord] = field(default_factory=dict)
-    """The manifest of a backup, by its name, if it votes in place of blank hosts."""
-
-    @property
-    def voters(self) -> dict[str, HostRecord]:
-        """The hosts that have etcd installed; after a destroy, those that had."""
-        installed = {name: host for name, host in self.hosts.items() if host.directory}
-        former = {name: host for name, host in self.hosts.items() if host.record}
-        return {**(installed or former), **self.backup}
-
-    @property
-    def last(self) -> Record | None:
-        """The record that most hosts have; among equals, the latest."""
-        found = [host.record for host in self.voters.values()]
-        return max(found, key=lambda each: (found.count(each), each.by.at if each else ""), default=None)
-
-    @property
-    def shared(self) -> SharedCopy | None:
-        """The file that a majority vouches for. The only survivor of several hosts could lie."""
-        voters = (host for name, host in self.voters.items() if name in self.hosts)
-        copies = [host.record.shared for host in voters if host.record and host.record.shared]
-        enough = (each for each in copies if copies.count(each) > 1 or len(self.hosts) == 1)
-        return next((each for each in enough if self.majority(copies.count(each))), None)
-
-    def majority(self, count: int) -> bool:
-        """Whether so many voters outnumber the others, even if all silent hosts are against them."""
-        return 2 * count > len(self.voters) + self.silent
-
-
 def read(cluster: ClusterSpec, host: Host, seconds: float) -> HostRecord:
     """Ask one host. Its record says nothing about certificates that a release before 0.4.0 has installed since."""
     paths = cluster.paths.certificates, cluster.paths.restore_note, Layout.LAST_CHANGE

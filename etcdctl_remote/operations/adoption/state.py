@@ -11,8 +11,7 @@ from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.words import REMOTE_PATH
 from ...desired.layout import Layout
-from ...observed.state import ClusterState, HostState
-from ...plan.execute import AllLinks
+from ...observed.state import AllLinks, ClusterState, HostState
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ..rollout import verify

@@ -10,8 +10,7 @@ from dataclasses import replace
 
 from ...desired.inventory.model import Version
 from ...errors import Problem, UsageError, collecting, refuse_mistakes
-from ...observed.state import ClusterState
-from ...plan.execute import AllLinks
+from ...observed.state import AllLinks, ClusterState
 from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd

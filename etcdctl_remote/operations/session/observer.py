@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from ssl import SSLContext
 
 from ...desired.inventory.model import ClusterSpec
@@ -18,32 +18,20 @@ from ...observed.diagnosis.examine import examine
 from ...observed.diagnosis.other_clusters import inventory_cluster_id
 from ...observed.diagnosis.split import several_serve_alone, without_answers
 from ...observed.host.addresses import AddressFault
-from ...observed.member.answers import SECONDS, TIMEOUT, MemberConnections
-from ...observed.member.links import LinkProbe, LinkTrial, PeerLink
+from ...observed.member.answers import SECONDS, TIMEOUT
+from ...observed.member.links import LinkProbe
 from ...observed.member.matching import case_matched
 from ...observed.member.ports import as_running
 from ...observed.observe import Question, observe, same_activity
-from ...observed.state import ClusterState, HostState, clock
+from ...observed.state import FRESH, AllLinks, ClusterState, HostState, clock
 from ...pki.generation import Generation
-from ...plan.execute import FRESH, AllLinks
 from ...plan.explain import explain
 from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
 from .local_certificates import LocalCertificates
 from .ownership import with_lost_markers
-
-
-@dataclass(frozen=True)
-class Contact:
-    """What a task keeps from one observation to the next."""
-
-    connections: MemberConnections | None = None
-    """Direct connections to the members. Without them, `etcdctl` is run on every host."""
-    listening: dict[str, HostState] = field(default_factory=dict)
-    """Each host as last seen. Its member may listen on another address than the inventory asks for."""
-    link_trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
-    """The last result of testing each link between members with a new connection."""
+from .session import Contact
 
 
 @dataclass(frozen=True)

@@ -7,29 +7,51 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, UsageError, none_reached
-from ...observed.host.change_record import Records
-from ...observed.state import ClusterState
-from ...plan.confirmed import ConfirmedPlan
+from ...observed.member.answers import MemberConnections
 from ...plan.entries import Entry, entries
-from ...plan.events import Event
-from ...plan.execute import Executor
-from ...plan.journal import Journal, beside, lines
-from ...plan.step import Plan, Stage
 from ...remote.fleet import Fleet
 from .local_certificates import LocalCertificates, StoreAccess
-from .observer import Contact, Observer
+from .records import Records
 from .user_interface import UserInterface
+
+if TYPE_CHECKING:
+    from ...observed.member.links import LinkTrial, PeerLink
+    from ...observed.state import ClusterState, HostState
+    from ...plan.confirmed import ConfirmedPlan
+    from ...plan.events import Event
+    from ...plan.journal import Journal, beside, lines
+    from ...plan.step import Plan, Stage
+    from .observer import Observer
 
 
 def _unconfirmed() -> None:
     raise RuntimeError("a change was started outside `carry_out`")
 
 
+def _our_observer(*parts: Any) -> Observer:
+    from .observer import Observer  # noqa: PLC0415 (`health` observes no host while all members are healthy)
+
+    return Observer(*parts)
+
+
 def _no_client_hosts() -> tuple[Fleet, Mapping[str, Problem]]:
     return Fleet({}), {}
+
+
+@dataclass(frozen=True)
+class Contact:
+    """What a task keeps from one observation to the next."""
+
+    connections: MemberConnections | None = None
+    """Direct connections to the members. Without them, `etcdctl` is run on every host."""
+    listening: dict[str, HostState] = field(default_factory=dict)
+    """Each host as last seen. Its member may listen on another address than the inventory asks for."""
+    link_trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
+    """The last result of testing each link between members with a new connection."""
 
 
 @dataclass(frozen=True)
@@ -72,7 +94,7 @@ class Session:
     access: StoreAccess = field(default_factory=StoreAccess)
     contact: Contact = field(default_factory=Contact)
     guards: Guards = field(default_factory=Guards)
-    make_observer: Callable[..., Observer] = Observer
+    make_observer: Callable[..., Observer] = _our_observer
     """An attached cluster has its own."""
 
     @property
@@ -92,6 +114,8 @@ class Session:
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:
         """Run a plan with journal, progress and gates (see `Executor`). `seen`, with all links, may open the first gate."""
+        from ...plan.execute import Executor  # noqa: PLC0415 (only a change needs the steps and the gate)
+
         if self.guards.confirmed:
             plan = self.guards.confirmed.admit(plan)
         self.guards.begin()

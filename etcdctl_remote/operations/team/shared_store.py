@@ -28,7 +28,7 @@ from ...desired.inventory.model import SharedSpec
 from ...desired.inventory.summary import recipient_key
 from ...errors import Failed, Problem, Refused, UsageError, unchanged
 from ...local import disk
-from ...observed.host.change_record import Record, Records, SharedCopy
+from ...observed.host.change_record import Record, SharedCopy
 from ...pki import archive, history
 from ...pki.history import Stamp
 from ...pki.keyring import decrypt, encrypt
@@ -37,6 +37,7 @@ from ...plan.step import Plan
 from ..certificates.backup import staged, swap_in
 from ..session.cache import work_folder
 from ..session.duties import Duties
+from ..session.records import Records
 from ..session.session import Session
 from .store_check import read_records, token_of
 

@@ -14,13 +14,14 @@ from dataclasses import replace
 
 from ...errors import Refused, UsageError, answered, gather, unchanged
 from ...observed.host import change_record
-from ...observed.host.change_record import Author, HostRecord, Record, Records, StoreState
+from ...observed.host.change_record import Author, HostRecord, Record, StoreState
 from ...observed.state import quorum
 from ...pki import history
 from ...pki.generation import Generation
 from ...pki.history import CAS, REVOCATIONS, SECRETS, TITLES
 from ...values.codes import Coded
 from ..session.duties import Duties, StoreUse
+from ..session.records import Records
 from ..session.session import Session
 from . import by_certificates
 

@@ -15,11 +15,11 @@ from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, Refused, UsageError, gather
 from ...local.background import started
-from ...observed.host.change_record import Records
 from ...observed.member.answers import MemberConnections
 from ...operations.connect import git_secrets, interface_addresses, name_addresses, unreachable_hosts
 from ...operations.connect.ownership_checks import refuse_others
 from ...operations.session.duties import Duties, Mode, StoreUse
+from ...operations.session.records import Records
 from ...operations.session.session import Session
 from ...operations.session.user_interface import UserInterface
 from ...operations.team.store_check import judged, read_records

@@ -24,8 +24,7 @@ from etcdctl_remote.observed.host.file_state import Marker, PathState
 from etcdctl_remote.observed.host.unit_state import ClearedKey, UnitConfig, UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.observe import ETCDCTL_TIMEOUT, Question, command, observe
-from etcdctl_remote.observed.state import Data, HostState
-from etcdctl_remote.plan.execute import FRESH
+from etcdctl_remote.observed.state import FRESH, Data, HostState
 from etcdctl_remote.remote.host import Command, Result
 from tests.unit.observed.recorded_answers import ANSWERS, recorded_host
 

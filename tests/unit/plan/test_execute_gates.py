@@ -12,13 +12,13 @@ import pytest
 from etcdctl_remote.errors import Overdue, Refused, TimedOut, TooSoon, Unreachable
 from etcdctl_remote.observed.host.file_state import Disk
 from etcdctl_remote.observed.host.unit_state import UnitState
-from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.observed.state import FRESH, ClusterState, HostState
 from etcdctl_remote.plan.events import (
     Event,
     StepStarted,
     Waiting,
 )
-from etcdctl_remote.plan.execute import ATTEMPTS, FRESH, LONGEST_PAUSE, PATIENCE, TRANSIENT, Executor
+from etcdctl_remote.plan.execute import ATTEMPTS, LONGEST_PAUSE, PATIENCE, TRANSIENT, Executor
 from etcdctl_remote.plan.permit import Permit
 from etcdctl_remote.plan.quorum_gate import Act, Intent
 from etcdctl_remote.plan.step import Gate, Plan, Progress, Stage, Transient

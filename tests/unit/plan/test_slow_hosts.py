@@ -5,7 +5,8 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.plan.execute import BEGUN, FRESH, HOSTS_FRESH, due
+from etcdctl_remote.observed.state import FRESH
+from etcdctl_remote.plan.execute import BEGUN, HOSTS_FRESH, due
 from etcdctl_remote.plan.permit import ROUTINE, permit, stopping
 from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Stage

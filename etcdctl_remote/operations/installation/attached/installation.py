@@ -8,8 +8,7 @@ from functools import cached_property
 from typing import Self, cast
 
 from ....errors import Refused, unchanged
-from ....observed.state import ClusterState, Data, HostState
-from ....plan.execute import AllLinks
+from ....observed.state import AllLinks, ClusterState, Data, HostState
 from ....plan.step import Stage, Step
 from ....plan.steps.api_server import StartApiServer, StopApiServer
 from ....plan.steps.install import InstallRelease

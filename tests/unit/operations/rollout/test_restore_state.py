@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.etcd_files.wal import HardState, Tail
-from etcdctl_remote.observed.host.change_record import HostRecord, Records
+from etcdctl_remote.observed.host.change_record import HostRecord
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.surviving_logs import Survivor
@@ -26,6 +26,7 @@ from etcdctl_remote.operations.rollout.restore_state import (
     refuse_task,
 )
 from etcdctl_remote.operations.session.duties import Duties, rebuilding
+from etcdctl_remote.operations.session.records import Records
 from etcdctl_remote.operations.session.session import Session
 from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.plan.step import Plan, Stage

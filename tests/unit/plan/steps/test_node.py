@@ -16,7 +16,7 @@ from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed.certificates import wire
-from etcdctl_remote.plan.execute import FRESH
+from etcdctl_remote.observed.state import FRESH
 from etcdctl_remote.plan.steps import node
 from etcdctl_remote.plan.steps.data import MoveAside
 from etcdctl_remote.plan.steps.install import InstallRelease
