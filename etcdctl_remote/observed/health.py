@@ -13,11 +13,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from ..values.codes import Coded
-from .host.unit_state import UnitState
 from .member.member_state import Endpoint
+
+if TYPE_CHECKING:
+    from .host.unit_state import UnitState
 
 
 @dataclass(frozen=True)
@@ -179,3 +181,16 @@ class EndpointHealth:
         return (
             replace(self, healthy=False, error=Coded("unhealthy", wrong)) if self.healthy and wrong else self
         )
+
+
+@dataclass(frozen=True)
+class HealthReport:
+    """The health of every endpoint of the inventory."""
+
+    cluster: str
+    endpoints: tuple[EndpointHealth, ...]
+
+    @property
+    def healthy(self) -> bool:
+        """Whether there are endpoints and all are healthy."""
+        return bool(self.endpoints) and all(endpoint.healthy for endpoint in self.endpoints)

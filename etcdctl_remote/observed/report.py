@@ -1,4 +1,4 @@
-"""What `status` and `health` report, computed from one observation. Pure."""
+"""What `status` reports, computed from one observation. Pure."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .diagnosis.advice import advise, version_key
 from .diagnosis.faults import Fault, diagnose, listed
 from .diagnosis.first_identity import keeps_first_identity
 from .diagnosis.split import describe_split
-from .health import EndpointHealth, StatusRow
+from .health import StatusRow
 from .member.member_state import CORRUPT
 from .rows import raised, rows
 from .state import ClusterState, quorum
@@ -64,19 +64,6 @@ class Status:
             return "down"
         has_quorum = None if self.tolerates is None else self.tolerates >= 0
         return cluster_state(has_quorum, self.alarms, all_healthy=not (self.unhealthy or self.revision_fell))
-
-
-@dataclass(frozen=True)
-class HealthReport:
-    """The health of every endpoint of the inventory."""
-
-    cluster: str
-    endpoints: tuple[EndpointHealth, ...]
-
-    @property
-    def healthy(self) -> bool:
-        """Whether there are endpoints and all are healthy."""
-        return bool(self.endpoints) and all(endpoint.healthy for endpoint in self.endpoints)
 
 
 def status(

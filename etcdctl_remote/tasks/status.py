@@ -19,7 +19,8 @@ from .runner.last_lines import leave_out
 from .runner.running import look, screen, user_interface
 
 if TYPE_CHECKING:
-    from ..observed.report import HealthReport, Status
+    from ..observed.health import HealthReport
+    from ..observed.report import Status
     from ..operations.session.session import Session
 
 
@@ -40,7 +41,7 @@ def health(context: Context, inventory: str = "", output: str = "text") -> None:
         return health
 
     found = look("health", operation, inventory, output, StoreUse.UNCHECKED)
-    from ..console.views.reports import health_document, health_table
+    from ..console.views.health import health_document, health_table
 
     screen(output).result(health_table(found), health_document(found))
     if not found.healthy:

@@ -1,4 +1,4 @@
-"""`status`, `health` and `check`: their text and their documents."""
+"""`status` and `check`: their text and their documents."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from ...observed.health import EndpointHealth, StatusRow
+from ...observed.health import StatusRow
 from ...observed.host.findings import Finding, Grade, ordered
-from ...observed.report import HealthReport, Status
-from ...values.codes import code_of
-from ...values.quantities import counted, go_duration, size
+from ...observed.report import Status
+from ...values.quantities import counted, size
 from ..terminal.tables import GAP, Cell, Table
+from .health import error_fields
 
 if TYPE_CHECKING:
     from ...observed.host.change_record import Record
@@ -151,7 +151,7 @@ def status_document(status: Status) -> dict[str, object]:
         "leader": status.leader,
         "tolerates": status.tolerates,
         "members": [
-            {**vars(row), "id": _id(row.id), "alarms": list(row.alarms), **_error(row.error)}
+            {**vars(row), "id": _id(row.id), "alarms": list(row.alarms), **error_fields(row.error)}
             for row in status.members
         ],
         "advice": list(status.advice),
@@ -162,33 +162,6 @@ def status_document(status: Status) -> dict[str, object]:
 
 def _last_change(record: Record) -> dict[str, object]:
     return {**vars(record.by), "store": record.store and record.store.number}
-
-
-def _error(error: str) -> dict[str, object]:
-    return {"error": error or None, "error_code": code_of(error)}
-
-
-def health_table(health: HealthReport) -> Table:
-    """Show one line an endpoint, in the words of `etcdctl endpoint health`."""
-    return Table((), (), before=tuple(_health_line(endpoint) for endpoint in health.endpoints))
-
-
-def _health_line(endpoint: EndpointHealth) -> Cell:
-    if not endpoint.healthy:
-        seen = endpoint.error or "no reason given"
-        if code_of(endpoint.error) in ("revision-fell", "new-address", "wrong-certificate"):
-            return Cell(f"{endpoint.endpoint} is unhealthy: {seen}", "red")
-        tried = "failed to commit proposal" if endpoint.asked else "could not be checked"
-        return Cell(f"{endpoint.endpoint} is unhealthy: {tried}: {seen}", "red")
-    took = "unknown" if endpoint.took_ms is None else go_duration(endpoint.took_ms)
-    return Cell(f"{endpoint.endpoint} is healthy: successfully committed proposal: took = {took}", "green")
-
-
-def health_document(health: HealthReport) -> dict[str, object]:
-    """Return the JSON shape of `health`."""
-    keys = ("node", "endpoint", "healthy", "took_ms")
-    endpoints = [{key: getattr(each, key) for key in keys} | _error(each.error) for each in health.endpoints]
-    return {"cluster": health.cluster, "healthy": health.healthy, "endpoints": endpoints}
 
 
 def findings_table(findings: Iterable[Finding]) -> Table:

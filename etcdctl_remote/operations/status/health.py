@@ -14,11 +14,10 @@ from ...desired.inventory.model import NodeSpec
 from ...errors import Problem, Unreachable, answered, bare, in_full, none_reached
 from ...etcd_api.gateway import ERRORS
 from ...observed.diagnosis.split import describe_split, serves_alone
-from ...observed.health import EndpointHealth
+from ...observed.health import EndpointHealth, HealthReport
 from ...observed.member import answers, etcdctl
 from ...observed.member.etcdctl import argv
 from ...observed.member.member_state import Endpoint
-from ...observed.report import HealthReport
 from ...observed.state import ClusterState
 from ...remote.host import Command, Host
 from ...values.codes import Coded

@@ -38,11 +38,11 @@ from etcdctl_remote.console.views import (
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.observed.certificates.verdicts import CertReport, Flaw, Row, Validity
-from etcdctl_remote.observed.health import EndpointHealth, MemberView, StatusRow
+from etcdctl_remote.observed.health import EndpointHealth, HealthReport, MemberView, StatusRow
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.member.alarms import Alarm
 from etcdctl_remote.observed.member.member_state import Endpoint
-from etcdctl_remote.observed.report import HealthReport, Status
+from etcdctl_remote.observed.report import Status
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.adoption.look import FoundCluster
 from etcdctl_remote.operations.attach.attach import Attached

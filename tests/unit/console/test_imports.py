@@ -12,6 +12,7 @@ MODULES = (
     "terminal.clean",
     "terminal.failures",
     "views.audit",
+    "views.health",
     "views.logs",
     "terminal.output",
     "run.plans",

@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.host.identity import member_id
-from etcdctl_remote.observed.health import EndpointHealth, StatusRow
+from etcdctl_remote.observed.health import EndpointHealth, HealthReport, StatusRow
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import Member
-from etcdctl_remote.observed.report import HealthReport, Status, status
+from etcdctl_remote.observed.report import Status, status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from tests.unit.observed.host_states import (
     HANGING_HOST,

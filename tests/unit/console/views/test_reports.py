@@ -9,10 +9,10 @@ import pytest
 
 from etcdctl_remote.console.terminal.style import ansi, plain
 from etcdctl_remote.console.views import reports
-from etcdctl_remote.observed.health import EndpointHealth, StatusRow
+from etcdctl_remote.observed.health import EndpointHealth, HealthReport, StatusRow
 from etcdctl_remote.observed.host.findings import Finding, Grade, document
 from etcdctl_remote.observed.member.etcdctl import milliseconds
-from etcdctl_remote.observed.report import HealthReport, Status
+from etcdctl_remote.observed.report import Status
 from etcdctl_remote.values.codes import Coded
 
 STATUS = Status(

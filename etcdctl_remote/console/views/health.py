@@ -1,0 +1,38 @@
+"""`health`: its text and its document."""
+
+from __future__ import annotations
+
+from ...observed.health import EndpointHealth, HealthReport
+from ...values.codes import code_of
+from ...values.quantities import go_duration
+from ..terminal.tables import Cell, Table
+
+
+def health_table(health: HealthReport) -> Table:
+    """Show one line an endpoint, in the words of `etcdctl endpoint health`."""
+    return Table((), (), before=tuple(_health_line(endpoint) for endpoint in health.endpoints))
+
+
+def _health_line(endpoint: EndpointHealth) -> Cell:
+    if not endpoint.healthy:
+        seen = endpoint.error or "no reason given"
+        if code_of(endpoint.error) in ("revision-fell", "new-address", "wrong-certificate"):
+            return Cell(f"{endpoint.endpoint} is unhealthy: {seen}", "red")
+        tried = "failed to commit proposal" if endpoint.asked else "could not be checked"
+        return Cell(f"{endpoint.endpoint} is unhealthy: {tried}: {seen}", "red")
+    took = "unknown" if endpoint.took_ms is None else go_duration(endpoint.took_ms)
+    return Cell(f"{endpoint.endpoint} is healthy: successfully committed proposal: took = {took}", "green")
+
+
+def health_document(health: HealthReport) -> dict[str, object]:
+    """Return the JSON shape of `health`."""
+    keys = ("node", "endpoint", "healthy", "took_ms")
+    endpoints = [
+        {key: getattr(each, key) for key in keys} | error_fields(each.error) for each in health.endpoints
+    ]
+    return {"cluster": health.cluster, "healthy": health.healthy, "endpoints": endpoints}
+
+
+def error_fields(error: str) -> dict[str, object]:
+    """Return the JSON fields of a member's error; both are null if it has none."""
+    return {"error": error or None, "error_code": code_of(error)}
