@@ -35,6 +35,7 @@ from etcdctl_remote.console.views import (
 from etcdctl_remote.console.views import (
     may as verdicts,
 )
+from etcdctl_remote.console.views.health import health_table
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.observed.certificates.verdicts import CertReport, Flaw, Row, Validity
@@ -128,7 +129,7 @@ def _status(sample):
     yield "overview, headings", overview.OverviewRow([path]), ["INVENTORY"]
     yield "overview", overview.OverviewRow([path], Summary(path, status, _listings(sample))), [str(path)]
     endpoint = EndpointHealth(sample.bad, f"https://{sample.hosts[sample.bad]}:2379", True, 9.5)
-    yield "health", reports.health_table(HealthReport(sample.cluster, (endpoint,))), []
+    yield "health", health_table(HealthReport(sample.cluster, (endpoint,))), []
     nodes = (
         NodeVersion(sample.bad, None, sample.error),
         *(NodeVersion(node, VERSION) for node in sample.good),

@@ -14,7 +14,7 @@ from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.observed.observe import Question
 from etcdctl_remote.observed.state import HostState, clock
 from etcdctl_remote.operations.session import observer
-from etcdctl_remote.operations.session.session import Session
+from etcdctl_remote.operations.session.session import Contact, Session
 from etcdctl_remote.operations.session.user_interface import UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Host
@@ -55,7 +55,7 @@ class Looked:
             Fleet({"n1": host}),
             None,
             UserInterface(),
-            contact=observer.Contact(self.members),
+            contact=Contact(self.members),
         )
         self.ui: list[bool] = []
         patch.setattr(observer, "observe", self.observe)

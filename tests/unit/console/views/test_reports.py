@@ -9,6 +9,7 @@ import pytest
 
 from etcdctl_remote.console.terminal.style import ansi, plain
 from etcdctl_remote.console.views import reports
+from etcdctl_remote.console.views.health import health_document, health_table
 from etcdctl_remote.observed.health import EndpointHealth, HealthReport, StatusRow
 from etcdctl_remote.observed.host.findings import Finding, Grade, document
 from etcdctl_remote.observed.member.etcdctl import milliseconds
@@ -135,7 +136,7 @@ HEALTH = HealthReport(
 
 def test_health_output_matches_etcdctl_endpoint_health() -> None:
     """Line for line what `etcdctl endpoint health` prints (printer_simple.go)."""
-    assert reports.health_table(HEALTH).text(plain) == (
+    assert health_table(HEALTH).text(plain) == (
         "https://172.27.129.105:2379 is healthy: successfully committed proposal: took = 2.192932ms\n"
         "https://172.27.129.111:2379 is unhealthy: failed to commit proposal: context deadline exceeded\n"
         "https://172.27.129.112:2379 is unhealthy: failed to commit proposal: Active Alarm(s): NOSPACE"
@@ -145,20 +146,18 @@ def test_health_output_matches_etcdctl_endpoint_health() -> None:
 @pytest.mark.parametrize("took", ["812.4µs", "2.192932ms", "1.000000001s", "5.0123s"])
 def test_duration_is_formatted_as_etcdctl_does(took: str) -> None:
     health = HealthReport("demo", (EndpointHealth("n1", "https://a:2379", True, milliseconds(took)),))
-    assert reports.health_table(health).text(plain).endswith(f"took = {took}")
+    assert health_table(health).text(plain).endswith(f"took = {took}")
 
 
 def test_unchecked_member_is_not_shown_as_a_failed_proposal() -> None:
     health = HealthReport(
         "demo", (EndpointHealth("n1", "https://a:2379", False, None, "no sudo", asked=False),)
     )
-    assert reports.health_table(health).text(plain) == (
-        "https://a:2379 is unhealthy: could not be checked: no sudo"
-    )
+    assert health_table(health).text(plain) == ("https://a:2379 is unhealthy: could not be checked: no sudo")
 
 
 def test_health_json_lists_every_endpoint() -> None:
-    assert reports.health_document(HEALTH) == {
+    assert health_document(HEALTH) == {
         "cluster": "demo",
         "healthy": False,
         "endpoints": [
