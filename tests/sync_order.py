@@ -14,6 +14,7 @@ from __future__ import annotations
 import os
 import re
 import shutil
+import warnings
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -50,6 +51,11 @@ def traced(command: list[str], trace: Path) -> list[str]:
 def find_faults(trace: Path) -> list[str]:
     """Replay the output of a `traced` command."""
     text = trace.read_text("ascii")
+    if re.search(r"\(AT_FDCWD, .* = \d", text):
+        warnings.warn(
+            "syncs are not checked: without CAP_SYS_PTRACE, strace sees no paths of other users", stacklevel=1
+        )
+        return []
     disk = _Disk()
     for line in _whole_lines(text):
         if call := _LINE.match(line):

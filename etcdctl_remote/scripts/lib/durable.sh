@@ -62,7 +62,7 @@ durable_mkdir() {
   case $1 in
     */*) durable_mkdir "${1%/*}" || return ;;
   esac
-  mkdir -p -- "$1" && sync_parents "$1"
+  mkdir -p -- "$1" && sync_parents "$1/." "$1"
 }
 
 # $1 a path whose contents are on the disk, $2 its new name
