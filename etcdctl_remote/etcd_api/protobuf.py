@@ -20,6 +20,37 @@ def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
             return
 
 
+def whole(message: bytes) -> dict[int, int | bytes]:
+    """Return the last value of each field; ValueError unless the fields fill the message exactly."""
+    values: dict[int, int | bytes] = {}
+    at = 0
+    while at + 1 < len(message):
+        tag, at = _read_varint(message, at)
+        value, at = _read_varint(message, at)
+        if tag >> 3 == 0 or tag & 7 not in (0, 2):
+            raise ValueError("a field is neither a number nor bytes")
+        if tag & 7 == 2:
+            values[tag >> 3] = message[at : at + value]
+            at += value
+        else:
+            values[tag >> 3] = value
+    if at != len(message):
+        raise ValueError("the last field is incomplete")
+    return values
+
+
+def number_at(values: Mapping[int, int | bytes], field: int) -> int:
+    """Return a field that should be a number; 0 if it is missing, or is not."""
+    value = values.get(field)
+    return value if isinstance(value, int) else 0
+
+
+def bytes_at(values: Mapping[int, int | bytes], field: int) -> bytes:
+    """Return a field that should be bytes; empty if it is missing, or is not."""
+    value = values.get(field)
+    return value if isinstance(value, bytes) else b""
+
+
 def message(values: Mapping[int, int | bytes]) -> bytes:
     """Write a message from its fields, by number."""
     return b"".join(

@@ -12,11 +12,12 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from functools import cache
+
+import google_crc32c
 
 from ..etcd_api import protobuf
+from ..etcd_api.protobuf import bytes_at, number_at
 
 METADATA, ENTRY, STATE, CRC, SNAPSHOT = 1, 2, 3, 4, 5
 _FRAME, _SECTOR = 8, 512
@@ -69,8 +70,8 @@ class Tail:
         promoted = protobuf.message(
             {1: 1, 2: term, 3: index, 4: protobuf.message({3: self.member, 4: context})}
         )
-        entry, crc = _record(ENTRY, promoted, self.crc)
-        state, _ = _record(STATE, protobuf.message({1: term, 2: self.state.vote, 3: index}), crc)
+        entry, crc = encode_record(ENTRY, promoted, self.crc)
+        state, _ = encode_record(STATE, protobuf.message({1: term, 2: self.state.vote, 3: index}), crc)
         return entry + state + bytes(_FRAME)
 
 
@@ -104,7 +105,7 @@ class Reading:
             if length and at + whole > len(self._held):
                 break
             record = bytes(self._held[at + _FRAME : at + _FRAME + size])
-            if not length or (_zeroed(record, self._ends + _FRAME) and not _follows(record, self._last)):
+            if size < 2 or (_zeroed(record, self._ends + _FRAME) and not _follows(record, self._last)):
                 self.ended = True
                 break
             if self._last:
@@ -125,9 +126,13 @@ class Reading:
         entry, state, snapshot, metadata = (
             dict(protobuf.fields(_data(of.get(type_, b"")))) for type_ in (ENTRY, STATE, SNAPSHOT, METADATA)
         )
-        index, term = max((_int(entry, 3), _int(entry, 2)), (_int(snapshot, 1), _int(snapshot, 2)))
-        known = HardState(*(_int(state, name) for name in (1, 2, 3)))
-        return Tail(term, index, known, end, _sum(last), _int(metadata, 1), ENTRY in of, _int(metadata, 2))
+        index, term = max(
+            (number_at(entry, 3), number_at(entry, 2)), (number_at(snapshot, 1), number_at(snapshot, 2))
+        )
+        known = HardState(*(number_at(state, name) for name in (1, 2, 3)))
+        return Tail(
+            term, index, known, end, _sum(last), number_at(metadata, 1), ENTRY in of, number_at(metadata, 2)
+        )
 
 
 def read_ids(head: bytes) -> tuple[int, int] | None:
@@ -139,7 +144,7 @@ def read_ids(head: bytes) -> tuple[int, int] | None:
         record = dict(protobuf.fields(head[at + _FRAME : end]))
         if record.get(1) == METADATA and isinstance(data := record.get(3), bytes):
             ids = dict(protobuf.fields(data))
-            return _int(ids, 2), _int(ids, 1)
+            return number_at(ids, 2), number_at(ids, 1)
         at = end + (length >> 56 & 7 if length < 0 else 0)
     return None
 
@@ -157,20 +162,14 @@ def _follows(record: bytes, before: bytes) -> bool:
 
 
 def _sum(record: bytes) -> int:
-    return _int(dict(protobuf.fields(record)), 2)
+    return number_at(dict(protobuf.fields(record)), 2)
 
 
 def _data(record: bytes) -> bytes:
-    found = dict(protobuf.fields(record)).get(3, b"")
-    return found if isinstance(found, bytes) else b""
+    return bytes_at(dict(protobuf.fields(record)), 3)
 
 
-def _int(fields: Mapping[int, int | bytes], name: int) -> int:
-    found = fields.get(name, 0)
-    return found if isinstance(found, int) else 0
-
-
-def _record(kind: int, data: bytes, before: int) -> tuple[bytes, int]:
+def encode_record(kind: int, data: bytes, before: int) -> tuple[bytes, int]:
     """Encode the record that follows the checksum `before`; return it with its own checksum."""
     sum_ = crc32c(data, before)
     record = protobuf.message({1: kind, 2: sum_, 3: data})
@@ -181,17 +180,4 @@ def _record(kind: int, data: bytes, before: int) -> tuple[bytes, int]:
 
 def crc32c(data: bytes, before: int = 0) -> int:
     """Continue a CRC-32 with Castagnoli's polynomial, as Go's `crc32.Update` does."""
-    table, sum_ = _table(), before ^ 0xFFFFFFFF
-    for byte in data:
-        sum_ = table[(sum_ ^ byte) & 0xFF] ^ sum_ >> 8
-    return sum_ ^ 0xFFFFFFFF
-
-
-@cache
-def _table() -> tuple[int, ...]:
-    found = []
-    for number in range(256):
-        for _ in range(8):
-            number = number >> 1 ^ (0x82F63B78 if number & 1 else 0)
-        found.append(number)
-    return tuple(found)
+    return int(google_crc32c.extend(before, data))
