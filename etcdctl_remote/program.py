@@ -7,8 +7,9 @@ import gc
 import os
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
+from invoke.collection import Collection
 from invoke.exceptions import ParseError
 from invoke.parser.argument import Argument
 from invoke.program import Program
@@ -16,9 +17,7 @@ from invoke.program import Program
 from . import __version__
 from .command_line.rewriting import rewritten
 from .console.terminal.std_streams import handle_write_errors, note
-from .tasks import namespace
-from .tasks.completion import candidates
-from .tasks.help import print_task, print_tasks
+from .tasks import all_tasks, tasks_up_to
 
 OPTIONS = {
     "complete": "print the words that complete a command line (shells call this)",
@@ -57,19 +56,36 @@ class EtcdctlRemote(Program):
         self.config.load_overrides(dry, merge=merge)
 
     def print_help(self) -> None:
+        from .tasks.help import print_tasks
+
         print_tasks(self.binary)
 
     def print_task_help(self, name: str) -> None:
+        from .tasks.help import print_task
+
         print_task(self.binary, name)
 
     def parse_core(self, argv: list[str] | None) -> None:
         with _usage():
             super().parse_core(argv)
+        # Invoke has turned bytecode caching off, so every run would compile the tasks again.
+        sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
 
     def parse_tasks(self) -> None:
+        """Parse with the subjects that the first task needs. Help, mistakes and further tasks may need them all."""
         self.core.unparsed = rewritten(self.core.unparsed)
+        if self.core.unparsed:
+            with suppress(ParseError):
+                self._parse_with(tasks_up_to(self.core.unparsed[0]))
+                if not any(self.args[option].value for option in ("help", "list", "complete")):
+                    return
         with _usage():
-            super().parse_tasks()
+            self._parse_with(all_tasks())
+
+    def _parse_with(self, tasks: Collection) -> None:
+        self.collection = tasks
+        self.scoped_collection = tasks
+        super().parse_tasks()
 
     def parse_cleanup(self) -> None:
         with _usage():
@@ -90,11 +106,13 @@ def _usage() -> Iterator[None]:
 def main() -> None:
     """Run `etcdctl-remote TASK …`."""
     if os.environ.get("ETCDCTLREMOTE_COMPLETE") and len(sys.argv) > 1:
+        from .tasks.completion import candidates
+
         print(*candidates([*rewritten(sys.argv[1:-1]), sys.argv[-1]]), sep="\n")
         return
     program = EtcdctlRemote(
         version=__version__,
-        namespace=namespace,
+        namespace=Collection(),  # `parse_tasks` loads the tasks
         name="etcdctl-remote",
         binary="etcdctl-remote",
         binary_names=["etcdctl-remote"],

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import pairwise
 
-from ..tasks import namespace
+from ..tasks import all_tasks, tasks_up_to
 
 BARE = {"overview": "--file", "help": "--topic", "completion": "--shell"}
 """The tasks that take words without a flag, and the flag that these stand for."""
@@ -22,7 +22,7 @@ def rewritten(words: Sequence[str]) -> list[str]:
         return early
     task, *rest = rest
     # `certs backup` stays two tasks, one after the other, as it always was.
-    if rest and f"{task}.{rest[0]}" in namespace.task_names and rest[0] not in namespace:
+    if rest and f"{task}.{rest[0]}" in tasks_up_to(task).task_names and rest[0] not in all_tasks():
         task = f"{task}.{rest.pop(0)}"
     if flag := BARE.get(task):
         takes_value = [False, *(word in (*_EARLY, flag) for word in rest)]
@@ -35,9 +35,10 @@ def rewritten(words: Sequence[str]) -> list[str]:
 
 def _has_second_task(task: str, rest: Sequence[str]) -> bool:
     """Then a flag before the first is left to be refused: the second would act on another inventory."""
-    found = next((each for each in namespace.to_contexts() if task in (each.name, *each.aliases)), None)
-    flags = found.flags if found else {}
+    contexts = tasks_up_to(task).to_contexts()
+    chosen = next((context for context in contexts if task in (context.name, *context.aliases)), None)
+    flags = chosen.flags if chosen else {}
     return any(
-        word in namespace and not (before in flags and flags[before].takes_value)
+        word in all_tasks() and not (before in flags and flags[before].takes_value)
         for before, word in pairwise(("", *rest))
     )

@@ -7,7 +7,7 @@ import re
 from invoke.exceptions import ParseError
 
 from ..desired.inventory.suggest import nearest
-from ..tasks import namespace
+from ..tasks import all_tasks
 
 _FLAG = re.compile(r"<Argument: (\w+)[^>]*>")
 """How Invoke shows a flag in its messages."""
@@ -44,7 +44,7 @@ def _advice(word: str, task: str) -> str | None:
 
 def _flags(task: str | None) -> list[str]:
     """List the flags of one task, or with None those of all tasks."""
-    contexts = (context for context in namespace.to_contexts() if task in (None, context.name))
+    contexts = (context for context in all_tasks().to_contexts() if task in (None, context.name))
     return [flag for context in contexts for flag in (*context.flags, *context.flags.aliases)]
 
 
@@ -52,7 +52,7 @@ def _meant(word: str, task: str) -> str | None:
     """Find the task or the flag that a mistyped word is near to."""
     if word.startswith("--"):
         return nearest(word, _flags(task) or _CORE)
-    names = [name for own, others in namespace.task_names.items() for name in (own, *others)]
+    names = [name for own, others in all_tasks().task_names.items() for name in (own, *others)]
     if not task:
         return nearest(word, names)
     family = task.partition(".")[0]

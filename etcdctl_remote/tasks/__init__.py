@@ -5,31 +5,64 @@ Everything heavy is imported inside the tasks, so that `--help` and completion s
 
 from __future__ import annotations
 
+from functools import cache
+from importlib import import_module
+
 from invoke.collection import Collection
 
-from . import (
-    adoption,
-    backups,
-    certificates,
-    completion,
-    deploy,
-    diagnosis,
-    help,
-    lab,
-    members,
-    overview,
-    recovery,
-    releases,
-    rotate,
-    status,
-    upkeep,
+SUBJECTS = (
+    "status",
+    "deploy",
+    "backups",
+    "overview",
+    "certificates",
+    "rotate",
+    "upkeep",
+    "diagnosis",
+    "members",
+    "releases",
+    "recovery",
+    "adoption",
+    "lab",
 )
+"""The modules with `TASKS`, or with a family of tasks as their `namespace`. The most used come first."""
 
-namespace = Collection("etcdctl_remote")
-for _subject in (deploy, adoption, status, diagnosis, overview, members, releases, rotate, recovery, upkeep):
-    for _task in _subject.TASKS:
-        namespace.add_task(_task)
-namespace.add_task(help.help_, "help")
-namespace.add_task(completion.completion)
-for _subject in (upkeep, backups, certificates, lab):
-    namespace.add_collection(_subject.namespace)
+
+@cache
+def all_tasks() -> Collection:
+    """Load every subject."""
+    from .completion import completion
+    from .help import help_
+
+    tasks = Collection("etcdctl_remote")
+    for subject in SUBJECTS:
+        _add_subject(tasks, subject)
+    tasks.add_task(help_, "help")
+    tasks.add_task(completion)
+    return tasks
+
+
+def tasks_up_to(name: str) -> Collection:
+    """Load the subjects until one has this task or its family. If none has, return all tasks."""
+    family = name.partition(".")[0]
+    tasks = Collection("etcdctl_remote")
+    for subject in SUBJECTS:
+        _add_subject(tasks, subject)
+        if name in tasks.tasks or family in tasks.collections:
+            return tasks
+    return all_tasks()
+
+
+def _add_subject(tasks: Collection, subject: str) -> None:
+    module = import_module(f".{subject}", __name__)
+    for task in getattr(module, "TASKS", ()):
+        tasks.add_task(task)
+    if hasattr(module, "namespace"):
+        tasks.add_collection(module.namespace)
+
+
+def __getattr__(name: str) -> Collection:
+    """Offer all tasks as `namespace`, which users import in their `tasks.py`."""
+    if name == "namespace":
+        return all_tasks()
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

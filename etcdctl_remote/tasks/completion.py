@@ -10,6 +10,7 @@ from pathlib import Path
 from invoke.context import Context
 
 from ..errors import Problem, UsageError
+from . import all_tasks
 from .help import topics
 from .runner.flags import command, helps, inventory_path
 
@@ -66,9 +67,10 @@ def candidates(words: Sequence[str]) -> list[str]:
 
 
 def _following(before: Sequence[str], last: str) -> Iterable[str]:
-    from . import namespace
 
-    contexts = {name: each for each in namespace.to_contexts() for name in (each.name, *each.aliases) if name}
+    contexts = {
+        name: each for each in all_tasks().to_contexts() for name in (each.name, *each.aliases) if name
+    }
     context = contexts.get(before[0]) if before else None
     flag = context.flags.get(context.flags.aliases.get(before[-1], before[-1])) if context else None
     if context is None:

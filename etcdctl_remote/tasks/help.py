@@ -15,6 +15,7 @@ from invoke.parser.argument import Argument
 
 from ..errors import UsageError
 from ..local.installed import manual
+from . import all_tasks
 from .runner.flags import command, helps
 
 GROUPS = {
@@ -66,21 +67,19 @@ To learn more:
 
 def print_tasks(program: str) -> None:
     """Print what each task does. The first steps come last, where they stay on the screen."""
-    from . import namespace
 
     print(f"Usage: {program} TASK [FLAGS]")
     for title, names in GROUPS.items():
         print(f"\n{title}:")
         for name in names:
-            print(_filled(f"  {name:<17}", str(inspect.getdoc(namespace[name])).splitlines()[0], 80))
+            print(_filled(f"  {name:<17}", str(inspect.getdoc(all_tasks()[name])).splitlines()[0], 80))
     print(FIRST_STEPS.format(program=program))
 
 
 def print_task(program: str, name: str) -> None:
     """Print what one task does, and its flags."""
-    from . import namespace
 
-    task, width = namespace[name], min(100, shutil.get_terminal_size().columns)
+    task, width = all_tasks()[name], min(100, shutil.get_terminal_size().columns)
     flags = {_spelled(each): each.help or "" for each in task.get_arguments()}
     column = max(map(len, flags)) + 2
     print(f"Usage: {program} {name} [FLAGS]\n\n{inspect.getdoc(task)}\n\nFlags:")
@@ -177,7 +176,6 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
     Example: `etcdctl-remote help troubleshooting`
     """
     from ..desired.inventory.suggest import nearest
-    from . import namespace
 
     name = ".".join(topic)
     program = "etcdctl-remote" if Path(sys.argv[0]).stem not in ("invoke", "inv", "__main__") else "invoke"
@@ -185,7 +183,7 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
         print_tasks(program)
     elif name == "topics":
         print_topics()
-    elif name in namespace and name not in topics():
+    elif name in all_tasks() and name not in topics():
         print_task(program, name)
     elif found := look_up(topic):
         from ..console.views.manual import show
@@ -193,7 +191,7 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
         page, text = found
         show(text, page)
     else:
-        meant = nearest(name, [*topics(), *namespace.task_names])
+        meant = nearest(name, [*topics(), *all_tasks().task_names])
         raise UsageError(
             f"there is no task or topic {' '.join(topic)}",
             f"did you mean `help {meant}`?" if meant else "see `help` and `help topics`",

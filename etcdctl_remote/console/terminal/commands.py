@@ -7,7 +7,7 @@ inventory.yaml, which may be another cluster. `Output` passes all that it writes
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -24,8 +24,8 @@ class Commands:
 
     flag: str = ""
     """` -i PATH`; empty for the default inventory."""
-    tasks: Collection[str] = ()
-    """The tasks that read an inventory."""
+    reads_inventory: Callable[[str], bool] = lambda task: False
+    """Whether a word is the name of a task that takes the flag."""
 
     def completed(self, text: str) -> str:
         """Add the flag to each command that does not name an inventory itself."""
@@ -40,5 +40,5 @@ class Commands:
         return self.completed(document) if isinstance(document, str) else document
 
     def _complete(self, command: re.Match[str]) -> str:
-        lacks = command["task"] in self.tasks and not _INVENTORY.search(command["flags"] or "")
+        lacks = self.reads_inventory(command["task"]) and not _INVENTORY.search(command["flags"] or "")
         return f"{command[0][:-1]}{self.flag}`" if lacks else command[0]

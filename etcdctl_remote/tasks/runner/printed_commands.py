@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from functools import cache
 from typing import TYPE_CHECKING
 
+from .. import all_tasks
 from .inventory_choice import inventory_flag
 
 if TYPE_CHECKING:
@@ -28,9 +30,11 @@ def naming(inventory: str) -> Iterator[None]:
 def commands(but: Collection[str] = ()) -> Commands:
     """Return what completes the commands of the running task. `init` is left alone: it refuses a file that exists."""
     from ...console.terminal.commands import Commands
-    from .. import namespace
 
-    if not (flag := _FLAG.get()):
-        return Commands()
-    reading = (each for each in namespace.to_contexts() if "inventory" in each.args and each.name != "init")
-    return Commands(flag, {name for each in reading for name in (each.name, *each.aliases) if name} - {*but})
+    return Commands(_FLAG.get(), lambda task: task not in ("init", *but) and task in _tasks_with_inventory())
+
+
+@cache
+def _tasks_with_inventory() -> frozenset[str]:
+    contexts = (context for context in all_tasks().to_contexts() if "inventory" in context.args)
+    return frozenset(name for context in contexts for name in (context.name, *context.aliases) if name)

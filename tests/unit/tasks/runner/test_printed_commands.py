@@ -164,7 +164,7 @@ def test_no_message_has_a_command_outside_backticks():
     assert not found, "\n".join(found)
 
 
-STAGING = Commands(" -i staging.yaml", TASKS)
+STAGING = Commands(" -i staging.yaml", lambda task: task in TASKS)
 
 
 @pytest.mark.parametrize(
